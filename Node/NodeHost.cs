@@ -291,7 +291,13 @@ internal static partial class NodeHost
                 Secret = secrets.ClusterSecret,
                 GetServerTlsOptions = () => provider.GetRequiredService<TlsStore>().Current.ServerOptions,
                 CreateTlsOptions = () => provider.GetRequiredService<TlsStore>().Current.Trust.CreateClientOptions(),
-                Hosts = [.. settings.Join, .. location.Addresses.Where(a => a.Key != location.Id).Select(a => a.Value)],
+                Hosts =
+                [
+                    .. settings.Join.Where(a => !SeedResolver.IsName(a)),
+                    .. location.Addresses.Where(a => a.Key != location.Id).Select(a => a.Value),
+                ],
+                Seeds = [.. settings.Join.Where(SeedResolver.IsName), .. location.Seeds],
+                DnsServer = location.DnsServer,
             },
             provider.GetRequiredService<ILogger<PeerTransport>>()
         ));
@@ -315,9 +321,12 @@ internal static partial class NodeHost
             provider.GetRequiredService<NodeFolder>(),
             new ClusterSettings(location.Addresses)
             {
+                Nodes = location.Nodes,
+                IsAdvertised = location.IsAdvertised,
                 GivenAddresses = location.GivenAddresses,
                 IsJoining = settings.Join.Count > 0 || settings.IsRebuilding,
                 IsReadReplica = settings.IsReadReplica,
+                Upstream = settings.Upstream,
                 InitialTokenHash = secrets.InitialToken is { } token ? BearerToken.HashOf(token) : default(ReadOnlyMemory<byte>?),
             },
             settings.Replication,
@@ -417,7 +426,7 @@ internal static partial class NodeHost
     private static IEnumerable<string> Banner(NodeSettings settings, ClusterNode node, AccessMode mode)
     {
         var (location, secrets) = (settings.Location, settings.Secrets);
-        yield return $"DistDb {BuildVersion.Current}, node {location.Id} of {location.Addresses.Count}; SQLite {node.SqliteVersion}";
+        yield return $"DistDb {BuildVersion.Current}, node {location.Id} of {location.Nodes.Count}; SQLite {node.SqliteVersion}";
         foreach (var line in settings.Describe())
         {
             yield return line;

@@ -7,15 +7,15 @@ namespace DistDb.Node;
 /// <param name="Id">The node.</param>
 /// <param name="NodeCount">The number of nodes, excluding node 0.</param>
 /// <param name="Host">The address to listen on: <c>localhost</c> or an IP address.</param>
-/// <param name="BasePort">Node <c>i</c> listens on this port plus <c>i</c>.</param>
+/// <param name="Port">The port to listen on.</param>
 /// <param name="DataFolder">The folder that contains <c>node-&lt;id&gt;</c>.</param>
-/// <param name="Addresses">The URLs of all nodes, including this one.</param>
+/// <param name="Addresses">The URLs of all nodes, including this one, except those that must be discovered.</param>
 /// <param name="GivenAddresses">The URLs specified in <c>--peers</c>, which may include other nodes.</param>
 public sealed record NodeLocation(
     NodeId Id,
     int NodeCount,
     string Host,
-    int BasePort,
+    int Port,
     string DataFolder,
     IReadOnlyDictionary<NodeId, Uri> Addresses,
     IReadOnlyDictionary<NodeId, Uri> GivenAddresses
@@ -24,8 +24,17 @@ public sealed record NodeLocation(
     /// <summary>The highest id of a node, and so the maximum number of nodes excluding node 0.</summary>
     public const int NodeCountMax = 99;
 
-    /// <summary>The port of this node.</summary>
-    public int Port => BasePort + Id.Value;
+    /// <summary>The initial nodes and this one, by id.</summary>
+    public IReadOnlyList<NodeId> Nodes => [.. Enumerable.Range(0, NodeCount + 1).Select(i => new NodeId(i)).Union([Id])];
+
+    /// <summary>The names and URLs without an id in <c>--peers</c>, at which the other nodes are discovered.</summary>
+    public IReadOnlyList<Uri> Seeds { get; init; } = [];
+
+    /// <inheritdoc cref="Transport.PeerTransportOptions.DnsServer"/>
+    public IPEndPoint? DnsServer { get; init; }
+
+    /// <inheritdoc cref="Transport.PeerIdentity.IsAdvertised"/>
+    public bool IsAdvertised { get; init; }
 
     /// <summary>Whether the node is reachable only from this machine.</summary>
     public bool IsLoopback => Host == "localhost" || IPAddress.IsLoopback(IPAddress.Parse(Host));

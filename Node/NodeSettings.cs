@@ -2,6 +2,7 @@ using System.Globalization;
 using DistDb.Node.Api;
 using DistDb.Node.Backups;
 using DistDb.Node.Database;
+using DistDb.Node.Raft;
 using DistDb.Node.Replication;
 using DistDb.Node.Telemetry;
 using DistDb.Node.Tls;
@@ -19,6 +20,9 @@ public sealed record NodeSettings
 
     /// <summary>Whether this node is a read replica, which never votes.</summary>
     public bool IsReadReplica { get; init; }
+
+    /// <summary>The node from which this read replica gets the writes; null for the leader.</summary>
+    public NodeId? Upstream { get; init; }
 
     /// <summary>Whether to move this node's files away and copy all data from the other nodes.</summary>
     public required bool IsRebuilding { get; init; }
@@ -114,7 +118,12 @@ public sealed record NodeSettings
 
         if (IsReadReplica)
         {
-            yield return "role        read replica, never votes";
+            yield return $"role        read replica{(Upstream is { } upstream ? $" behind node {upstream}" : "")}, never votes";
+        }
+
+        if (Location.Seeds.Count > 0)
+        {
+            yield return $"discovery   {string.Join(", ", Location.Seeds.Select(s => s.Authority))}";
         }
 
         if (Join.Count > 0)

@@ -11,7 +11,7 @@ has_npm() {
 }
 
 if (($# == 0)); then
-  need sqlite3=sqlite3
+  need sqlite3=sqlite3 dnsmasq=dnsmasq-base
   command -v clang >/dev/null || need gcc=build-essential
   # Report the programs for the npm checks now, not after the build.
   ! has_npm || need promtool=prometheus "${CHROMIUM:-chromium}=chromium"

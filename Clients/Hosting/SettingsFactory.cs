@@ -52,7 +52,7 @@ internal static class SettingsFactory
             new(options.NodeId),
             nodes.Count - 1,
             host,
-            self.Port - options.NodeId,
+            self.Port,
             options.DataFolder,
             addresses,
             addresses.Where(a => a.Value != self).ToDictionary()

@@ -29,6 +29,7 @@ internal sealed class StatusBuilder(ClusterNode node, MachineMonitor machine, Ba
             Suffrage = Suffrage(node.IsMember ? node.Membership.Find(node.Id) : null),
             Master = node.Master.Value,
             Leader = node.Leader?.Value,
+            Upstream = node.Upstream?.Value,
             Term = node.Term.Value,
             CommitIndex = node.CommitIndex.Value,
             AppliedIndex = node.StoredIndex.Value,

@@ -9,6 +9,8 @@ namespace DistDb.Node.CommandLine;
 /// <summary>The options for the location of the nodes and their files.</summary>
 internal sealed class LocationOptionGroup
 {
+    private const int DnsPort = 53;
+
     private readonly Option<string> _host = SettingOption.Create(
         "--host",
         "localhost",
@@ -21,15 +23,34 @@ internal sealed class LocationOptionGroup
         "Port of node 0; node i listens on this port plus i."
     );
 
+    private readonly Option<string> _port = SettingOption.Create(
+        "--port",
+        "",
+        "Port to listen on. Default: the base port plus the node's id."
+    );
+
+    private readonly Option<string> _advertise = SettingOption.Create(
+        "--advertise",
+        "",
+        "Address at which others reach this node, such as http://10.0.0.1:8080. If it changes, the cluster follows."
+    );
+
     private readonly Option<string> _data = SettingOption.Create("--data", "data", "Data folder.");
 
     private readonly Option<string> _peers = SettingOption.Create(
         "--peers",
         "",
-        "Addresses of nodes that do not use their default address, such as 0=http://127.0.0.1:8080,1=http://127.0.0.1:9001."
+        "Addresses of nodes that do not use their default address, such as 0=http://127.0.0.1:8080,1=http://127.0.0.1:9001. "
+            + "Or a DNS name of all nodes: db.example.org:8080, or _distdb._tcp.example.org for SRV records."
     );
 
-    public IEnumerable<Option> All => [_host, _basePort, _data, _peers];
+    private readonly Option<string> _dnsServer = SettingOption.Create(
+        "--dns-server",
+        "",
+        "DNS server that resolves the name of all nodes, such as 127.0.0.1:8600. Default: the operating system's."
+    );
+
+    public IEnumerable<Option> All => [_host, _basePort, _port, _advertise, _data, _peers, _dnsServer];
 
     /// <summary>Reads the data folder and the nodes' addresses.</summary>
     /// <param name="parsed">The command line.</param>
@@ -56,21 +77,69 @@ internal sealed class LocationOptionGroup
         }
 
         var host = CheckHost(parsed.GetValue(_host)!);
-        var (addresses, given) = ReadAddresses(parsed.GetValue(_peers)!, scheme, host, basePort, nodeCount, id);
-        if (
-            IsWildcard(host)
-            && addresses.Where(a => !given.ContainsKey(a.Key)).Select(a => a.Key).Order().ToList() is { Count: > 0 } unknown
-        )
+        var port = ReadPort(parsed) ?? basePort + id.Value;
+        var (given, seeds) = ReadPeers(parsed, scheme);
+        var advertised = ReadAdvertised(parsed, scheme);
+        if (advertised is not null)
+        {
+            given[id] = advertised;
+        }
+
+        var addresses = new Dictionary<NodeId, Uri>();
+        var location = new NodeLocation(id, nodeCount, host, port, parsed.GetValue(_data)!, addresses, given)
+        {
+            Seeds = seeds,
+            DnsServer = ReadDnsServer(parsed),
+            IsAdvertised = advertised is not null || seeds.Count > 0,
+        };
+
+        // Addresses of other nodes are not guessed if they come from discovery, or from the cluster that an advertised node joins.
+        var guessesOthers = seeds.Count == 0 && (advertised is null || id.Value <= nodeCount);
+        foreach (var node in location.Nodes.Where(n => n == id || guessesOthers || given.ContainsKey(n)))
+        {
+            // Use a numeric address instead of localhost, which could mean two addresses. A connection might try the wrong one first.
+            addresses[node] = given.GetValueOrDefault(node)
+                ?? new UriBuilder(scheme, host == "localhost" ? "127.0.0.1" : host, node == id ? port : basePort + node.Value).Uri;
+        }
+
+        if (IsWildcard(host) && addresses.Keys.Except(given.Keys).ToList() is { Count: > 0 } unknown)
         {
             throw new SettingsException(
                 $"\"{host}\" stands for all addresses of this machine, so the nodes' addresses are unknown. Add "
-                    + "--peers with the addresses of all nodes, such as "
-                    + $"{string.Join(',', unknown.Select(n => $"{n}={scheme}://10.0.0.{n.Value + 1}:{basePort + n.Value}"))}."
+                    + (
+                        seeds.Count > 0 || id.Value > nodeCount
+                            ? $"--advertise with the address of this node, such as {scheme}://10.0.0.1:{port}."
+                            : "--peers with the addresses of all nodes, such as "
+                                + $"{string.Join(',', unknown.Select(n => $"{n}={scheme}://10.0.0.{n.Value + 1}:{basePort + n.Value}"))}."
+                    )
             );
         }
 
-        return new(id, nodeCount, host, basePort, parsed.GetValue(_data)!, addresses, given);
+        return location;
     }
+
+    /// <summary>Whether <c>--peers</c> contains names at which nodes are discovered.</summary>
+    /// <exception cref="SettingsException">The option is invalid.</exception>
+    public bool HasSeeds(ParseResult parsed) => ReadPeers(parsed, Uri.UriSchemeHttp).Seeds.Count > 0;
+
+    /// <summary>Splits a list at its commas.</summary>
+    public static string[] Split(string list) => list.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
+
+    /// <summary>Parses a node's id; null if it is invalid.</summary>
+    public static NodeId? ParseId(string text) =>
+        int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var id) && id <= NodeLocation.NodeCountMax ? new(id) : null;
+
+    /// <summary>Parses a URL, a host with a port, or an SRV name; null if it is invalid.</summary>
+    /// <param name="text">The value.</param>
+    /// <param name="scheme">The URL scheme if the value has none.</param>
+    public static Uri? ParseSeed(string text, string scheme) =>
+        PeerDirectory.ParseAddress(text)
+        ?? (
+            PeerDirectory.ParseAddress($"{scheme}://{text}") is { AbsolutePath: "/" } seed
+            && (SeedResolver.IsService(seed) || text.EndsWith($":{seed.Port}", StringComparison.Ordinal))
+                ? seed
+                : null
+        );
 
     private static string CheckHost(string host) =>
         host == "localhost" || IPAddress.TryParse(host, out _)
@@ -82,56 +151,45 @@ internal sealed class LocationOptionGroup
     private static bool IsWildcard(string host) =>
         IPAddress.TryParse(host, out var address) && (address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any));
 
-    /// <summary>All addresses, and those that were specified in <c>--peers</c>.</summary>
-    private static (Dictionary<NodeId, Uri> All, Dictionary<NodeId, Uri> Given) ReadAddresses(
-        string peers,
-        string scheme,
-        string host,
-        int basePort,
-        int nodeCount,
-        NodeId self
-    )
-    {
-        // Use a numeric address instead of localhost, which could mean two addresses. A connection might otherwise try the wrong one
-        // first.
-        var name = host switch
-        {
-            "localhost" => "127.0.0.1",
-            _ when host.Contains(':', StringComparison.Ordinal) => $"[{host}]",
-            _ => host,
-        };
-        var addresses = Enumerable
-            .Range(0, nodeCount + 1)
-            .Append(self.Value)
-            .Distinct()
-            .ToDictionary(
-                i => new NodeId(i),
-                i => new Uri(string.Create(CultureInfo.InvariantCulture, $"{scheme}://{name}:{basePort + i}"))
-            );
-        var given = new Dictionary<NodeId, Uri>();
-        foreach (var part in peers.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries))
-        {
-            var pair = part.Split('=', 2);
-            if (
-                pair.Length != 2
-                || !int.TryParse(pair[0], NumberStyles.None, CultureInfo.InvariantCulture, out var node)
-                || node > NodeLocation.NodeCountMax
-                || PeerDirectory.ParseAddress(pair[1]) is not { } uri
-            )
-            {
-                throw new SettingsException(
-                    $"\"{part}\" in --peers is invalid; use a node id from 0 to {NodeLocation.NodeCountMax} and its address, "
-                        + "such as 1=http://127.0.0.1:8081."
-                );
-            }
+    private int? ReadPort(ParseResult parsed) =>
+        parsed.GetValue(_port) is not { Length: > 0 } text ? null
+        : ushort.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var port) && port > 0 ? port
+        : throw new SettingsException($"--port is \"{text}\"; it must be from 1 to {IPEndPoint.MaxPort}.");
 
-            given[new(node)] = uri;
-            if (addresses.ContainsKey(new(node)))
+    private Uri? ReadAdvertised(ParseResult parsed, string scheme) =>
+        parsed.GetValue(_advertise) is not { Length: > 0 } text ? null
+        : ParseSeed(text, scheme) is { } url && !SeedResolver.IsService(url) && !IsWildcard(url.IdnHost) ? url
+        : throw new SettingsException(
+            $"--advertise is \"{text}\"; it must be the address at which others reach this node, such as {scheme}://10.0.0.1:8080."
+        );
+
+    private IPEndPoint? ReadDnsServer(ParseResult parsed) =>
+        parsed.GetValue(_dnsServer) is not { Length: > 0 } text ? null
+        : IPEndPoint.TryParse(text, out var server) ? new(server.Address, server.Port == 0 ? DnsPort : server.Port)
+        : throw new SettingsException($"--dns-server is \"{text}\"; it must be an IP address, optionally with a port: 127.0.0.1:8600.");
+
+    /// <summary>The addresses with an id, and the seeds.</summary>
+    private (Dictionary<NodeId, Uri> Given, List<Uri> Seeds) ReadPeers(ParseResult parsed, string scheme)
+    {
+        var (given, seeds) = (new Dictionary<NodeId, Uri>(), new List<Uri>());
+        foreach (var part in Split(parsed.GetValue(_peers)!))
+        {
+            switch (part.Split('=', 2))
             {
-                addresses[new(node)] = uri;
+                case [var id, var address] when ParseId(id) is { } node && PeerDirectory.ParseAddress(address) is { } url:
+                    given[node] = url;
+                    break;
+                case [var name] when ParseSeed(name, scheme) is { } seed:
+                    seeds.Add(seed);
+                    break;
+                default:
+                    throw new SettingsException(
+                        $"\"{part}\" in --peers is invalid; use a node id from 0 to {NodeLocation.NodeCountMax} and its address, "
+                            + "such as 1=http://127.0.0.1:8081, or a DNS name of all nodes with their port, such as db.example.org:8080."
+                    );
             }
         }
 
-        return (addresses, given);
+        return (given, seeds);
     }
 }

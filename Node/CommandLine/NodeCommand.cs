@@ -52,7 +52,9 @@ internal static class NodeCommand
                     () =>
                     {
                         var (node, n) = (parsed.GetValue(id), parsed.GetValue(count));
-                        return node is < 1 or > NodeLocation.NodeCountMax
+
+                        // With discovery, all nodes can have the same command, as in a StatefulSet of Kubernetes.
+                        return node < (options.HasSeeds(parsed) ? 0 : 1) || node > NodeLocation.NodeCountMax
                             ? throw new SettingsException(
                                 $"The node's id is {node}; it must be from 1 to {NodeLocation.NodeCountMax}. (Node 0 is started "
                                     + $"with \"distdb master {n}\".)"

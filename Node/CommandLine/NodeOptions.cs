@@ -32,6 +32,9 @@ internal sealed class NodeOptions
         command.Add("Logging", _log.All);
     }
 
+    /// <inheritdoc cref="LocationOptionGroup.HasSeeds"/>
+    public bool HasSeeds(ParseResult parsed) => _location.HasSeeds(parsed);
+
     /// <param name="parsed">The command line.</param>
     /// <param name="id">The node.</param>
     /// <param name="nodeCount">The number of nodes, excluding node 0.</param>
@@ -46,6 +49,7 @@ internal sealed class NodeOptions
         replication = _replication.Apply(parsed, replication);
         replication = _history.Apply(parsed, replication) with { Archive = _backups.ReadArchive(parsed, location) };
         var join = _join.ReadAddresses(parsed, location);
+        var upstream = _join.ReadUpstream(parsed, id);
         var backups = _backups.ReadBackups(parsed);
         var (logFormat, logLevel) = (_log.ReadFormat(parsed), _log.ReadLevel(parsed));
 
@@ -56,6 +60,7 @@ internal sealed class NodeOptions
             Location = location,
             Join = join,
             IsReadReplica = _join.IsReadReplica(parsed),
+            Upstream = upstream,
             IsRebuilding = _join.IsRebuilding(parsed),
             Secrets = secrets,
             Tls = tls,

@@ -82,7 +82,7 @@ internal static class RecoverCommand
                 return 1;
             }
 
-            var initial = Membership.OfVoters(place.Addresses.Keys);
+            var initial = Membership.OfVoters(place.Nodes);
             var done = ClusterRecovery.Recover(folder, place.Addresses[place.Id].GetLeftPart(UriPartial.Authority), initial);
             output.WriteLine(
                 $"Node {place.Id} is now the only member and the master of the new cluster {done.NewClusterId}. Start it as before."
@@ -108,7 +108,7 @@ internal static class RecoverCommand
 
     private static void Describe(RecoverySummary found, NodeLocation place, TextWriter output)
     {
-        var others = (found.OldMembership ?? Membership.OfVoters(place.Addresses.Keys)).Members.Where(m => m.Id != found.Node).ToList();
+        var others = (found.OldMembership ?? Membership.OfVoters(place.Nodes)).Members.Where(m => m.Id != found.Node).ToList();
         output.WriteLine($"Node {found.Node} in {NodeFolder.PathOf(place.DataFolder, place.Id)}");
         output.WriteLine($"  cluster     {(found.OldClusterId is { } id ? id.ToString() : "unknown")}");
         output.WriteLine($"  log         ends at entry {found.LastIndex} of term {found.LastTerm}");

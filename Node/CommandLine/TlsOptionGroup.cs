@@ -52,7 +52,7 @@ internal sealed class TlsOptionGroup
         if (own.Scheme != scheme)
         {
             throw new SettingsException(
-                $"In --peers, the address of this node ({location.Id}) is {own.GetLeftPart(UriPartial.Authority)}, "
+                $"In --peers or --advertise, the address of this node ({location.Id}) is {own.GetLeftPart(UriPartial.Authority)}, "
                     + $"but {(files.Certificate is null ? "without --cert and --key" : "with a certificate")} it uses "
                     + $"{scheme}."
             );

@@ -3,7 +3,11 @@ namespace DistDb.Node.Commands;
 /// <summary>
 /// A write that SQL cannot express. It is replicated through the log like any other write, and every node executes it at the same position.
 /// </summary>
-public abstract record Operation;
+public abstract record Operation
+{
+    /// <summary>The <see cref="ProtocolVersion"/> that all members must support before this operation may be in the log.</summary>
+    public virtual int Protocol => ProtocolVersion.FirstNegotiable;
+}
 
 /// <summary>Transfers the master role.</summary>
 /// <param name="Node">The new master, which accepts schema changes from this entry on.</param>

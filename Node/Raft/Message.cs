@@ -70,7 +70,11 @@ public sealed record AppendEntriesAccepted(
     LogIndex MatchIndex,
     long ReadRound,
     bool MayVote
-) : Answer(From, To, Term, LogId);
+) : Answer(From, To, Term, LogId)
+{
+    /// <summary>Whether the sender gets its entries from another node, so that it needs only heartbeats.</summary>
+    public bool HasUpstream { get; init; }
+}
 
 /// <summary>
 /// The follower's log does not contain the entry before the sent ones, or cannot be compared at that position; or the follower needs a
@@ -111,3 +115,13 @@ public sealed record ReadIndexResponse(NodeId From, NodeId To, Term Term, long C
 
 /// <summary>The leader requests that a follower start an election immediately (thesis §3.10).</summary>
 public sealed record TimeoutNow(NodeId From, NodeId To, Term Term) : Message(From, To, Term);
+
+/// <summary>A learner requests the committed entries after <paramref name="CommitIndex"/>. The response comes when there are any.</summary>
+public sealed record Fetch(NodeId From, NodeId To, Term Term, LogIndex CommitIndex) : Message(From, To, Term);
+
+/// <summary>The response to <see cref="Fetch"/>.</summary>
+/// <param name="PrevLogIndex">The position before the first of <paramref name="Entries"/>.</param>
+/// <param name="PrevLogTerm">The term at that position in the sender's log.</param>
+/// <param name="Entries">Committed entries, in order, without gaps.</param>
+public sealed record FetchResponse(NodeId From, NodeId To, Term Term, LogIndex PrevLogIndex, Term PrevLogTerm, IReadOnlyList<Entry> Entries)
+    : Message(From, To, Term);

@@ -39,6 +39,9 @@ internal sealed class Progress(LogIndex nextIndex)
     /// <summary>Whether the follower may vote, according to its last response.</summary>
     public bool MayVote { get; private set; }
 
+    /// <summary>Whether the follower gets its entries from another node, according to its last response.</summary>
+    public bool HasUpstream { get; set; }
+
     /// <summary>The entry that removed the follower. It is the last entry that the follower receives.</summary>
     public LogIndex? RemovedAt { get; set; }
 
@@ -98,6 +101,7 @@ internal sealed class Progress(LogIndex nextIndex)
         _inflight.Clear();
         IsProbing = true;
         ProbeSent = false;
+        HasUpstream = false;
         if (prevLogIndex <= MatchIndex)
         {
             // The follower lacks entries that it confirmed before: its disk was replaced by an empty one, and it needs all entries again.

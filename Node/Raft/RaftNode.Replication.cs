@@ -165,6 +165,7 @@ public sealed partial class RaftNode
         var last = LastEntryFor(peer);
         while (
             !NeedsSnapshot(progress)
+            && !IsServedByUpstream(peer, progress)
             && progress.NextIndex <= last
             && (progress.IsProbing ? !progress.ProbeSent : progress.InflightCount < _options.InflightMessagesMax)
         )
@@ -181,7 +182,8 @@ public sealed partial class RaftNode
     private bool NeedsSnapshot(Progress progress) => progress.NextIndex <= _log.BaseIndex;
 
     /// <summary>Whether the follower can use a newer commit index now.</summary>
-    private bool LacksCommit(Progress progress) => !progress.IsProbing && !NeedsSnapshot(progress) && progress.CommitSent < CommitIndex;
+    private bool LacksCommit(NodeId peer, Progress progress) =>
+        !IsServedByUpstream(peer, progress) && !progress.IsProbing && !NeedsSnapshot(progress) && progress.CommitSent < CommitIndex;
 
     private void SendAppend(NodeId peer, Progress progress, IReadOnlyList<Entry> entries, bool wantsAnswer)
     {
@@ -221,7 +223,7 @@ public sealed partial class RaftNode
         // applied it. Learners receive the entries only now.
         foreach (var (peer, progress) in _progress)
         {
-            if (!SendEntries(peer, progress) && LacksCommit(progress))
+            if (!SendEntries(peer, progress) && LacksCommit(peer, progress))
             {
                 SendAppend(peer, progress, [], wantsAnswer: false);
             }
@@ -305,7 +307,7 @@ public sealed partial class RaftNode
 
     private void OnAppendEntries(AppendEntries m)
     {
-        if (FindDefect(m) is { } defect)
+        if (FindDefect(m.Term, m.PrevLogIndex, m.PrevLogTerm, m.Entries) is { } defect)
         {
             Refuse(m.From, defect);
             return;
@@ -336,7 +338,21 @@ public sealed partial class RaftNode
             return;
         }
 
-        foreach (var entry in m.Entries.Where(e => e.Index > CommitIndex))
+        Store(m.Entries);
+        CommitIndex = LogIndex.Max(CommitIndex, LogIndex.Min(m.LeaderCommit, lastNew));
+        CheckUpstream(m.LeaderCommit);
+        if (m.WantsAnswer)
+        {
+            // Entries from the upstream match too, as far as both nodes have committed them.
+            var match = HasUpstream ? LogIndex.Max(lastNew, LogIndex.Min(m.LeaderCommit, CommitIndex)) : lastNew;
+            _messages.Add(new AppendEntriesAccepted(Id, m.From, Term, _logId, match, m.ReadRound, MayVote) { HasUpstream = HasUpstream });
+        }
+    }
+
+    /// <summary>Adds entries whose predecessor is in the log, and removes those that conflict with them.</summary>
+    private void Store(IReadOnlyList<Entry> entries)
+    {
+        foreach (var entry in entries.Where(e => e.Index > CommitIndex))
         {
             var known = _log.TermAt(entry.Index);
             if (known is null)
@@ -350,20 +366,15 @@ public sealed partial class RaftNode
         }
 
         FollowMembership();
-        CommitIndex = LogIndex.Max(CommitIndex, LogIndex.Min(m.LeaderCommit, lastNew));
-        if (m.WantsAnswer)
-        {
-            _messages.Add(new AppendEntriesAccepted(Id, m.From, Term, _logId, lastNew, m.ReadRound, MayVote));
-        }
     }
 
     /// <summary>Why the entries are invalid in any log, as a clause; null if they are valid.</summary>
-    private static string? FindDefect(AppendEntries m)
+    private static string? FindDefect(Term senderTerm, LogIndex prevLogIndex, Term prevLogTerm, IReadOnlyList<Entry> entries)
     {
-        var (index, term) = (m.PrevLogIndex, m.PrevLogTerm);
-        foreach (var entry in m.Entries)
+        var (index, term) = (prevLogIndex, prevLogTerm);
+        foreach (var entry in entries)
         {
-            if (entry.Index != index.Next || entry.Term < term || entry.Term > m.Term)
+            if (entry.Index != index.Next || entry.Term < term || entry.Term > senderTerm)
             {
                 return $"it has entry {entry.Index} of term {entry.Term} after entry {index} of term {term}";
             }
@@ -400,6 +411,7 @@ public sealed partial class RaftNode
         var progress = ProgressOf(m);
         progress.Heard(m.MayVote);
         ConfirmReads(progress, m.ReadRound);
+        progress.HasUpstream = m.HasUpstream;
         if (progress.Accepted(m.MatchIndex))
         {
             AdvanceCommitIndex();
@@ -415,7 +427,7 @@ public sealed partial class RaftNode
             return;
         }
 
-        if (!SendEntries(m.From, progress) && LacksCommit(progress))
+        if (!SendEntries(m.From, progress) && LacksCommit(m.From, progress))
         {
             SendAppend(m.From, progress, [], wantsAnswer: false);
         }

@@ -132,6 +132,8 @@ public sealed partial class RaftNode
     {
         CheckNotBusy();
         _electionElapsed++;
+        _fetchElapsed++;
+        _stalledElapsed++;
         if (Role == Role.Leader)
         {
             TickLeader();
@@ -201,6 +203,12 @@ public sealed partial class RaftNode
             case ReadIndexResponse m:
                 _reads.Add(new(m.Context, m.Index));
                 break;
+            case Fetch m:
+                OnFetch(m);
+                break;
+            case FetchResponse m:
+                OnFetchResponse(m);
+                break;
             case TimeoutNow:
                 OnTimeoutNow();
                 break;
@@ -250,6 +258,8 @@ public sealed partial class RaftNode
         {
             AdvanceCommitIndex();
         }
+
+        AnswerFetches();
     }
 
     /// <summary>Rules for messages with a newer term (Raft §5.1, thesis §4.2.3, §9.6). False if the message must be ignored.</summary>

@@ -108,6 +108,9 @@ public sealed class ClusterNode : BackgroundService
 
     public NodeId? Leader => _replica.Raft.Leadership.Leader;
 
+    /// <summary>The node that currently sends this read replica its entries instead of the leader, or null.</summary>
+    public NodeId? Upstream => _replica.Raft.View.Upstream;
+
     public Role Role => _replica.Raft.Leadership.Role;
 
     public Term Term => _replica.Raft.Leadership.Term;
@@ -306,9 +309,13 @@ public sealed class ClusterNode : BackgroundService
     }
 
     /// <summary>
-    /// A member's base URL without a trailing slash, such as <c>http://127.0.0.1:8081</c>; empty if the node is not a member.
+    /// A member's base URL without a trailing slash, such as <c>http://127.0.0.1:8081</c>; empty if the node is not a member. A member
+    /// that was never discovered has a reserved name that does not resolve (RFC 2606), so clients treat it like any node that is down.
     /// </summary>
-    public string AddressOf(NodeId node) => _replica.Directory.AddressOf(node);
+    public string AddressOf(NodeId node) =>
+        _replica.Directory.AddressOf(node) is var address && (address.Length > 0 || Membership.Find(node) is null)
+            ? address
+            : $"{new Uri(AddressOf(Id)).Scheme}://undiscovered-{node}.invalid";
 
     /// <inheritdoc cref="RequestedVerification.RunAsync"/>
     public Task<VerifyAnswer> VerifyAsync(bool repairs, CancellationToken cancellationToken) =>

@@ -63,7 +63,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
             }
 
             // Consensus
-            var core = CreateCore(cluster.InitialMembership, isWithoutDatabases: replacement is not null);
+            var core = CreateCore(cluster, isWithoutDatabases: replacement is not null);
             Reports = new(transport);
             var preference = new LeaderPreference(Id, Health, Directory, Reports);
             Raft = new(core, Log, transport, options, preference, this);
@@ -98,7 +98,12 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
 
             // Writes
             var incarnation = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8));
-            Pending = new(Id, incarnation, options) { Forward = Forward, DescribeQuorum = Availability.DescribeQuorum };
+            Pending = new(Id, incarnation, options)
+            {
+                Forward = Forward,
+                DescribeQuorum = Availability.DescribeQuorum,
+                RefusalOf = Directory.RefusalOf,
+            };
             LeaderCalls = new(options, Forward);
             var clock = new EntryClock(Id, Directory, transport, options.TimeProvider);
             var retention = new LogRetention(_sender, Archiver, Log);
@@ -151,7 +156,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
             var manager = new MembershipManager(
                 Id,
                 Log.LogId,
-                cluster.AddressOf(Id),
+                cluster,
                 Raft,
                 transport,
                 Writes.Propose,
@@ -315,20 +320,23 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
     void IWriteEvents.TransactionAnswered(TransactionReply reply) => LeaderCalls.Answered(reply);
 
     /// <summary>Creates the Raft core with the state in the log.</summary>
-    /// <param name="initial">The members of a new cluster.</param>
+    /// <param name="cluster">The settings from the command line.</param>
     /// <param name="isWithoutDatabases">Whether the databases cannot be used, so that nothing counts as applied.</param>
-    private RaftNode CreateCore(Membership initial, bool isWithoutDatabases) =>
+    private RaftNode CreateCore(ClusterSettings cluster, bool isWithoutDatabases) =>
         new(
             Id,
             Log.LogId,
-            initial,
+            cluster.InitialMembership,
             Log.IsHeldBack,
             Log.HardState,
             Log,
             LogIndex.Max(isWithoutDatabases ? LogIndex.Zero : new(Databases.AppliedIndex), Log.BaseIndex),
             _options.Raft,
             new Random(RandomNumberGenerator.GetInt32(int.MaxValue))
-        );
+        )
+        {
+            Upstream = cluster.Upstream,
+        };
 
     private void Forward(NodeId leader, ForwardedWrite write)
     {

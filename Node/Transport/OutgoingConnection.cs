@@ -46,8 +46,11 @@ internal sealed class OutgoingConnection : IDisposable
     /// <summary>Sends a message, or adds it to the queue if others are being sent. Drops it if the queue is full.</summary>
     public void Send(PeerMessage message)
     {
-        _queue.Writer.TryWrite(message);
-        _ = SendQueuedAsync();
+        if (PeerMessageCodec.ForVersion(message, Peer.Protocol) is { } understood)
+        {
+            _queue.Writer.TryWrite(understood);
+            _ = SendQueuedAsync();
+        }
     }
 
     /// <summary>Waits until the connection fails or the other node closes it. The other node sends nothing over it.</summary>

@@ -11,7 +11,8 @@ namespace DistDb.Node.Transport;
 /// connect if it is authenticated and compatible, and is a peer, or belongs to the same cluster, or is joining, or if this node is joining.
 /// This node connects to peers at the addresses that the owner set. It connects to other nodes, the non-members, at the address that they
 /// reported, for as long as their own connection exists, so that it can respond to them. A joining node also connects to its hosts:
-/// addresses at which any member may run. The nodes that it finds there are non-members, too. Thread safe.
+/// addresses at which any member may run. The nodes that it finds there are non-members, too. Hosts from
+/// <see cref="PeerDiscovery"/> also show where missing peers are. An address that a peer advertises overrides the owner's. Thread safe.
 /// </summary>
 internal sealed partial class PeerDirectory(PeerTransportOptions options, ILogger logger)
 {
@@ -20,7 +21,8 @@ internal sealed partial class PeerDirectory(PeerTransportOptions options, ILogge
     private readonly LogThrottle _throttle = new(TimeProvider.System);
     private readonly ConcurrentDictionary<NodeId, PeerContact> _contacts = new();
     private readonly Dictionary<NodeId, IncomingLink> _incoming = [];
-    private readonly Dictionary<Uri, PeerLink> _hosts = [];
+    private readonly Dictionary<HostAddress, PeerLink> _hosts = [];
+    private readonly Dictionary<Uri, IReadOnlyList<HostAddress>> _discovered = [];
     private readonly Channel<PeerLink> _started = Channel.CreateUnbounded<PeerLink>();
     private FrozenDictionary<NodeId, PeerRecord> _peers = FrozenDictionary<NodeId, PeerRecord>.Empty;
     private FrozenDictionary<NodeId, ulong> _removed = FrozenDictionary<NodeId, ulong>.Empty;
@@ -50,6 +52,18 @@ internal sealed partial class PeerDirectory(PeerTransportOptions options, ILogge
         }
     }
 
+    /// <summary>Whether this node is joining, or is not connected to all peers.</summary>
+    public bool IsSearching
+    {
+        get
+        {
+            lock (_lock)
+            {
+                return _isJoining || _peers.Keys.Any(id => LinkTo(id) is not { IsConnected: true });
+            }
+        }
+    }
+
     /// <summary>
     /// The outgoing connection to a peer or non-member; null if there is none. Lock-free, because it is used for every message.
     /// </summary>
@@ -72,6 +86,16 @@ internal sealed partial class PeerDirectory(PeerTransportOptions options, ILogge
             _removed = removed.ToFrozenDictionary();
             _isJoining = isJoining;
             Update();
+        }
+    }
+
+    /// <summary>Sets the hosts that a seed stands for.</summary>
+    public void SetDiscovered(Uri seed, IReadOnlyList<HostAddress> hosts)
+    {
+        lock (_lock)
+        {
+            _discovered[seed] = hosts;
+            UpdateHosts();
         }
     }
 
@@ -139,6 +163,12 @@ internal sealed partial class PeerDirectory(PeerTransportOptions options, ILogge
     /// <exception cref="PeerRefusedException">It is not the expected node, or is incompatible with this one.</exception>
     public bool Meet(PeerIdentity self, PeerLink link, PeerIdentity identity)
     {
+        if (link.IsToHost && options.Seeds.Count > 0 && (identity.Node, identity.Incarnation) == (self.Node, self.Incarnation))
+        {
+            // Seeds include this node itself.
+            return false;
+        }
+
         if (PeerIdentity.Incompatibility(self, identity) is { } reason)
         {
             throw new PeerRefusedException(reason);
@@ -150,7 +180,7 @@ internal sealed partial class PeerDirectory(PeerTransportOptions options, ILogge
             if (met != link.Peer)
             {
                 throw new PeerRefusedException(
-                    $"{link.Authority} is the address of node {met}, not of node {link.Peer}; check the addresses"
+                    $"{link.Address} is the address of node {met}, not of node {link.Peer}; check the addresses"
                 );
             }
 
@@ -166,6 +196,12 @@ internal sealed partial class PeerDirectory(PeerTransportOptions options, ILogge
         lock (_lock)
         {
             var other = _links.GetValueOrDefault(met);
+            if (_peers.ContainsKey(met) && other is not { IsConnected: true })
+            {
+                ContactOf(met).Identity = identity;
+                Update();
+            }
+
             if (!_isJoining || _peers.ContainsKey(met) || (other is not null && other != link && other.IsConnected))
             {
                 return false;
@@ -248,10 +284,10 @@ internal sealed partial class PeerDirectory(PeerTransportOptions options, ILogge
     private AdmissionResult? TakenPlace(PeerIdentity other) =>
         _peers.TryGetValue(new(other.Node), out var known)
         && known.LogId != other.LogId
-        && _links.GetValueOrDefault(new(other.Node))?.Identity is { } member
+        && _links.GetValueOrDefault(new(other.Node)) is { Identity: { } member, Address.Url: var address }
         && member.LogId == known.LogId
             ? AdmissionResult.Refused(
-                $"another process runs as node {other.Node} at {known.Address.GetLeftPart(UriPartial.Authority)} "
+                $"another process runs as node {other.Node} at {address.GetLeftPart(UriPartial.Authority)} "
                     + "with the log known to the cluster; start this node with another id, or stop the other process "
                     + "first to replace it"
             )
@@ -285,11 +321,16 @@ internal sealed partial class PeerDirectory(PeerTransportOptions options, ILogge
             : AdmissionResult.Welcome;
     }
 
-    /// <summary>The address to connect to; null if the node is neither a peer nor a non-member.</summary>
-    private Uri? AddressOf(NodeId id) =>
-        _peers.TryGetValue(id, out var peer) ? peer.Address
-        : _incoming.TryGetValue(id, out var link) ? ParseAddress(link.Identity.Address)
-        : null;
+    /// <summary>The address to connect to; null if it is unknown, or the node is neither a peer nor a non-member.</summary>
+    private Uri? AddressOf(NodeId id)
+    {
+        if (!_peers.TryGetValue(id, out var peer))
+        {
+            return _incoming.TryGetValue(id, out var link) ? ParseAddress(link.Identity.Address) : null;
+        }
+
+        return ContactOf(id).Identity is { } met && (met.IsAdvertised || peer.Address is null) ? ParseAddress(met.Address) : peer.Address;
+    }
 
     /// <summary>Closes connections that are no longer needed, and starts missing ones.</summary>
     private void Update()
@@ -303,7 +344,7 @@ internal sealed partial class PeerDirectory(PeerTransportOptions options, ILogge
         var links = new Dictionary<NodeId, PeerLink>();
         foreach (var (id, link) in _links)
         {
-            if (link.IsToHost ? _isJoining && !_peers.ContainsKey(id) : AddressOf(id) == link.Address)
+            if (link.IsToHost ? _isJoining && !_peers.ContainsKey(id) : AddressOf(id) == link.Address.Url)
             {
                 links.Add(id, link);
             }
@@ -315,7 +356,10 @@ internal sealed partial class PeerDirectory(PeerTransportOptions options, ILogge
 
         foreach (var id in _peers.Keys.Concat(_incoming.Keys).Where(id => !links.ContainsKey(id)).ToHashSet())
         {
-            links.Add(id, Start(id, AddressOf(id)!));
+            if (AddressOf(id) is { } address)
+            {
+                links.Add(id, Start(id, new(address)));
+            }
         }
 
         _links = links.ToFrozenDictionary();
@@ -324,28 +368,27 @@ internal sealed partial class PeerDirectory(PeerTransportOptions options, ILogge
 
     private void UpdateHosts()
     {
+        HashSet<HostAddress> wanted =
+        [
+            .. _discovered.Values.SelectMany(hosts => hosts),
+            .. _isJoining ? options.Hosts.Select(url => new HostAddress(url)) : [],
+        ];
         foreach (var (address, link) in _hosts.ToList())
         {
-            if (!_isJoining || link.IsEnded)
+            if (!wanted.Contains(address) || link.IsEnded)
             {
                 _hosts.Remove(address);
                 link.End();
             }
         }
 
-        if (_isJoining)
+        foreach (var address in wanted.Where(a => !_hosts.ContainsKey(a)))
         {
-            foreach (var address in options.Hosts)
-            {
-                if (!_hosts.ContainsKey(address))
-                {
-                    _hosts.Add(address, Start(null, address));
-                }
-            }
+            _hosts.Add(address, Start(null, address));
         }
     }
 
-    private PeerLink Start(NodeId? peer, Uri address)
+    private PeerLink Start(NodeId? peer, HostAddress address)
     {
         var link = new PeerLink(peer, address, options, this, _logger);
         _started.Writer.TryWrite(link);

@@ -8,7 +8,7 @@ namespace DistDb.Node.Transport;
 /// authenticates all later messages. The dialer proves it first, and a node sends its identity only after the other's proof, so a client
 /// without the secret receives only random bytes. Both nodes contribute a new nonce, which prevents replay attacks. Performs no I/O.
 /// <code>
-/// dialer   -> hello          magic "DDBP", protocol version, nonce: 32 bytes
+/// dialer   -> hello          magic "DDBP", its oldest protocol version, nonce: 32 bytes
 /// acceptor -> challenge      nonce: 32 bytes
 /// dialer   -> response       proof
 /// acceptor -> introduction   identity, proof
@@ -22,9 +22,6 @@ namespace DistDb.Node.Transport;
 /// <param name="secret">The cluster secret.</param>
 public sealed class PeerHandshake(byte[] secret)
 {
-    /// <summary>The version of the handshake and of <see cref="PeerMessageCodec"/>. Both sides must use the same.</summary>
-    public const int ProtocolVersion = 10;
-
     /// <summary>The reason for rejecting a node with a different secret.</summary>
     internal const string OtherSecret = "the peer has a different cluster secret; use the same secret on all nodes";
 
@@ -50,14 +47,14 @@ public sealed class PeerHandshake(byte[] secret)
     {
         var hello = new WireWriter();
         hello.WriteRaw(_magic);
-        hello.WriteSigned(ProtocolVersion);
+        hello.WriteSigned(ProtocolVersion.Oldest);
         hello.WriteRaw(RandomNumberGenerator.GetBytes(NonceBytes));
         _messages.WriteBytes(hello.Written.Span);
         return hello.ToArray();
     }
 
     /// <summary>Acceptor: responds to the hello.</summary>
-    /// <exception cref="PeerRefusedException">The message is not a hello of this version.</exception>
+    /// <exception cref="PeerRefusedException">The message is not a hello of a supported version.</exception>
     public byte[] CreateChallenge(ReadOnlySpan<byte> hello)
     {
         CheckHello(hello);
@@ -130,6 +127,11 @@ public sealed class PeerHandshake(byte[] secret)
     /// <summary>The session key, known only to the two nodes. Available after the verdict.</summary>
     public byte[] DeriveSessionKey() => Derive("session");
 
+    /// <summary>The reason for rejecting a node that is too old or too new.</summary>
+    internal static string OtherVersion(int version) =>
+        $"the peer uses protocol version {version}, this node version {ProtocolVersion.Current}; run the same version on all nodes, "
+        + "or two consecutive releases during an upgrade";
+
     private static void CheckHello(ReadOnlySpan<byte> hello)
     {
         if (!hello.StartsWith(_magic))
@@ -141,11 +143,9 @@ public sealed class PeerHandshake(byte[] secret)
         {
             // In other versions, the data after the version number may have any format.
             var reader = new WireReader(hello[_magic.Length..]);
-            if (reader.ReadInt32() is not ProtocolVersion and var version)
+            if (reader.ReadInt32() is (< ProtocolVersion.FirstNegotiable or > ProtocolVersion.Current) and var version)
             {
-                throw new PeerRefusedException(
-                    $"the peer uses protocol version {version}, this node version {ProtocolVersion}; run the same version on all nodes"
-                );
+                throw new PeerRefusedException(OtherVersion(version));
             }
 
             reader.ReadRaw(NonceBytes);

@@ -19,6 +19,9 @@ public sealed record PeerIdentity
     /// <summary>The node's URL, such as <c>http://127.0.0.1:8081</c>.</summary>
     public required string Address { get; init; }
 
+    /// <summary>Whether <see cref="Address"/> overrides the address that other nodes know, so that they follow the node if it moves.</summary>
+    public bool IsAdvertised { get; init; }
+
     /// <summary>Whether it wants to join an existing cluster.</summary>
     public required bool IsJoining { get; init; }
 
@@ -55,6 +58,9 @@ public sealed record PeerIdentity
     /// <summary>Identifies the process: a random number generated when it starts, as in <see cref="WriteId.Incarnation"/>.</summary>
     public ulong Incarnation { get; init; }
 
+    /// <summary>The newest <see cref="ProtocolVersion"/> that it supports.</summary>
+    public int Protocol { get; init; } = ProtocolVersion.Current;
+
     /// <summary>The version of distdb, for messages.</summary>
     public required string Version { get; init; }
 
@@ -68,6 +74,11 @@ public sealed record PeerIdentity
             return other.LogId == self.LogId
                 ? $"the peer is this node ({self.Node}) itself, or uses a copy of its data folder; check the addresses"
                 : $"the peer also has the id {other.Node}; each node needs a unique id";
+        }
+
+        if (other.Protocol < ProtocolVersion.Oldest)
+        {
+            return PeerHandshake.OtherVersion(other.Protocol);
         }
 
         if (other.ClusterSize != self.ClusterSize && !(self.HasHistory || other.HasHistory || self.IsJoining || other.IsJoining))
@@ -130,6 +141,10 @@ public sealed record PeerIdentity
         writer.WriteSigned(ClockMs);
         writer.WriteBool(IsReadReplica);
         writer.WriteText(Extensions);
+
+        // New fields go to the end, where older versions ignore them.
+        writer.WriteSigned(Protocol);
+        writer.WriteBool(IsAdvertised);
     }
 
     private static string[] ReadList(ref WireReader reader)
@@ -161,6 +176,8 @@ public sealed record PeerIdentity
             ClockMs = reader.ReadSigned(),
             IsReadReplica = reader.ReadBool(),
             Extensions = reader.ReadText(),
+            Protocol = reader.AtEnd ? ProtocolVersion.FirstNegotiable : reader.ReadInt32(),
+            IsAdvertised = !reader.AtEnd && reader.ReadBool(),
             ReadAtMs = Environment.TickCount64,
         };
 }

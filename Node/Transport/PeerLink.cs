@@ -34,11 +34,11 @@ internal sealed partial class PeerLink
     private bool _hasTlsAfterAll;
 
     /// <param name="peer">The expected node; null for a host, where any member may run.</param>
-    /// <param name="address">The base URL.</param>
+    /// <param name="address">Where to connect.</param>
     /// <param name="options">Timeouts and limits.</param>
     /// <param name="directory">Checks the identity of the other node, and receives the events of this connection.</param>
     /// <param name="logger">Logs connections and failures.</param>
-    public PeerLink(NodeId? peer, Uri address, PeerTransportOptions options, PeerDirectory directory, ILogger logger)
+    public PeerLink(NodeId? peer, HostAddress address, PeerTransportOptions options, PeerDirectory directory, ILogger logger)
     {
         Peer = peer;
         Address = address;
@@ -50,10 +50,8 @@ internal sealed partial class PeerLink
     /// <summary>The expected node; null for a host.</summary>
     public NodeId? Peer { get; }
 
-    /// <summary>The base URL to connect to.</summary>
-    public Uri Address { get; }
-
-    public string Authority => Address.Authority;
+    /// <summary>Where to connect.</summary>
+    public HostAddress Address { get; }
 
     /// <summary>Whether any node may run at the address.</summary>
     public bool IsToHost => Peer is null;
@@ -187,7 +185,7 @@ internal sealed partial class PeerLink
         try
         {
             TcpOptions.ConfigureLink(socket);
-            await socket.ConnectAsync(Address.IdnHost, Address.Port, timeout.Token).ConfigureAwait(false);
+            await socket.ConnectAsync(Address.Ip?.ToString() ?? Address.Url.IdnHost, Address.Url.Port, timeout.Token).ConfigureAwait(false);
             stream = await OpenStreamAsync(socket, timeout.Token).ConfigureAwait(false);
             if (await AuthenticateAsync(stream, timeout.Token).ConfigureAwait(false) is { } handshake)
             {
@@ -209,7 +207,7 @@ internal sealed partial class PeerLink
     /// <summary>Agrees with the other node whether to use TLS, and begins it.</summary>
     private async Task<Stream> OpenStreamAsync(Socket socket, CancellationToken cancellationToken)
     {
-        var usesTls = _hasTlsAfterAll || Address.Scheme == Uri.UriSchemeHttps;
+        var usesTls = _hasTlsAfterAll || Address.Url.Scheme == Uri.UriSchemeHttps;
         var plain = new NetworkStream(socket, ownsSocket: true);
         var mode = new byte[] { usesTls ? PeerFrames.TlsGreeting : PeerFrames.PlainGreeting };
         await plain.WriteAsync(mode, cancellationToken).ConfigureAwait(false);
@@ -241,7 +239,7 @@ internal sealed partial class PeerLink
 
         var tls = new SslStream(plain);
         var options = _options.CreateTlsOptions();
-        options.TargetHost = Address.IdnHost;
+        options.TargetHost = Address.Url.IdnHost;
         await tls.AuthenticateAsClientAsync(options, cancellationToken).ConfigureAwait(false);
         return tls;
     }
@@ -293,7 +291,7 @@ internal sealed partial class PeerLink
         // Discard a reconnect request from before this connection. It must not shorten the delay after the next failure.
         _ = _knocks.Reader.TryRead(out _);
         _directory.Reached(this);
-        LogConnected(peer, Authority);
+        LogConnected(peer, Address);
         var closed = connection.WaitForCloseAsync(over.Token);
         var silent = WaitForSilenceAsync(_directory.ContactOf(peer), over.Token);
         try
@@ -350,13 +348,13 @@ internal sealed partial class PeerLink
         if (_loggedProblem != problem && !IsEnded)
         {
             _loggedProblem = problem;
-            LogProblem(Peer is { } peer ? $"node {peer}" : "a node", Authority, problem);
+            LogProblem(Peer is { } peer ? $"node {peer}" : "a node", Address, problem);
         }
     }
 
     [LoggerMessage(EventId = 301, Level = LogLevel.Information, Message = "Connected to node {Peer} at {Address}.")]
-    private partial void LogConnected(NodeId peer, string address);
+    private partial void LogConnected(NodeId peer, HostAddress address);
 
     [LoggerMessage(EventId = 302, Level = LogLevel.Warning, Message = "Cannot connect to {Peer} at {Address}: {Problem}. Retrying.")]
-    private partial void LogProblem(string peer, string address, string problem);
+    private partial void LogProblem(string peer, HostAddress address, string problem);
 }

@@ -19,6 +19,9 @@ namespace DistDb.Node.Transport;
 ///  9 ReadIndexResponse      term context index
 /// 10 TimeoutNow             term
 /// 11 InstallSnapshot        term base-index base-term read-round
+/// 12 AppendEntriesAccepted  as 6, from a node that has an upstream
+/// 13 Fetch                  term commit-index
+/// 14 FetchResponse          term prev-index prev-term count count x (term kind:byte data:bytes)
 /// 20 ForwardedWrite         term oldest-pending remaining-ms result-bytes-max command
 ///                           trace:bytes (empty, or trace-id:16 span-id:8 flags:1)
 /// 21 WriteRefused           write-id term failure
@@ -42,12 +45,21 @@ namespace DistDb.Node.Transport;
 ///    failure                code:byte detail flags:byte (1 SQLite code, 2 statement, 4 result bytes)
 ///                           [SQLite code] [statement] [result bytes]
 /// </code>
-/// Any change of this format needs a new <see cref="PeerHandshake.ProtocolVersion"/>.
+/// A kind never changes. A new kind needs a new <see cref="ProtocolVersion"/>, and a case in <see cref="ForVersion"/>.
 /// </summary>
 public static class PeerMessageCodec
 {
     /// <summary>The size of an encoded W3C trace context, in bytes.</summary>
     private const int TraceBytes = 25;
+
+    /// <summary>The form of a message that a node with this <see cref="ProtocolVersion"/> understands; null if there is none.</summary>
+    public static PeerMessage? ForVersion(PeerMessage message, int version) =>
+        (version, (message as RaftPeerMessage)?.Message) switch
+        {
+            (< ProtocolVersion.Upstreams, Fetch or FetchResponse) => null,
+            (< ProtocolVersion.Upstreams, AppendEntriesAccepted m) => new RaftPeerMessage(m with { HasUpstream = false }),
+            _ => message,
+        };
 
     public static void Write(WireWriter writer, PeerMessage message)
     {
@@ -354,17 +366,10 @@ public static class PeerMessageCodec
                 writer.WriteSigned(m.LeaderCommit.Value);
                 writer.WriteSigned(m.ReadRound);
                 writer.WriteBool(m.WantsAnswer);
-                writer.WriteUnsigned((ulong)m.Entries.Count);
-                foreach (var entry in m.Entries)
-                {
-                    writer.WriteSigned(entry.Term.Value);
-                    writer.WriteByte((byte)entry.Kind);
-                    writer.WriteBytes(entry.Data.Span);
-                }
-
+                WriteEntries(writer, m.Entries);
                 break;
             case AppendEntriesAccepted m:
-                Begin(6);
+                Begin(m.HasUpstream ? (byte)12 : (byte)6);
                 writer.WriteSigned(m.MatchIndex.Value);
                 writer.WriteSigned(m.ReadRound);
                 writer.WriteBool(m.MayVote);
@@ -389,6 +394,16 @@ public static class PeerMessageCodec
             case TimeoutNow:
                 Begin(10);
                 break;
+            case Fetch m:
+                Begin(13);
+                writer.WriteSigned(m.CommitIndex.Value);
+                break;
+            case FetchResponse m:
+                Begin(14);
+                writer.WriteSigned(m.PrevLogIndex.Value);
+                writer.WriteSigned(m.PrevLogTerm.Value);
+                WriteEntries(writer, m.Entries);
+                break;
             case InstallSnapshot m:
                 Begin(11);
                 writer.WriteSigned(m.BaseIndex.Value);
@@ -405,7 +420,7 @@ public static class PeerMessageCodec
         var kind = reader.ReadByte();
         switch (kind)
         {
-            case <= 11:
+            case <= 14:
                 var term = new Term(reader.ReadSigned());
                 return new RaftPeerMessage(ReadRaft(kind, ref reader, from, to, term));
             case 20:
@@ -490,7 +505,7 @@ public static class PeerMessageCodec
                 new(reader.ReadSigned())
             ),
             5 => ReadAppendEntries(ref reader, from, to, term),
-            6 => new AppendEntriesAccepted(
+            6 or 12 => new AppendEntriesAccepted(
                 from,
                 to,
                 term,
@@ -498,7 +513,10 @@ public static class PeerMessageCodec
                 ReadIndex(ref reader),
                 reader.ReadSigned(),
                 reader.ReadBool()
-            ),
+            )
+            {
+                HasUpstream = kind == 12,
+            },
             7 => new AppendEntriesRejected(
                 from,
                 to,
@@ -514,6 +532,8 @@ public static class PeerMessageCodec
             9 => new ReadIndexResponse(from, to, term, reader.ReadSigned(), ReadIndex(ref reader)),
             10 => new TimeoutNow(from, to, term),
             11 => new InstallSnapshot(from, to, term, ReadIndex(ref reader), new(reader.ReadSigned()), reader.ReadSigned()),
+            13 => new Fetch(from, to, term, ReadIndex(ref reader)),
+            14 => ReadFetchResponse(ref reader, from, to, term),
             _ => throw new InvalidDataException($"Unknown Raft message kind {kind}."),
         };
 
@@ -524,13 +544,35 @@ public static class PeerMessageCodec
         var commit = ReadIndex(ref reader);
         var readRound = reader.ReadSigned();
         var wantsAnswer = reader.ReadBool();
+        return new(from, to, term, prevLogIndex, prevLogTerm, ReadEntries(ref reader, prevLogIndex), commit, readRound, wantsAnswer);
+    }
+
+    private static FetchResponse ReadFetchResponse(ref WireReader reader, NodeId from, NodeId to, Term term)
+    {
+        var prevLogIndex = ReadIndex(ref reader);
+        return new(from, to, term, prevLogIndex, new(reader.ReadSigned()), ReadEntries(ref reader, prevLogIndex));
+    }
+
+    private static void WriteEntries(WireWriter writer, IReadOnlyList<Entry> entries)
+    {
+        writer.WriteUnsigned((ulong)entries.Count);
+        foreach (var entry in entries)
+        {
+            writer.WriteSigned(entry.Term.Value);
+            writer.WriteByte((byte)entry.Kind);
+            writer.WriteBytes(entry.Data.Span);
+        }
+    }
+
+    private static Entry[] ReadEntries(ref WireReader reader, LogIndex prevLogIndex)
+    {
         var entries = new Entry[reader.ReadCount()];
         for (var i = 0; i < entries.Length; i++)
         {
             entries[i] = new(prevLogIndex + i + 1, new(reader.ReadSigned()), (EntryKind)reader.ReadByte(), reader.ReadBytes());
         }
 
-        return new(from, to, term, prevLogIndex, prevLogTerm, entries, commit, readRound, wantsAnswer);
+        return entries;
     }
 
     private static LogIndex ReadIndex(ref WireReader reader) => new(reader.ReadSigned());

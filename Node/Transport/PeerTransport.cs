@@ -78,13 +78,19 @@ public sealed partial class PeerTransport : BackgroundService, IPeerTransport
     {
         try
         {
-            await Parallel
-                .ForEachAsync(
-                    _directory.Started.ReadAllAsync(stoppingToken),
-                    new ParallelOptions { MaxDegreeOfParallelism = int.MaxValue, CancellationToken = stoppingToken },
-                    async (link, cancellationToken) => await link.RunAsync(cancellationToken).ConfigureAwait(false)
-                )
-                .ConfigureAwait(false);
+            var links = Parallel.ForEachAsync(
+                _directory.Started.ReadAllAsync(stoppingToken),
+                new ParallelOptions { MaxDegreeOfParallelism = int.MaxValue, CancellationToken = stoppingToken },
+                async (link, cancellationToken) => await link.RunAsync(cancellationToken).ConfigureAwait(false)
+            );
+            await foreach (
+                var ended in Task.WhenEach(links, new PeerDiscovery(_options, _directory, _logger).RunAsync(stoppingToken))
+                    .ConfigureAwait(false)
+            )
+            {
+                // A failure stops the node immediately. A normal stop waits until the links are closed.
+                await (ended.IsCanceled ? links : ended).ConfigureAwait(false);
+            }
         }
         catch (OperationCanceledException) when (stoppingToken.IsCancellationRequested)
         {

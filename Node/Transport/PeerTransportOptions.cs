@@ -1,3 +1,4 @@
+using System.Net;
 using System.Net.Security;
 using DistDb.Node.Raft;
 using DistDb.Node.Tls;
@@ -18,6 +19,12 @@ public sealed record PeerTransportOptions
     /// joining.
     /// </summary>
     public IReadOnlyList<Uri> Hosts { get; init; } = [];
+
+    /// <summary>Where to look for nodes while joining or while a peer cannot be reached; see <see cref="SeedResolver"/>.</summary>
+    public IReadOnlyList<Uri> Seeds { get; init; } = [];
+
+    /// <summary>The DNS server for <see cref="Seeds"/>; null for the operating system's.</summary>
+    public IPEndPoint? DnsServer { get; init; }
 
     /// <summary>
     /// Creates the TLS options for a peer whose URL begins with <c>https://</c>. Called for each connection. Default: trust the root

@@ -33,6 +33,7 @@ internal sealed class TestNode
     /// <param name="initial">Initial configuration, if it does not only contain voters.</param>
     /// <param name="isHeldBack">Whether the log is new and must not vote yet.</param>
     /// <param name="entries">Entries on disk, if their terms are not sufficient.</param>
+    /// <param name="upstream">The node from which it fetches entries as a learner.</param>
     public TestNode(
         int voterCount = 3,
         long term = 0,
@@ -44,13 +45,17 @@ internal sealed class TestNode
         int seed = 1,
         Membership? initial = null,
         bool isHeldBack = false,
-        Entry[]? entries = null
+        Entry[]? entries = null,
+        NodeId? upstream = null
     )
     {
         Disk.InstallBase(new(logBase.Index), new(logBase.Term));
         Disk.Write(new HardState(new(term), votedFor), entries ?? Entries(logBase.Index + 1, log ?? []));
         initial ??= Membership.OfVoters(Enumerable.Range(0, voterCount).Select(i => new NodeId(i)));
-        Raft = new(Me, MyLog, initial, isHeldBack, Disk.HardState, Disk, new(commit), options ?? DefaultOptions, new(seed));
+        Raft = new(Me, MyLog, initial, isHeldBack, Disk.HardState, Disk, new(commit), options ?? DefaultOptions, new(seed))
+        {
+            Upstream = upstream,
+        };
     }
 
     public RaftNode Raft { get; }

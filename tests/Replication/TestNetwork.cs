@@ -68,7 +68,7 @@ internal sealed class TestNetwork : IDisposable
     {
         lock (_lock)
         {
-            return _endpoints[from].Peers.GetValueOrDefault(new(to))?.Address.GetLeftPart(UriPartial.Authority);
+            return _endpoints[from].Peers.GetValueOrDefault(new(to))?.Address?.GetLeftPart(UriPartial.Authority);
         }
     }
 

@@ -123,7 +123,7 @@ internal sealed class SimulatedManager(
                 && IsAtHand(follower)
                 && IsSaidBy(met.LogId, follower)
                 && follower.MatchIndex >= core.CommitIndex
-                && random.Next(3) > 0
+                && (core.Upstream is null || network.IsHealthy ? random.Next(3) > 0 : random.Next(100) == 0)
             )
             {
                 return next.With(member with { IsVoter = true });

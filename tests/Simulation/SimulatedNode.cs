@@ -127,7 +127,10 @@ internal sealed class SimulatedNode(
         _manager = parameters.ChangesMembers ? new(this, _initial, random, trace, checker, network, sabotage) : null;
         trace.Add("start", id, number: Applied.Value);
         var commit = sabotage == Sabotage.RestartCommitsAll ? Disk.LastIndex : Applied;
-        Core = new(id, ShownLogId, _initial, isHeldBack, Disk.HardState, Disk, commit, parameters.Options, new(random.Next()));
+        Core = new(id, ShownLogId, _initial, isHeldBack, Disk.HardState, Disk, commit, parameters.Options, new(random.Next()))
+        {
+            Upstream = parameters.HasUpstreams ? new((id.Value + random.Next(1, cluster.Count)) % cluster.Count) : null,
+        };
         _commitHandedOut = commit;
         checker.OnStart(this);
         PlanTick(random.NextInt64(SimulationParameters.TickLengthMin, SimulationParameters.TickLengthMax + 1), Life);

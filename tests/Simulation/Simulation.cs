@@ -17,6 +17,9 @@ internal sealed class Simulation
     /// <summary>In every simulation whose seed is a multiple of this, content is damaged.</summary>
     private const int DamagedContentEvery = 5;
 
+    // In one of this many simulations, learners fetch entries from other nodes.
+    private const int UpstreamsEvery = 5;
+
     // The numbers of the requests in the final phase start here.
     private const long FinalBase = 1_000_000_000;
 
@@ -51,6 +54,10 @@ internal sealed class Simulation
         else if (seed % DamagedContentEvery == 0)
         {
             _parameters = _parameters.ForDamagedContent();
+        }
+        else if (seed % UpstreamsEvery == UpstreamsEvery - 1)
+        {
+            _parameters = _parameters.ForUpstreams();
         }
 
         _trace = new(_clock, all);

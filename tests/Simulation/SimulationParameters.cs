@@ -19,6 +19,9 @@ internal sealed record SimulationParameters
     /// </summary>
     public bool VerifiesContent { get; private init; }
 
+    /// <summary>Whether learners fetch entries from random nodes, also in circles, and remain learners for longer.</summary>
+    public bool HasUpstreams { get; private init; }
+
     /// <summary>Whether nodes start with a new log that must not vote yet.</summary>
     public required bool BeginsHeldBack { get; init; }
 
@@ -137,6 +140,9 @@ internal sealed record SimulationParameters
     /// The same parameters with a fixed membership, and with term gaps so large that no term is reused after a vote is lost.
     /// </summary>
     public SimulationParameters ForRevertingDisks() => WithFixedMembers() with { Options = Options with { TermGapMax = int.MaxValue } };
+
+    /// <summary>The same parameters with more learners, which have upstreams.</summary>
+    public SimulationParameters ForUpstreams() => this with { HasUpstreams = true, ChangesMembers = true, SpareCount = 2 };
 
     private SimulationParameters WithFixedMembers() => this with { SpareCount = 0, ChangesMembers = false, BeginsHeldBack = false };
 

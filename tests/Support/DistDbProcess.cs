@@ -69,11 +69,11 @@ internal sealed class DistDbProcess : IDisposable
         string workingFolder,
         IReadOnlyDictionary<string, string> environment,
         params IEnumerable<string> arguments
-    ) => Start(workingFolder, environment, Executable, arguments);
+    ) => StartProgram(workingFolder, environment, Executable, arguments);
 
     /// <summary>Starts a process with a maximum file size, to simulate a full disk.</summary>
     public static DistDbProcess StartOnSmallDisk(string workingFolder, int fileKiBMax, params IEnumerable<string> arguments) =>
-        Start(
+        StartProgram(
             workingFolder,
             new Dictionary<string, string>
             {
@@ -97,7 +97,8 @@ internal sealed class DistDbProcess : IDisposable
         return 1024 * long.Parse(line.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries)[1], CultureInfo.InvariantCulture);
     }
 
-    private static DistDbProcess Start(
+    /// <summary>Starts another program than the executable under test.</summary>
+    public static DistDbProcess StartProgram(
         string workingFolder,
         IReadOnlyDictionary<string, string> environment,
         string program,

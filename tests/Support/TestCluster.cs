@@ -115,18 +115,28 @@ internal sealed class TestCluster : IAsyncDisposable
         }
     }
 
+    /// <summary>Creates a cluster without nodes, and with one free port.</summary>
+    public static TestCluster CreateEmpty() => new(Directory.CreateTempSubdirectory("distdb-cluster-"), FreePorts.Find(1), []);
+
     /// <summary>Adds a node with a new port, without starting it.</summary>
     /// <param name="id">An ID that no current node has.</param>
     /// <param name="options">Additional arguments, such as <c>--join</c>.</param>
     public TestNode Add(int id, params IEnumerable<string> options)
     {
         var first = FreePorts.Find(1);
+        return Add(id, new($"http://127.0.0.1:{first}"), trust: null, ["--base-port", $"{first - id}", .. options]);
+    }
+
+    /// <summary>Adds a node whose options make it listen at <paramref name="address"/>, without starting it.</summary>
+    public TestNode Add(int id, Uri address, CertificateTrust? trust, IEnumerable<string> options)
+    {
         var node = new TestNode(
             id,
-            new(string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{first}")),
+            address,
             _folder.FullName,
-            ["node", $"{id}", "2", "--base-port", $"{first - id}", "--data", _folder.FullName, .. options],
-            new Dictionary<string, string>()
+            ["node", $"{id}", "2", "--data", _folder.FullName, .. options],
+            new Dictionary<string, string>(),
+            trust
         );
         _nodes.Add(node);
         return node;

@@ -54,6 +54,9 @@ internal sealed class TestNode : IDisposable
 
     public Uri Address { get; }
 
+    /// <summary>The program of the next start.</summary>
+    public string Executable { get; set; } = DistDbProcess.Executable;
+
     /// <summary>The folder with the node's files.</summary>
     public string Folder => Path.Combine(_folder, $"node-{Id}");
 
@@ -109,7 +112,7 @@ internal sealed class TestNode : IDisposable
                 previous.Dispose();
             }
 
-            _process = DistDbProcess.Start(_folder, _environment, [.. _arguments, .. more]);
+            _process = DistDbProcess.StartProgram(_folder, _environment, Executable, [.. _arguments, .. more]);
         }
     }
 

@@ -16,7 +16,7 @@ internal static class TestSettings
                 new(0),
                 NodeCount: 0,
                 IPAddress.Loopback.ToString(),
-                BasePort: 8080,
+                Port: 8080,
                 folder,
                 new Dictionary<NodeId, Uri> { [new(0)] = new("http://127.0.0.1:8080") },
                 new Dictionary<NodeId, Uri>()

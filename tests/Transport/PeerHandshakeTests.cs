@@ -1,4 +1,5 @@
 using System.Text;
+using DistDb.Node.Commands;
 using DistDb.Node.Transport;
 
 namespace DistDb.Tests.Transport;
@@ -61,13 +62,30 @@ public sealed class PeerHandshakeTests
     {
         var (dialer, acceptor) = (new PeerHandshake(_secret), new PeerHandshake(_secret));
         var hello = dialer.CreateHello();
-        hello.Should().HaveCount(4 + 1 + 32).And.StartWith([.. "DDBP"u8, PeerHandshake.ProtocolVersion * 2]);
+        hello.Should().HaveCount(4 + 1 + 32).And.StartWith([.. "DDBP"u8, ProtocolVersion.Oldest * 2]);
         acceptor.CreateChallenge(hello).Should().HaveCount(32);
     }
 
     [Theory]
+    [InlineData(-2, ProtocolVersion.FirstNegotiable)]
+    [InlineData(5, ProtocolVersion.Current)]
+    public void Identities_of_other_versions_can_have_fewer_or_more_fields(int extraBytes, int protocol)
+    {
+        var writer = new WireWriter();
+        _one.Write(writer);
+        var bytes = writer.ToArray();
+        Array.Resize(ref bytes, bytes.Length + extraBytes);
+        var reader = new WireReader(bytes);
+
+        var read = PeerIdentity.Read(ref reader);
+
+        read.Should().BeEquivalentTo(_one with { Protocol = protocol, ReadAtMs = read.ReadAtMs });
+        PeerIdentity.Incompatibility(_zero, read).Should().BeNull();
+    }
+
+    [Theory]
     [InlineData(7)]
-    [InlineData(PeerHandshake.ProtocolVersion + 1)]
+    [InlineData(ProtocolVersion.Current + 1)]
     public void Other_protocol_versions_are_rejected(int version)
     {
         byte[] hello = [.. "DDBP"u8, (byte)(version * 2), .. new byte[200]];
@@ -76,7 +94,7 @@ public sealed class PeerHandshakeTests
             .Should()
             .Throw<PeerRefusedException>()
             .WithMessage(
-                $"*uses protocol version {version}, this node version {PeerHandshake.ProtocolVersion}; run the same version on all nodes"
+                $"*uses protocol version {version}, this node version {ProtocolVersion.Current}; run the same version on all nodes*"
             );
     }
 
@@ -237,7 +255,7 @@ public sealed class PeerHandshakeTests
             {
                 0 => bytes,
                 1 => [.. "DDBP"u8, .. bytes],
-                _ => [.. "DDBP"u8, PeerHandshake.ProtocolVersion * 2, .. bytes],
+                _ => [.. "DDBP"u8, ProtocolVersion.Oldest * 2, .. bytes],
             };
             new PeerHandshake(_secret).Invoking(a => a.CheckResponse(a.CreateChallenge(hello))).Should().Throw<PeerRefusedException>();
             var dialer = new PeerHandshake(_secret);

@@ -52,7 +52,20 @@ public sealed class PeerMessageCodecTests
         }
     }
 
-    private const int Kinds = 26;
+    [Fact]
+    public void Nodes_of_the_previous_version_get_only_kinds_that_they_know()
+    {
+        var random = new RandomCommands(8);
+        var messages = Enumerable.Range(0, 20 * Kinds).Select(i => Message(random, i % Kinds)).ToList();
+
+        var understood = messages.Select(m => PeerMessageCodec.ForVersion(m, ProtocolVersion.Oldest)).OfType<PeerMessage>().ToList();
+
+        understood.Select(m => (int)Encode([m])[0]).Should().BeSubsetOf([.. Enumerable.Range(1, 11), .. Enumerable.Range(20, 15), 40, 41]);
+        understood.Should().HaveCount(20 * (Kinds - 2), "only the two messages between a replica and its upstream are dropped");
+        messages.Should().OnlyContain(m => ReferenceEquals(PeerMessageCodec.ForVersion(m, ProtocolVersion.Current), m));
+    }
+
+    private const int Kinds = 28;
 
     /// <summary>Compares lists separately, because record equality compares them by reference.</summary>
     private static void AssertSame(PeerMessage actual, PeerMessage expected)
@@ -60,6 +73,10 @@ public sealed class PeerMessageCodecTests
         switch (actual, expected)
         {
             case (RaftPeerMessage { Message: AppendEntries a }, RaftPeerMessage { Message: AppendEntries e }):
+                (a with { Entries = [] }).Should().Be(e with { Entries = [] });
+                a.Entries.Select(Describe).Should().Equal(e.Entries.Select(Describe));
+                break;
+            case (RaftPeerMessage { Message: FetchResponse a }, RaftPeerMessage { Message: FetchResponse e }):
                 (a with { Entries = [] }).Should().Be(e with { Entries = [] });
                 a.Entries.Select(Describe).Should().Equal(e.Entries.Select(Describe));
                 break;
@@ -136,7 +153,9 @@ public sealed class PeerMessageCodecTests
             2 => new RaftPeerMessage(new PreVote(_from, _to, term, Index(), Term())),
             3 => new RaftPeerMessage(new PreVoteResponse(_from, _to, term, (ulong)random.Long(), Bool(), Index(), new(random.Long()))),
             4 => new RaftPeerMessage(Append()),
-            5 => new RaftPeerMessage(new AppendEntriesAccepted(_from, _to, term, (ulong)random.Long(), Index(), random.Long(), Bool())),
+            5 => new RaftPeerMessage(
+                new AppendEntriesAccepted(_from, _to, term, (ulong)random.Long(), Index(), random.Long(), Bool()) { HasUpstream = Bool() }
+            ),
             6 => new RaftPeerMessage(
                 new AppendEntriesRejected(_from, _to, term, (ulong)random.Long(), Index(), Index(), Term(), random.Long(), Bool())
             ),
@@ -202,6 +221,10 @@ public sealed class PeerMessageCodecTests
                 Bool(),
                 Bool() ? null : new(random.Long(), random.Long(), Bool() ? null : Rows()),
                 Bool() ? null : new(FailureCode.Busy, random.Text(), 517)
+            ),
+            25 => new RaftPeerMessage(new Fetch(_from, _to, term, Index())),
+            26 => new RaftPeerMessage(
+                new FetchResponse(_from, _to, term, new(4), Term(), [new(new(5), Term(), EntryKind.Command, random.Bytes(9))])
             ),
             _ => new NodeReport(random.Long(), random.Next(2) == 0, random.Bytes(random.Next(40))),
         };

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using DistDb.Node.Commands;
 using DistDb.Node.Raft;
 using DistDb.Node.Transport;
 using Microsoft.AspNetCore.Builder;
@@ -324,9 +325,7 @@ public sealed class PeerTransportTests : IAsyncDisposable
         await PeerFrames.SendAsync(connection.GetStream(), (byte[])[.. "DDBP"u8, 7 * 2, .. new byte[100]], CancellationToken.None);
         (await connection.GetStream().ReadAsync(new byte[1])).Should().Be(0);
         await UntilAsync("it is logged", () =>
-            zero.Log.Any(l =>
-                l.Contains($"uses protocol version 7, this node version {PeerHandshake.ProtocolVersion}; run the same version")
-            )
+            zero.Log.Any(l => l.Contains($"uses protocol version 7, this node version {ProtocolVersion.Current}; run the same version"))
         );
     }
 

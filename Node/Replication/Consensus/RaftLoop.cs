@@ -458,7 +458,14 @@ internal sealed class RaftLoop : IDisposable
     }
 
     private ClusterView BuildView(bool isNew) =>
-        new(_core.Membership, _core.MembershipIndex, _core.MembershipIndex <= CommitIndex, isNew, [.. _core.FollowerProgress]);
+        new(
+            _core.Membership,
+            _core.MembershipIndex,
+            _core.MembershipIndex <= CommitIndex,
+            isNew,
+            [.. _core.FollowerProgress],
+            _core.HasUpstream ? _core.Upstream : null
+        );
 
     /// <summary>
     /// Whether the newest configuration was created while this process ran. A configuration from a snapshot has no entry to check.

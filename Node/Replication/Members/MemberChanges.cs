@@ -22,7 +22,7 @@ internal sealed partial class MemberChanges(
 )
 {
     private readonly TaskCompletionSource<string> _removed = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly ClusterBootstrap _formation = new([.. cluster.Addresses.Keys.Where(n => n != self).Order()], options.FormationTimeout);
+    private readonly ClusterBootstrap _formation = new([.. cluster.Nodes.Where(n => n != self)], options.FormationTimeout);
     private string? _loggedMembers;
 
     /// <summary>Completes with the reason if this node must stop, because it is no longer a member.</summary>
@@ -102,7 +102,10 @@ internal sealed partial class MemberChanges(
         }
         else if (_formation.TakeWarning() && _formation.Missing(transport.IdentityOf) is { Count: > 0 } missing)
         {
-            var names = string.Join(" and ", missing.Select(m => $"node {m} at {directory.AddressOf(m)}"));
+            var names = string.Join(
+                " and ",
+                missing.Select(m => directory.AddressOf(m) is { Length: > 0 } at ? $"node {m} at {at}" : $"node {m}")
+            );
             LogForming(names);
         }
     }

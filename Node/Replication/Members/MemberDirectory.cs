@@ -1,3 +1,4 @@
+using DistDb.Node.Commands;
 using DistDb.Node.Raft;
 using DistDb.Node.Transport;
 
@@ -27,12 +28,19 @@ internal sealed class MemberDirectory(NodeId self, ClusterSettings settings, IPe
     /// <summary>All other members.</summary>
     public IReadOnlyList<NodeId> Peers => _peers;
 
-    /// <summary>A member's base URL for clients, without a trailing slash; empty if the node is not a member.</summary>
+    /// <summary>A member's base URL for clients, without a trailing slash; empty if it is unknown.</summary>
     public string AddressOf(NodeId node) =>
-        node == self ? settings.AddressOf(self)
-        : _membership.Find(node) is { Address: { Length: > 0 } recorded } ? recorded
-        : settings.Addresses.ContainsKey(node) ? settings.AddressOf(node)
-        : "";
+        node != self && _membership.Find(node) is { Address: { Length: > 0 } recorded } ? recorded : settings.AddressOf(node);
+
+    /// <summary>Why an operation cannot be replicated before all members are upgraded; null if it can.</summary>
+    public Failure? RefusalOf(Operation operation) =>
+        _peers.Where(p => (transport.IdentityOf(p)?.Protocol ?? ProtocolVersion.Oldest) < operation.Protocol).ToList() is [var old, ..]
+            ? new(
+                FailureCode.Conflict,
+                $"This requires DistDb {BuildVersion.Current} on all nodes, but node {old} is older or has not connected yet. "
+                    + "Nothing was done; upgrade, start or remove that node."
+            )
+            : null;
 
     /// <summary>Updates the membership, or marks it as committed.</summary>
     /// <param name="membership">The newest configuration in the log.</param>
@@ -48,15 +56,7 @@ internal sealed class MemberDirectory(NodeId self, ClusterSettings settings, IPe
                 .Aggregate(_before, (before, first) => before.With(first))
             : membership;
 
-        var calls = new Dictionary<NodeId, PeerRecord>();
-        foreach (var peer in _peers)
-        {
-            if (AddressToDial(membership.Find(peer)!) is { } address)
-            {
-                calls.Add(peer, new(address, membership.Find(peer)!.LogId));
-            }
-        }
-
+        var calls = membership.Members.Where(m => m.Id != self).ToDictionary(m => m.Id, m => new PeerRecord(AddressToDial(m), m.LogId));
         if (isCommitted)
         {
             _removed = membership.Removed;

@@ -13,7 +13,7 @@ namespace DistDb.Node.Replication.Members;
 internal sealed partial class MembershipManager(
     NodeId self,
     ulong logId,
-    string address,
+    ClusterSettings cluster,
     RaftLoop raft,
     IPeerTransport transport,
     Action<Membership, Membership> propose,
@@ -218,7 +218,7 @@ internal sealed partial class MembershipManager(
         new(
             self,
             logId,
-            address,
+            cluster.AddressOf(self),
             master(),
             raft.CommitIndex,
             Environment.TickCount64 - _leadsSinceMs < NewLeaderMs,
@@ -230,7 +230,10 @@ internal sealed partial class MembershipManager(
             view.Followers.Select(f => f.Id)
                 .Where(id => removeDeadAfter > TimeSpan.Zero && raft.SilenceOf(id) >= removeDeadAfter)
                 .ToHashSet()
-        );
+        )
+        {
+            IsAdvertised = cluster.IsAdvertised,
+        };
 
     [LoggerMessage(
         EventId = 471,

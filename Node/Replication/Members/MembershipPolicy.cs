@@ -40,7 +40,7 @@ internal static class MembershipPolicy
             return Begin(current, facts);
         }
 
-        if (HasOtherScheme(self.Address, facts.Address))
+        if (HasMoved(self, facts.Address, facts))
         {
             return current.With(self with { Address = facts.Address });
         }
@@ -61,7 +61,7 @@ internal static class MembershipPolicy
                 return current.With(member with { IsVoter = true });
             }
 
-            if (HasOtherScheme(member.Address, facts.Met[member.Id].Address))
+            if (HasMoved(member, facts.Met[member.Id].Address, facts))
             {
                 return current.With(member with { Address = facts.Met[member.Id].Address });
             }
@@ -128,6 +128,10 @@ internal static class MembershipPolicy
                     $"{address.Address} is the address of node {other.Id}. Nothing was changed; if that node has "
                         + "moved, change its address first; if it no longer exists, remove it."
                 );
+            case AddressChange address when member.Address != address.Address && facts.Advertises(address.Node):
+                return Refuse(
+                    $"Node {address.Node} advertises its address. Nothing was changed; restart the node with another --advertise."
+                );
             case AddressChange address:
                 return (member.Address == address.Address ? current : current.With(member with { Address = address.Address }), null);
 
@@ -182,9 +186,13 @@ internal static class MembershipPolicy
             IsVoter = member is { IsVoter: true, LogId: 0 } && MayVote(member.Id, facts),
         };
 
+    /// <summary>Whether the URL that a node reports must replace the recorded one. Operators must resolve any other difference.</summary>
+    private static bool HasMoved(Member member, string own, MembershipFacts facts) =>
+        member.Address != own && (member.Address.Length == 0 || facts.Advertises(member.Id) || HasOtherScheme(member.Address, own));
+
     /// <summary>
     /// Whether the node's own URL differs from the recorded one only in http or https, because it was restarted with or without a
-    /// certificate. Operators must resolve any other difference.
+    /// certificate.
     /// </summary>
     private static bool HasOtherScheme(string recorded, string own) =>
         Uri.TryCreate(recorded, UriKind.Absolute, out var old)
@@ -222,4 +230,11 @@ internal sealed record MembershipFacts(
     IReadOnlyDictionary<NodeId, PeerIdentity> Met,
     IReadOnlyDictionary<NodeId, FollowerState> Followers,
     IReadOnlySet<NodeId> Dead
-);
+)
+{
+    /// <summary>Whether the leader advertises its URL, see <see cref="PeerIdentity.IsAdvertised"/>.</summary>
+    public bool IsAdvertised { get; init; }
+
+    /// <summary>Whether the leader or a connected node advertises its URL.</summary>
+    public bool Advertises(NodeId node) => node == Self ? IsAdvertised : Met.GetValueOrDefault(node) is { IsAdvertised: true };
+}

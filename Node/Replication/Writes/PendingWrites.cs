@@ -53,6 +53,9 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, ReplicationO
     /// <summary>Returns an explanation for clients of which nodes are missing.</summary>
     public required Func<string> DescribeQuorum { get; init; }
 
+    /// <summary>Returns why the cluster cannot execute an operation yet, or null.</summary>
+    public Func<Operation, Failure?> RefusalOf { get; init; } = _ => null;
+
     public int Count
     {
         get
@@ -83,6 +86,11 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, ReplicationO
     /// <see cref="Failure.ResultBytes"/>.</param>
     public Task<WriteResult> SubmitAsync(WriteCommand write, Deadline deadline, long resultBytesMax = 0)
     {
+        if (write.Operation is { } operation && RefusalOf(operation) is { } refusal)
+        {
+            return Task.FromResult<WriteResult>(new WriteResult.NotDone(refusal));
+        }
+
         Pending pending;
         lock (_lock)
         {
