@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using System.Text;
 
@@ -7,7 +8,7 @@ namespace DistDb.Node.Storage;
 /// The shared secret with which the cluster's nodes authenticate each other. It comes from the environment or a file. Without either,
 /// <c>&lt;data&gt;/cluster.secret</c> is used, which is created by the first node that starts in that folder.
 /// </summary>
-public static class ClusterSecret
+public static partial class ClusterSecret
 {
     /// <summary>Minimum length, in characters. A shorter secret could be guessed by brute force.</summary>
     private const int LengthMin = 16;
@@ -44,10 +45,14 @@ public static class ClusterSecret
             WritePrivate(draft, Convert.ToHexStringLower(RandomNumberGenerator.GetBytes(32)) + "\n");
             try
             {
-                // This fails if another node was faster; its secret is then used.
-                File.Move(draft, path, overwrite: false);
+                // This fails if another node was faster; its secret is then used. File.Move could replace that secret, even without
+                // "overwrite", so it is only for file systems without hard links.
+                if (CreateHardLink(draft, path) != 0 && !File.Exists(path))
+                {
+                    File.Move(draft, path);
+                }
             }
-            catch (IOException) when (File.Exists(path))
+            finally
             {
                 File.Delete(draft);
             }
@@ -68,4 +73,7 @@ public static class ClusterSecret
         file.Write(Encoding.ASCII.GetBytes(content));
         file.Flush(flushToDisk: true);
     }
+
+    [LibraryImport("libc", EntryPoint = "link", StringMarshalling = StringMarshalling.Utf8)]
+    private static partial int CreateHardLink(string existing, string path);
 }
