@@ -55,6 +55,7 @@ internal static class Program
         root.Add(MembersTool.Create());
         root.Add(SettingsTool.Create());
         root.Add(VerifyTool.Create());
+        root.Add(CompactTool.Create());
         root.Add(BenchTool.Create());
         root.Add(TokenTool.Create());
         root.Add(BackupTool.Create());

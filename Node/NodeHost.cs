@@ -5,6 +5,7 @@ using DistDb.Master;
 using DistDb.Node.Api;
 using DistDb.Node.Api.Hrana;
 using DistDb.Node.Api.WebConsole;
+using DistDb.Node.Archive;
 using DistDb.Node.Backups;
 using DistDb.Node.Database;
 using DistDb.Node.ObjectStorage;
@@ -382,14 +383,19 @@ internal static partial class NodeHost
         services.AddHostedService(provider => provider.GetRequiredService<ClusterFeed>());
         if (settings.Backups is { } backups)
         {
-            services.AddSingleton(provider => CreateBackupSchedule(backups, provider));
+            services.AddSingleton(provider => CreateBackupSchedule(backups, settings.Replication.Archive, provider));
             services.AddHostedService(provider => provider.GetRequiredService<BackupSchedule>());
+        }
+
+        if (settings.Restore is { } restore)
+        {
+            services.AddHostedService(provider => new ClusterRestore(restore, settings.Replication.Archive, provider.GetRequiredService<ClusterNode>(), provider.GetRequiredService<ILogger<ClusterRestore>>()));
         }
 
         services.AddHostedService<OrderlyStop>();
     }
 
-    private static BackupSchedule CreateBackupSchedule(BackupScheduleOptions options, IServiceProvider provider)
+    private static BackupSchedule CreateBackupSchedule(BackupScheduleOptions options, LogArchiveOptions? archive, IServiceProvider provider)
     {
         var node = provider.GetRequiredService<ClusterNode>();
         return new(
@@ -402,7 +408,13 @@ internal static partial class NodeHost
             node.Transfers.Folder,
             TimeProvider.System,
             provider.GetRequiredService<ILogger<BackupSchedule>>()
-        );
+        ) { AwaitsRestore = () => node.AwaitsRestore, PruneArchive = options.PrunesArchive && archive is not null ? PruneAsync : null };
+
+        async Task PruneAsync(long index, CancellationToken cancellationToken)
+        {
+            using var files = new ArchiveFiles(archive);
+            await files.DeleteBeforeAsync(node.ClusterId, index, cancellationToken).ConfigureAwait(false);
+        }
     }
 
     /// <summary>Writes a start-up banner in text format, or a log message in other formats.</summary>

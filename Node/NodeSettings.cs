@@ -45,6 +45,9 @@ public sealed record NodeSettings
     /// <summary>Scheduled backups; null for none.</summary>
     public BackupScheduleOptions? Backups { get; init; }
 
+    /// <summary>The backup from which a new cluster starts; null for none.</summary>
+    public ClusterRestoreOptions? Restore { get; init; }
+
     /// <summary>The log format.</summary>
     public required LogFormat LogFormat { get; init; }
 
@@ -102,7 +105,12 @@ public sealed record NodeSettings
 
         if (Replication.Archive is { } archive)
         {
-            yield return $"archive     of the log, every {archive.Interval:c} to {archive.Target}";
+            yield return $"archive     of the log, every {archive.Interval:c} to {archive.Target}" + (Backups is { PrunesArchive: true } ? "; pruned with the backups" : "");
+        }
+
+        if (Restore is { } restore)
+        {
+            yield return $"restore     from {restore.Source}{(restore.Target is { } at ? $" to {at}" : "")}, if the cluster is new";
         }
 
         yield return Replication.HistoryRowsMax == 0

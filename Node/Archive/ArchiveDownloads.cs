@@ -7,7 +7,7 @@ namespace DistDb.Node.Archive;
 /// Lists archives in object stores, and downloads their segments when they are needed. Blocks the calling thread, like all reading of an
 /// archive.
 /// </summary>
-/// <param name="folder">The folder for the downloaded files; created on demand. The caller deletes it.</param>
+/// <param name="folder">The folder for the downloaded files; created on demand, and deleted with this object.</param>
 internal sealed class ArchiveDownloads(string folder) : IDisposable
 {
     private readonly Dictionary<string, ObjectStore> _stores = [];
@@ -45,6 +45,11 @@ internal sealed class ArchiveDownloads(string folder) : IDisposable
         foreach (var store in _stores.Values)
         {
             store.Dispose();
+        }
+
+        if (Directory.Exists(folder))
+        {
+            Directory.Delete(folder, recursive: true);
         }
     }
 }

@@ -11,6 +11,12 @@ namespace DistDb.Node.Archive;
 /// <param name="Loads">The files that were loaded into the database in between.</param>
 internal sealed record ArchivePlan(string Database, long Index, long TimeMs, List<ArchivedLoad> Loads)
 {
+    /// <summary>The databases that were created or loaded in between, and whether the first such entry enabled foreign keys.</summary>
+    public Dictionary<string, bool> Added { get; private init; } = [];
+
+    /// <summary>The databases that were dropped in between, and not created again.</summary>
+    public HashSet<string> Dropped { get; private init; } = [];
+
     /// <summary>Whether a staging database belongs to one of these files.</summary>
     public bool IsWanted(string staging) => Loads.Exists(l => l.Staging == staging);
 
@@ -21,6 +27,8 @@ internal sealed record ArchivePlan(string Database, long Index, long TimeMs, Lis
         var (index, timeMs) = (backup.Index, backup.TimeMs);
         List<ArchivedLoad> loads = [];
         Dictionary<string, long> created = [];
+        Dictionary<string, bool> added = [];
+        HashSet<string> dropped = [];
         var isReached = target.Index == index;
         if (!isReached)
         {
@@ -42,8 +50,18 @@ internal sealed record ArchivePlan(string Database, long Index, long TimeMs, Lis
                         case CreateDatabaseOperation { Name: var name } when DatabaseName.IsStaging(name):
                             created[name] = index;
                             break;
-                        case LoadDatabaseOperation load when load.Name == backup.Database:
+                        case CreateDatabaseOperation create:
+                            Add(create.Name, create.ForeignKeys);
+                            break;
+                        case DropDatabaseOperation drop:
+                            dropped.Add(drop.Name);
+                            break;
+                        case LoadDatabaseOperation load:
+                            Add(load.Name, load.ForeignKeys);
+                            if (load.Name == backup.Database) {
                             loads.Add(new(load.Staging, created.TryGetValue(load.Staging, out var at) ? at : null));
+}
+
                             break;
                     }
                 }
@@ -61,7 +79,13 @@ internal sealed record ArchivePlan(string Database, long Index, long TimeMs, Lis
             RequireEnd(log, index, timeMs, target);
         }
 
-        return new(backup.Database, index, timeMs, loads);
+        return new(backup.Database, index, timeMs, loads) { Added = added, Dropped = dropped };
+
+        void Add(string name, bool foreignKeys)
+        {
+            added.TryAdd(name, foreignKeys);
+            dropped.Remove(name);
+        }
     }
 
     /// <summary>The writes in an entry; null if it contains none.</summary>

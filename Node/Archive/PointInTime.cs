@@ -43,6 +43,51 @@ public static class PointInTime
             throw new PointInTimeException($"The file {outputPath} already exists. Choose another name.");
         }
 
+        RequireEarlier(backup, target);
+        using var downloads = new ArchiveDownloads(NewFolderBeside(outputPath));
+        var log = ArchivedLog.Open(archiveFolders, backup.ClusterId!.Value, downloads);
+        return Rebuild(backupPath, log, target, outputPath, extensions, progress, cancellationToken);
+    }
+
+    /// <summary>
+    /// Rolls the backups of all databases forward to the same entry. Adds the databases that were created until then, and deletes those
+    /// that were dropped.
+    /// </summary>
+    /// <param name="folder">The backups, each as <c>&lt;database&gt;.db</c>; all of one log entry, and including <c>main</c>.</param>
+    /// <param name="archive">The log archive; a folder, or a location in an object store.</param>
+    /// <param name="target">The point in time.</param>
+    /// <param name="extensions">The extensions that the nodes had loaded.</param>
+    /// <param name="cancellationToken">Cancels the operation between two entries.</param>
+    /// <exception cref="PointInTimeException">A database cannot be restored. The files must not be used.</exception>
+    /// <exception cref="IOException">A file cannot be read or written. The files must not be used.</exception>
+    internal static void RollForward(string folder, string archive, PointInTimeTarget target, SqliteExtensions extensions, CancellationToken cancellationToken)
+    {
+        var main = ReadBackup(DatabaseFile.PathIn(folder, DatabaseName.Main.Value));
+        RequireEarlier(main, target);
+        var draft = Path.Combine(folder, "draft");
+        using var downloads = new ArchiveDownloads(NewFolderBeside(draft));
+        var log = ArchivedLog.Open([archive], main.ClusterId!.Value, downloads);
+        var plan = ArchivePlan.Make(log, main, target, cancellationToken);
+        foreach (var (name, foreignKeys) in plan.Added.Where(a => !File.Exists(DatabaseFile.PathIn(folder, a.Key))))
+        {
+            // A new database starts from an empty backup.
+            BackupFile.Write(draft, DatabaseFile.PathIn(folder, name), main with { Database = name, ForeignKeys = foreignKeys });
+        }
+
+        foreach (var name in plan.Dropped)
+        {
+            File.Delete(DatabaseFile.PathIn(folder, name));
+        }
+
+        foreach (var path in Directory.GetFiles(folder, "*.db"))
+        {
+            Rebuild(path, log, PointInTimeTarget.At(plan.Index), draft, extensions, null, cancellationToken);
+            File.Move(draft, path, overwrite: true);
+        }
+    }
+
+    private static void RequireEarlier(BackupDescription backup, PointInTimeTarget target)
+    {
         if (target.Index < backup.Index || target.TimeMs < backup.TimeMs)
         {
             throw new PointInTimeException(
@@ -53,9 +98,15 @@ public static class PointInTime
             );
         }
 
-        var folder = Path.Combine(Path.GetDirectoryName(Path.GetFullPath(outputPath))!, $".distdb-{Guid.NewGuid():n}");
-        using var downloads = new ArchiveDownloads(Path.Combine(folder, "archive"));
-        var log = ArchivedLog.Open(archiveFolders, backup.ClusterId!.Value, downloads);
+    }
+
+    private static string NewFolderBeside(string path) => Path.Combine(Path.GetDirectoryName(Path.GetFullPath(path))!, $".distdb-{Guid.NewGuid():n}");
+
+    private static PointInTimeResult Rebuild(string backupPath, ArchivedLog log, PointInTimeTarget target, string outputPath, SqliteExtensions extensions,
+        IProgress<PointInTimeProgress>? progress, CancellationToken cancellationToken)
+    {
+        var backup = ReadBackup(backupPath);
+        var folder = NewFolderBeside(outputPath);
         try
         {
             var plan = ArchivePlan.Make(log, backup, target, cancellationToken);

@@ -38,12 +38,29 @@ internal sealed partial class BackupSchedule(
 
     private readonly ILogger _logger = logger;
     private BackupName? _newest;
+    private bool _followsRestore;
+
+    /// <summary>The newest backup from before this cluster was restored. This cluster's log cannot roll it forward.</summary>
+    private BackupName? _inherited;
+
+    /// <summary>Whether the cluster waits for its first data. The next backup is then due as soon as it has them.</summary>
+    public Func<bool> AwaitsRestore { get; init; } = () => false;
+
+    /// <summary>Deletes the archived log before an entry; null to keep it.</summary>
+    public Func<long, CancellationToken, Task>? PruneArchive { get; init; }
 
     /// <summary>The time of the newest backup of all nodes that share the target, as far as this node knows; null if there is none.</summary>
     public DateTimeOffset? NewestAt => Volatile.Read(ref _newest)?.MadeAt;
 
     /// <summary>Delay before the next attempt after a failure.</summary>
     private TimeSpan RetryInterval => options.Interval < _retryIntervalMax ? options.Interval : _retryIntervalMax;
+
+    /// <inheritdoc/>
+    public override Task StartAsync(CancellationToken cancellationToken)
+    {
+        _followsRestore = AwaitsRestore();
+        return base.StartAsync(cancellationToken);
+    }
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
@@ -94,7 +111,12 @@ internal sealed partial class BackupSchedule(
     {
         var backups = await target.ListAsync(cancellationToken).ConfigureAwait(false);
         Volatile.Write(ref _newest, backups is [.., var newest] ? newest : null);
-        return NewestAt;
+        if (_followsRestore)
+        {
+            (_inherited, _followsRestore) = (_newest, false);
+        }
+
+        return _newest == _inherited ? null : NewestAt;
     }
 
     private DateTimeOffset NextAfter(DateTimeOffset? newest)
@@ -106,7 +128,7 @@ internal sealed partial class BackupSchedule(
 
     private async Task<bool> TryBackUpAsync(CancellationToken cancellationToken)
     {
-        for (var look = 0; look < ReadyLooksMax && !isReady(); look++)
+        for (var look = 0; AwaitsRestore() || (look < ReadyLooksMax && !isReady()); look++)
         {
             await Task.Delay(_readyLookInterval, time, cancellationToken).ConfigureAwait(false);
         }
@@ -182,6 +204,11 @@ internal sealed partial class BackupSchedule(
             var oldest = options.KeptAge is { } age ? time.GetUtcNow() - age : DateTimeOffset.MinValue;
             var expired = backups.SkipLast(1).Where((b, i) => i < backups.Count - options.KeptCount || b.MadeAt < oldest);
             await target.DeleteAsync(expired, cancellationToken).ConfigureAwait(false);
+            if (PruneArchive is not null && backups.Count > 1)
+            {
+                // Count the backups that were just deleted, too: a file that was being imported during a backup needs earlier entries.
+                await PruneArchive(backups.Min(b => b.Index), cancellationToken).ConfigureAwait(false);
+            }
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -207,7 +234,7 @@ internal sealed partial class BackupSchedule(
     [LoggerMessage(
         EventId = 803,
         Level = LogLevel.Warning,
-        Message = "Old backups in {Target} could not be deleted: {Reason}. The next backup will retry; until then, more are kept."
+        Message = "Old backups in {Target} or their archived log could not be deleted: {Reason}. The next backup will retry."
     )]
     private partial void LogNotDeleted(string target, string reason);
 

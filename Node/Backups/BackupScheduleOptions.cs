@@ -8,4 +8,7 @@ public sealed record BackupScheduleOptions(string Target, TimeSpan Interval, int
 {
     /// <summary>The age at which backups are deleted, except the newest; null for no limit. Default null.</summary>
     public TimeSpan? KeptAge { get; init; }
+
+    /// <summary>Whether archived log files that end before the oldest backup are deleted. Default false.</summary>
+    public bool PrunesArchive { get; init; }
 }

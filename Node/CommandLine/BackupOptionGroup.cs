@@ -6,7 +6,7 @@ using DistDb.Node.Storage;
 
 namespace DistDb.Node.CommandLine;
 
-/// <summary>The options for scheduled backups and the log archive.</summary>
+/// <summary>The options for scheduled backups, the log archive, and the start from a backup.</summary>
 internal sealed class BackupOptionGroup
 {
     private const string DefaultBackupEvery = "1h";
@@ -48,7 +48,30 @@ internal sealed class BackupOptionGroup
         $"Maximum delay until a committed entry is archived, such as 10s or 5m. Default: {DefaultArchiveEvery}."
     );
 
-    public IEnumerable<Option> All => [_backupFolder, _backupEvery, _backupKeep, _backupKeepAge, _archiveFolder, _archiveEvery];
+    private readonly Option<bool> _archivePrune = SettingOption.Create("--archive-prune", false, "Delete archived log files that end before the oldest backup in --backup-to.");
+
+    private readonly Option<string> _restoreFrom = SettingOption.Create("--restore-from", "",
+        "Start a new cluster from the newest backup in this folder or bucket, rolled forward with --archive. Ignored if the cluster exists.");
+
+    private readonly Option<string> _restoreAt = SettingOption.Create("--at", "",
+        "With --restore-from: the time (2026-01-31T12:00:00Z) or log entry to restore. Default: the end of the archive.");
+
+    public IEnumerable<Option> All => [_backupFolder, _backupEvery, _backupKeep, _backupKeepAge, _archiveFolder, _archiveEvery, _archivePrune, _restoreFrom, _restoreAt];
+
+    /// <summary>Reads the backup from which a new cluster starts; null for none. It need not exist, because the cluster may.</summary>
+    /// <exception cref="SettingsException">A value is invalid.</exception>
+    public ClusterRestoreOptions? ReadRestore(ParseResult parsed)
+    {
+        var (from, at) = (parsed.GetValue(_restoreFrom)!, parsed.GetValue(_restoreAt)!);
+        if (at.Length > 0 && (from.Length == 0 || parsed.GetValue(_archiveFolder) is ""))
+        {
+            throw new SettingsException("--at requires --restore-from and --archive.");
+        }
+
+        return from.Length == 0
+            ? null
+            : new(File.Exists(from) ? Path.GetFullPath(from) : CheckFolder(_restoreFrom.Name, from), at.Length == 0 ? null : PointInTimeTarget.Parse(at));
+    }
 
     /// <summary>Reads the settings for scheduled backups; null for none.</summary>
     /// <exception cref="SettingsException">A value is invalid.</exception>
@@ -60,11 +83,18 @@ internal sealed class BackupOptionGroup
             throw new SettingsException($"--backup-keep is {kept}; it must be at least 1.");
         }
 
+        var prunes = parsed.GetValue(_archivePrune);
+        if (prunes && (parsed.GetValue(_backupFolder) is "" || parsed.GetValue(_archiveFolder) is ""))
+        {
+            throw new SettingsException("--archive-prune requires --backup-to and --archive.");
+        }
+
         return
             ReadFolder(parsed, _backupFolder, _backupEvery, "the backups", DefaultBackupEvery, TimeSpan.FromDays(365))
                 is var (folder, interval)
             ? new(folder, interval, kept)
             {
+                PrunesArchive = prunes,
                 KeptAge = parsed.GetValue(_backupKeepAge) is { Length: > 0 } age
                     ? Duration.Parse(_backupKeepAge.Name, age, TimeSpan.FromMinutes(1), TimeSpan.FromDays(36500))
                     : null,

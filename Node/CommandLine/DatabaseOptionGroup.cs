@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Globalization;
 using DistDb.Node.Database;
 
 namespace DistDb.Node.CommandLine;
@@ -20,10 +21,10 @@ internal sealed class DatabaseOptionGroup
         "Maximum number of open databases. The least recently used ones are closed, and reopened on demand within milliseconds."
     );
 
-    private readonly Option<int> _freePercentMax = SettingOption.Create(
-        "--compact-above",
-        _database.FreePercentMax,
-        "Make a database file smaller if more than this percentage of it is unused. 100 disables it."
+    private readonly Option<string> _freePercentMax = SettingOption.Create(
+        "--compact-when",
+        $"{_database.FreePercentMax}%",
+        "Make a database file smaller if more than this percentage of it is unused. 100% disables it."
     );
 
     private readonly Option<long> _resultBytesMax = SettingOption.Create(
@@ -49,7 +50,7 @@ internal sealed class DatabaseOptionGroup
         {
             ReaderCount = parsed.GetValue(_readers),
             OpenDatabasesMax = parsed.GetValue(_openDatabases),
-            FreePercentMax = parsed.GetValue(_freePercentMax),
+            FreePercentMax = ReadPercent(parsed.GetValue(_freePercentMax)!),
             ResultBytesMax = parsed.GetValue(_resultBytesMax),
             BusyTimeout = requestTimeout,
             Extensions = parsed.GetValue(_extensions) is { Length: > 0 } folder ? SqliteExtensions.Read(folder) : SqliteExtensions.None,
@@ -64,11 +65,6 @@ internal sealed class DatabaseOptionGroup
             throw new SettingsException($"--open-databases is {options.OpenDatabasesMax}; it must be from 2 to 100,000.");
         }
 
-        if (options.FreePercentMax is < 0 or > 100)
-        {
-            throw new SettingsException($"--compact-above is {options.FreePercentMax}; it must be from 0 to 100.");
-        }
-
         if (options.ResultBytesMax is < 1024 or > 1 << 30)
         {
             throw new SettingsException($"--max-result is {options.ResultBytesMax}; it must be from 1024 bytes to 1 GiB.");
@@ -76,4 +72,9 @@ internal sealed class DatabaseOptionGroup
 
         return options;
     }
+
+    private static int ReadPercent(string text) =>
+        int.TryParse(text.TrimEnd('%'), NumberStyles.None, CultureInfo.InvariantCulture, out var percent) && percent <= 100
+            ? percent
+            : throw new SettingsException($"--compact-when is \"{text}\"; it must be from 0% to 100%.");
 }

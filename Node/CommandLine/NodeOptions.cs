@@ -47,7 +47,8 @@ internal sealed class NodeOptions
         var (http, replication) = _requests.Read(parsed);
         var database = _database.Read(parsed, replication.RequestTimeout);
         replication = _replication.Apply(parsed, replication);
-        replication = _history.Apply(parsed, replication) with { Archive = _backups.ReadArchive(parsed, location) };
+        var restore = _backups.ReadRestore(parsed);
+        replication = _history.Apply(parsed, replication) with { Archive = _backups.ReadArchive(parsed, location), StartsFromBackup = restore is not null };
         var join = _join.ReadAddresses(parsed, location);
         var upstream = _join.ReadUpstream(parsed, id);
         var backups = _backups.ReadBackups(parsed);
@@ -68,6 +69,7 @@ internal sealed class NodeOptions
             Replication = replication,
             Database = database,
             Backups = backups,
+            Restore = restore,
             LogFormat = logFormat,
             LogLevel = logLevel,
         };

@@ -169,6 +169,12 @@ public sealed class ClusterNode : BackgroundService
     /// <inheritdoc cref="NodeReadiness.IsReady"/>
     public bool IsReady => _readiness.IsReady;
 
+    /// <inheritdoc cref="NodeReadiness.IsUpToDate"/>
+    internal bool IsUpToDate => _readiness.IsUpToDate;
+
+    /// <inheritdoc cref="NodeAvailability.AwaitsRestore"/>
+    internal bool AwaitsRestore => _replica.Availability.AwaitsRestore;
+
     /// <summary>The result of the last verification; null if there was none since this node's start.</summary>
     public VerificationResult? Verification => _replica.Verifier.Last;
 
@@ -383,11 +389,11 @@ public sealed class ClusterNode : BackgroundService
     /// <summary>Called every few dozen milliseconds.</summary>
     private void Sweep()
     {
-        _replica.Sweep(IsReady, () => _ = _writer.SubmitAsync(new VerifyOperation(Repairs: true), CancellationToken.None));
+        _replica.Sweep(IsUpToDate, () => _ = _writer.SubmitAsync(new VerifyOperation(Repairs: true), CancellationToken.None));
         _transactions.Sweep();
         _recorder?.Sweep();
         _tokens.Sweep();
-        Transfers.Sweep(IsReady && Master == Id);
+        Transfers.Sweep(IsUpToDate && Master == Id);
         _sqlite.Sweep(IsReady);
         _masterRole.Sweep(IsReady);
         _statistics.Sweep(IsReady && Master == Id);

@@ -33,7 +33,8 @@ internal sealed partial class DatabaseTransfers(
     /// <summary>Loading gigabytes takes every node some time.</summary>
     private static readonly TimeSpan _loadLimit = TimeSpan.FromMinutes(30);
 
-    private readonly HashSet<string> _staging = [];
+    /// <summary>The staging databases that are not abandoned.</summary>
+    private readonly HashSet<string> _staging = [DatabaseName.RestoreMarker];
     private long _stagingSweptAtMs;
     private Task _stagingSweep = Task.CompletedTask;
 
@@ -105,6 +106,50 @@ internal sealed partial class DatabaseTransfers(
             return new WriteResult.NotDone(refusal);
         }
 
+        return await LoadAsync(path, name, replaces, foreignKeys, new() { Client = client, Token = token }, cancellationToken)
+            .ConfigureAwait(false);
+    }
+
+    /// <summary>
+    /// Makes files the only databases of a cluster that starts from a backup, and opens the cluster to clients. Can be repeated after a
+    /// failure. The leader rejects every step once the cluster is open. Only the master can do this.
+    /// </summary>
+    /// <param name="backups">The databases, including <c>main</c>.</param>
+    /// <param name="folder">The folder with their files, which <see cref="ImportedFile.Prepare"/> has accepted.</param>
+    /// <param name="cancellationToken">Cancels the transfer.</param>
+    /// <returns>The reason for the failure, or null.</returns>
+    public async Task<Failure?> LoadClusterAsync(IReadOnlyList<BackupDescription> backups, string folder, CancellationToken cancellationToken)
+    {
+        var step = new WriteCommand { Database = DatabaseName.RestoreMarker };
+
+        // An earlier attempt may have used another backup.
+        foreach (var name in databases.Names.Where(n => DatabaseName.TryParse(n, out var parsed) && parsed.RefusalToDrop() is null))
+        {
+            if (await DropAsync(name).ConfigureAwait(false) is { } failure)
+            {
+                return failure;
+            }
+        }
+
+        foreach (var backup in backups)
+        {
+            var path = DatabaseFile.PathIn(folder, backup.Database);
+            var result = await LoadAsync(path, backup.Database, replaces: true, backup.ForeignKeys, step, cancellationToken).ConfigureAwait(false);
+            if (result is WriteResult.NotDone { Failure: var failure })
+            {
+                return failure;
+            }
+        }
+
+        return await DropAsync(DatabaseName.RestoreMarker).ConfigureAwait(false);
+
+        Task<Failure?> DropAsync(string name) =>
+            PersistAsync(step with { Operation = new DropDatabaseOperation(name, IfExists: true) }, cancellationToken);
+    }
+
+    /// <summary>Replicates a file, and loads it with a write that has the other properties of <paramref name="command"/>.</summary>
+    private async Task<WriteResult> LoadAsync(string path, string name, bool replaces, bool foreignKeys, WriteCommand command, CancellationToken cancellationToken)
+    {
         var staging = DatabaseName.StagingOf(Guid.NewGuid());
         lock (_staging)
         {
@@ -124,13 +169,7 @@ internal sealed partial class DatabaseTransfers(
             var load = new LoadDatabaseOperation(name, staging, length, replaces, foreignKeys);
             var result = await pending
                 .SubmitAsync(
-                    new WriteCommand
-                    {
-                        Operation = load,
-                        Client = client,
-                        Token = token,
-                    },
-                    Deadline.After(_loadLimit)
+                    command with { Operation = load }, Deadline.After(_loadLimit)
                 )
                 .WaitAsync(cancellationToken)
                 .ConfigureAwait(false);

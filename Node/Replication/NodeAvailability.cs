@@ -16,15 +16,25 @@ internal sealed class NodeAvailability(
     MemberDirectory directory,
     IPeerTransport transport,
     HealthMonitor health,
-    RaftLoop raft
+    RaftLoop raft,
+    ReplicationOptions options,
+    Func<ClusterPhase> phase
 )
 {
+    /// <summary>The error while <see cref="AwaitsRestore"/>.</summary>
+    public static Failure Restoring { get; } =
+        new(FailureCode.NotReady, "This node does not have the cluster's data yet (--restore-from). Nothing was done; try again later.");
+
+    /// <summary>Whether the cluster has not restored its backup yet, or this node expects that and does not know the cluster yet.</summary>
+    public bool AwaitsRestore => (phase(), options.StartsFromBackup) is (ClusterPhase.Restoring, _) or (ClusterPhase.Unformed, true);
+
     /// <summary>Whether this node is a member with its current log. False until it is added, or added again.</summary>
     public bool IsMember => directory.Membership.Find(self)?.LogId == storage.LogId;
 
     /// <summary>Why this node does not serve clients now, or null.</summary>
     public Failure? Refusal() =>
         !health.Current.CanServe ? Unavailable()
+        : AwaitsRestore ? Restoring
         : IsMember ? null
         : new(
             FailureCode.NotReady,

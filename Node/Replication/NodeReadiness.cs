@@ -33,8 +33,11 @@ internal sealed partial class NodeReadiness(
     private IReadOnlyDictionary<string, string> _reportedFaults = new Dictionary<string, string>();
     private bool _saidReady;
 
-    /// <summary>Whether this node can serve requests: a leader is known, and the database is nearly up to date.</summary>
-    public bool IsReady =>
+    /// <summary>Whether this node can serve requests: it is up to date, and the cluster is not restoring its first data.</summary>
+    public bool IsReady => IsUpToDate && !availability.AwaitsRestore;
+
+    /// <summary>Whether a leader is known, and the databases are nearly up to date.</summary>
+    public bool IsUpToDate =>
         raft.Leadership.Leader is not null
         && writes.Applied.ClusterId != Guid.Empty
         && raft.CommitIndex - applied.Index < LagMax
@@ -56,6 +59,8 @@ internal sealed partial class NodeReadiness(
                 $"This node has applied entry {applied.Index} of {raft.CommitIndex}.",
             ReadinessAspect.Progress when !tokens.HasCaughtUp => "This node has not caught up with the cluster since its start.",
             ReadinessAspect.Content when repair.Repair is { } task => $"{task.Reason} {task.Step}",
+            ReadinessAspect.Content when availability.AwaitsRestore =>
+                $"This node waits for the cluster's data (--restore-from); see the log of node {writes.Applied.MasterNode}.",
             _ => null,
         };
 

@@ -67,7 +67,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
             Reports = new(transport);
             var preference = new LeaderPreference(Id, Health, Directory, Reports);
             Raft = new(core, Log, transport, options, preference, this);
-            Availability = new(Id, cluster, Log, Directory, transport, Health, Raft);
+            Availability = new(Id, cluster, Log, Directory, transport, Health, Raft, options, () => Writes!.Applied.Phase);
 
             // Content
             var schedule = new VerificationSchedule(Id, options.VerifyInterval);

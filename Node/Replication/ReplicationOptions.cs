@@ -127,6 +127,9 @@ public sealed record ReplicationOptions
     /// <summary>Which nodes accept schema changes in a new cluster. Default: the master.</summary>
     public SchemaPolicy SchemaPolicy { get; init; }
 
+    /// <summary>Whether a new cluster rejects clients until its master has restored a backup. Default false.</summary>
+    public bool StartsFromBackup { get; init; }
+
     /// <summary>
     /// If all nodes accept schema changes and the master has not responded for this long, the leader becomes the master. Default 30 s.
     /// </summary>

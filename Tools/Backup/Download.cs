@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Security.Cryptography;
 using DistDb.Node.Api;
+using DistDb.Node.Backups;
 using DistDb.Node.Database.Files;
 using Microsoft.Data.Sqlite;
 

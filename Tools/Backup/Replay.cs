@@ -18,6 +18,9 @@ internal sealed class Replay(
     InvocationConfiguration console
 )
 {
+    /// <summary>The point to stop at.</summary>
+    public PointInTimeTarget Target => target;
+
     /// <summary>Creates a database file as of the target point and reports the result.</summary>
     /// <param name="backup">A backup of the database.</param>
     /// <param name="path">The file to create.</param>

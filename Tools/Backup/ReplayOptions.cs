@@ -1,6 +1,4 @@
 using System.CommandLine;
-using System.Globalization;
-using System.Text.RegularExpressions;
 using DistDb.Node;
 using DistDb.Node.Archive;
 using DistDb.Node.Database;
@@ -8,7 +6,7 @@ using DistDb.Node.Database;
 namespace DistDb.Tools.Backup;
 
 /// <summary>Options that roll a backup forward to a point in the archived log before it is restored.</summary>
-internal sealed partial class ReplayOptions
+internal sealed class ReplayOptions
 {
     private readonly Option<string[]> _archives = new("--archive")
     {
@@ -56,40 +54,14 @@ internal sealed partial class ReplayOptions
             );
         }
 
-        var point = ReadPoint(at);
         try
         {
             var extensions = parsed.GetValue(_extensions) is { } folder ? SqliteExtensions.Read(folder) : SqliteExtensions.None;
-            return new(point, archives, extensions, parsed.InvocationConfiguration);
+            return new(PointInTimeTarget.Parse(at), archives, extensions, parsed.InvocationConfiguration);
         }
         catch (SettingsException e)
         {
             throw new ToolException(e.Message, ExitCode.WrongUsage);
         }
     }
-
-    private static PointInTimeTarget ReadPoint(string at)
-    {
-        if (at == "last")
-        {
-            return PointInTimeTarget.Last;
-        }
-
-        if (long.TryParse(at, NumberStyles.None, CultureInfo.InvariantCulture, out var index) && index > 0)
-        {
-            return PointInTimeTarget.At(index);
-        }
-
-        // Require a time zone: a time without one is ambiguous.
-        return Times().IsMatch(at) && DateTimeOffset.TryParse(at, CultureInfo.InvariantCulture, out var time)
-            ? PointInTimeTarget.At(time)
-            : throw new ToolException(
-                $"\"{at}\" is not a valid --at. Use a time with a zone (2026-01-31T12:00:00Z, "
-                    + $"2026-01-31T13:00:00.250+01:00), an entry's number, or \"last\".",
-                ExitCode.WrongUsage
-            );
-    }
-
-    [GeneratedRegex(@"^\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d(\.\d{1,3})?)?(Z|[+-]\d\d:\d\d)$", RegexOptions.CultureInvariant)]
-    private static partial Regex Times();
 }

@@ -1,4 +1,6 @@
 using System.CommandLine;
+using DistDb.Node.Archive;
+using DistDb.Node.Backups;
 
 namespace DistDb.Tools.Backup;
 
@@ -50,8 +52,7 @@ public static class RestoreTool
             {
                 var replay = replays.Read(parsed);
                 using var folder = new TemporaryFolder();
-                var path = await BackupSource
-                    .FetchAsync(parsed.GetValue(from)!, folder, parsed.InvocationConfiguration.Error, cancellation)
+                var path = await FetchAsync(parsed.GetValue(from)!, replay, folder, parsed.InvocationConfiguration.Error, cancellation)
                     .ConfigureAwait(false);
                 var upload = new Upload(connection.Read(parsed), parsed.InvocationConfiguration, parsed.GetValue(replace));
                 var name = parsed.GetValue(database);
@@ -113,5 +114,32 @@ public static class RestoreTool
             }
         );
         return command;
+    }
+
+    /// <summary>Returns the local path of the backup.</summary>
+    /// <exception cref="ToolException">There is no backup, or it cannot be downloaded.</exception>
+    private static async Task<string> FetchAsync(string from, Replay? replay, TemporaryFolder folder, TextWriter error, CancellationToken cancellation)
+    {
+        if (from == "-")
+        {
+            return await folder.TakeAsync(Console.OpenStandardInput(), cancellation).ConfigureAwait(false);
+        }
+
+        try
+        {
+            var backup = await BackupSource.FindAsync(from, replay?.Target ?? PointInTimeTarget.Last, cancellation).ConfigureAwait(false);
+            if (backup != from)
+            {
+                await error.WriteLineAsync($"Restoring {backup}.").ConfigureAwait(false);
+            }
+
+            return await TransferProgress
+                .ShowAsync(error, "Downloading", progress => BackupSource.FetchAsync(backup, folder.NewPath(), progress, cancellation))
+                .ConfigureAwait(false);
+        }
+        catch (IOException e)
+        {
+            throw new ToolException($"{e.Message.TrimEnd('.')}. Nothing was restored.", e is FileNotFoundException ? ExitCode.WrongUsage : ExitCode.Failure);
+        }
     }
 }

@@ -1,3 +1,5 @@
+using DistDb.Node.Backups;
+
 namespace DistDb.Tools.Backup;
 
 /// <summary>A temporary folder, deleted on dispose.</summary>
@@ -22,8 +24,7 @@ internal sealed class TemporaryFolder : IDisposable
     public async Task<string> TakeAsync(string name, ArchiveReader archive, Stream content, CancellationToken cancellation)
     {
         var path = NewPath();
-        using var file = File.Create(path);
-        return await archive.IsAsListedAsync(name, content, cancellation, file).ConfigureAwait(false)
+        return await archive.TryExtractAsync(name, content, path, cancellation).ConfigureAwait(false)
             ? path
             : throw new ToolException(
                 $"The database \"{name}\" in the archive is damaged: its checksum is wrong. It was not restored.",

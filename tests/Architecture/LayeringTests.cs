@@ -51,7 +51,7 @@ public sealed partial class LayeringTests
             "Node/Telemetry",
         ],
         ["Node/Recovery"] = ["Node/Raft", "Node/Commands", "Node/Storage", "Node/Database", "Node/Replication"],
-        ["Node/Backups"] = ["Node/Commands", "Node/Database", "Node/ObjectStorage", "Node/Replication"],
+        ["Node/Backups"] = ["Node/Archive", "Node/Commands", "Node/Database", "Node/ObjectStorage", "Node/Replication"],
         ["Node/ObjectStorage"] = [],
         // From Raft only NodeId, LogIndex and Role, which become plain numbers on the wire.
         ["Node/Api"] =
@@ -67,7 +67,7 @@ public sealed partial class LayeringTests
         ],
         ["Master"] = ["Node/Replication", "Node/Commands"],
         // From CommandLine only the headings of options, from Storage only the cluster secret's file, from Archive the parts that work
-        // without a node, from Database the functions that open separate files, from Backups only their names.
+        // without a node, from Database the functions that open separate files, from Backups only the readers.
         ["Tools"] =
         [
             "Node/Api",

@@ -18,7 +18,9 @@ public sealed class BackupScheduleTests : IDisposable
     private readonly DirectoryInfo _place = Directory.CreateTempSubdirectory("distdb-backup-schedule-");
     private readonly ManualTime _time = new();
     private readonly Notes _notes = new();
+    private readonly List<long> _pruned = [];
     private bool _isReady = true;
+    private bool _awaitsRestore;
     private Failure? _failure;
     private long _index = 7;
 
@@ -74,6 +76,7 @@ public sealed class BackupScheduleTests : IDisposable
         }
 
         await UntilWaitingAsync(_notes, 5);
+        _pruned.Should().Equal([1, 1, 1, 7, 8], "the archive reaches back to the last deleted backup");
         Directory
             .GetFiles(Folder)
             .Select(Path.GetFileName)
@@ -200,6 +203,25 @@ public sealed class BackupScheduleTests : IDisposable
         Names.Should().HaveCount(2);
     }
 
+    [Fact]
+    public async Task Backup_waits_for_the_restore_of_a_new_cluster_and_follows_it_immediately()
+    {
+        Directory.CreateDirectory(Folder);
+        File.WriteAllText(Path.Combine(Folder, "distdb-20261128T155900Z-99.tar"), "");
+        _awaitsRestore = true;
+        using var schedule = await StartAsync();
+        await UntilWaitingAsync(_notes, 0);
+        _time.Advance(_minute);
+        await UntilWaitingAsync(_notes, 0);
+        Names.Should().ContainSingle();
+
+        _awaitsRestore = false;
+        _time.Advance(_minute);
+        await UntilWaitingAsync(_notes, 1);
+
+        Names.Should().HaveCount(2);
+    }
+
     private static string Sum(string content) => Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(content)));
 
     private List<(string Name, string Content)> Read(string name)
@@ -226,7 +248,7 @@ public sealed class BackupScheduleTests : IDisposable
             WorkFolder,
             _time,
             _notes
-        );
+        ) { AwaitsRestore = () => _awaitsRestore, PruneArchive = (index, _) => { _pruned.Add(index); return Task.CompletedTask; } };
         await schedule.StartAsync(CancellationToken.None);
         return schedule;
     }

@@ -88,9 +88,7 @@ public sealed class ObjectStorageTests : IAsyncLifetime
         (await cluster.Master.ExecAsync("DELETE FROM t")).IsOk.Should().BeTrue();
         await cluster.WaitUntilAsync("the outage is reported", () => cluster.Logs.Contains("cannot be uploaded to s3://bucket/log"));
         _server.Fault = _ => ObjectStoreFault.None;
-        await cluster.WaitUntilAsync("the log is archived", async () =>
-            (await cluster.Master.StatusAsync())?.GetProperty("archived_index").GetInt64() > index
-        );
+        await cluster.WaitUntilArchivedAsync(index + 1);
 
         await RestoreAsync(
             cluster,
@@ -105,6 +103,34 @@ public sealed class ObjectStorageTests : IAsyncLifetime
         );
 
         (await cluster.Master.QueryAsync("SELECT a FROM t")).Scalar.GetInt64().Should().Be(7);
+    }
+
+    [Fact]
+    public async Task New_cluster_starts_from_a_pruned_bucket_after_a_kill_during_the_download()
+    {
+        string[] options = ["--backup-to", "s3://bucket/b", "--backup-keep", "1", "--archive", "s3://bucket/b", "--archive-every", "1s"];
+        await using (var old = TestCluster.Create(0, _ => options, _ => Variables))
+        {
+            old.Master.Start("--archive-prune", "--backup-every", "1s");
+            await old.WaitUntilReadyAsync();
+            await old.WaitUntilArchivedAsync((await old.Master.ExecAsync("CREATE TABLE t(a)")).Index);
+            await old.WaitUntilArchivedAsync((await old.Master.ExecAsync("INSERT INTO t VALUES (1)")).Index);
+            await old.WaitUntilAsync("the first archive file is deleted", () => !_server.Keys.Any(k => k.Contains("-node0-1-")));
+            await old.Master.StopAsync();
+            await old.RestartAsync(old.Master);
+            await old.WaitUntilArchivedAsync((await old.Master.ExecAsync("INSERT INTO t VALUES (2)")).Index);
+        }
+
+        var download = new TaskCompletionSource();
+        _server.Fault = r => r.StartsWith("GET", StringComparison.Ordinal) && r.Contains(".tar") && download.TrySetResult() ? ObjectStoreFault.Silence : ObjectStoreFault.None;
+        await using var cluster = TestCluster.Create(1, _ => [.. options, "--restore-from", "s3://bucket/b"], _ => Variables);
+        cluster.StartAll();
+        await cluster.WaitUntilAsync("the backup is being downloaded", () => download.Task.IsCompleted);
+        cluster.Master.Kill();
+        cluster.Master.Start();
+        await cluster.WaitUntilReadyAsync();
+
+        (await cluster[1].QueryAsync("SELECT a FROM t")).Rows.Should().Be("[[1],[2]]");
     }
 
     private async Task RestoreAsync(TestCluster cluster, params string[] arguments)

@@ -29,7 +29,7 @@ public sealed class OptionTests : IDisposable
         ("--readers", "5", "reads 5 concurrent"),
         ("--max-result", "60000001", "rows up to 60000001 bytes"),
         ("--open-databases", "901", "901 open databases"),
-        ("--compact-above", "25", "compacted above 25 % of free pages"),
+        ("--compact-when", "25%", "compacted above 25 % of free pages"),
         ("--extensions", "extensions", "extensions numbers "),
         ("--log-tail", "9002", "log tail 9002 entries"),
         ("--log-tail-bytes", "60000002", "60000002 bytes"),
@@ -99,6 +99,7 @@ public sealed class OptionTests : IDisposable
         await ShouldPrintAsync("members update 1 {node1} --csv", "{node1}");
         (await RunAsync("members remove 9 --csv")).Error.Should().Contain("Node 9 is not a member");
         (await RunAsync("members remove 9 --json", HostAndPort)).Error.Should().Contain("Node 9 is not a member");
+        await ShouldPrintAsync("compact", "main: ");
         await ShouldPrintAsync("verify --repair", "identical");
         await ShouldPrintAsync(
             "bench --mix insert=1,read=1 --clients 2 --duration 1 --warm-up 1 --through leader --strong --rows 10 "
@@ -290,6 +291,7 @@ public sealed class OptionTests : IDisposable
             "members remove 1",
             "members update 1 http://127.0.0.1:1",
             "verify",
+            "compact",
             "bench",
             "token init",
             "token create x --role read",
@@ -329,13 +331,14 @@ public sealed class OptionTests : IDisposable
             "--peers",
             $"{id}={node.Address.GetLeftPart(UriPartial.Authority)}",
             "--read-replica",
+            "--archive-prune", "--restore-from", "ignored", "--at", "7",
         ];
         (await node.StopAsync()).Should().Be(0);
         node.Start(options);
         Note([id == 0 ? "master" : "node", .. id == 0 ? Array.Empty<string>() : ["1"], "2", .. options]);
         await _cluster.WaitUntilReadyAsync();
         Directory.GetDirectories(Path.Combine(node.Folder, "quarantine")).Should().NotBeEmpty("its old files were put aside");
-        node.Current().Should().Contain("read replica");
+        node.Current().Should().Contain("read replica").And.Contain("pruned with the backups").And.Contain("ignored to entry 7");
 
         (await node.StopAsync()).Should().Be(0);
         node.Start();

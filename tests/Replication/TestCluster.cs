@@ -62,6 +62,17 @@ internal sealed class TestCluster : IAsyncDisposable
     /// <summary>Starts a cluster with node 0 as leader and the table <c>w(token, k UNIQUE)</c>.</summary>
     public static async Task<TestCluster> StartAsync(Func<int, ReplicationOptions>? options = null, int size = 3)
     {
+        var cluster = await FormAsync(options, size);
+        (await cluster[0].WriteAsync("main", [Sql("CREATE TABLE w(token TEXT NOT NULL, k INTEGER UNIQUE)")], false, null, default))
+            .Should()
+            .BeOfType<WriteResult.Done>();
+        await cluster.SettleAsync();
+        return cluster;
+    }
+
+    /// <summary>Starts an empty cluster with node 0 as leader.</summary>
+    public static async Task<TestCluster> FormAsync(Func<int, ReplicationOptions>? options, int size = 3)
+    {
         var cluster = new TestCluster(size, options ?? (_ => Options));
         for (var node = 0; node < size; node++)
         {
@@ -73,10 +84,6 @@ internal sealed class TestCluster : IAsyncDisposable
             () => cluster.Running.All(n => n.Membership.Members.All(m => m is { IsVoter: true, LogId: not 0 })),
             "the membership is recorded, so that no more entries come by themselves"
         );
-        (await cluster[0].WriteAsync("main", [Sql("CREATE TABLE w(token TEXT NOT NULL, k INTEGER UNIQUE)")], false, null, default))
-            .Should()
-            .BeOfType<WriteResult.Done>();
-        await cluster.SettleAsync();
         return cluster;
     }
 

@@ -38,6 +38,9 @@ internal sealed class AppliedState(
         }
     }
 
+    /// <summary>How far the start of the cluster has progressed.</summary>
+    public ClusterPhase Phase { get; private set; }
+
     /// <summary>The master.</summary>
     public NodeId MasterNode { get; private set; }
 
@@ -93,6 +96,10 @@ internal sealed class AppliedState(
             Interlocked.Increment(ref _batchCount);
         }
 
+        Phase =
+            databases.Names.Contains(DatabaseName.RestoreMarker) ? ClusterPhase.Restoring
+            : databases.ClusterId is null ? ClusterPhase.Unformed
+            : ClusterPhase.Running;
         MasterNode = new(databases.MasterNode);
         SchemaPolicy = databases.SchemaPolicy;
         SavedQueries = databases.SavedQueries;

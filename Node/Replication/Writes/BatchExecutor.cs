@@ -93,7 +93,11 @@ internal sealed class BatchExecutor(
         }
 
         LogCommand? command;
-        if (databases.ClusterId is null)
+        if (options.StartsFromBackup && applied.Phase == ClusterPhase.Unformed)
+        {
+            command = batch.Content = CreateRestoreMarker(batch.Index);
+        }
+        else if (databases.ClusterId is null)
         {
             var bootstrap = new BootstrapCommand(Guid.NewGuid(), databases.Library.Fingerprint) { SchemaPolicy = options.SchemaPolicy };
             databases.Begin(new(batch.Index.Value, databases.AppliedTimeMs, 0));
@@ -227,6 +231,20 @@ internal sealed class BatchExecutor(
     {
         batch.IsRefused = true;
         wake();
+    }
+
+    /// <summary>Marks the cluster as restoring. This entry precedes the cluster's id, and therefore all writes of clients.</summary>
+    private WriteBatch CreateRestoreMarker(LogIndex index)
+    {
+        var stamp = new EntryContext(index.Value, clock.Next(databases.AppliedTimeMs), 0, options.ChangesBytesMax);
+        var create = new WriteCommand
+        {
+            Id = new(self.Value, 0, 0),
+            Operation = new CreateDatabaseOperation(DatabaseName.RestoreMarker, IfNotExists: true),
+        };
+        databases.Begin(stamp);
+        var outcome = (WriteOutcome.Succeeded)databases.Execute(create, 0, new(MayChangeSchema: true), options.RequestTimeout);
+        return new(stamp.TimeMs, stamp.Seed, [new(create, outcome.Observation)]) { ChangesBytesMax = options.ChangesBytesMax };
     }
 
     /// <summary>Executes the batch. Returns the content for the log, or null if no write succeeded.</summary>
@@ -364,7 +382,7 @@ internal sealed class BatchExecutor(
             return;
         }
 
-        if (write.Command.Operation is PromoteOperation { Node: var newMaster } && RefusalToPromote(new(newMaster)) is { } refusal)
+        if (RefusalOf(write.Command) is { } refusal)
         {
             batch.Unlogged.Add((write, new WriteOutcome.Failed(refusal)));
             return;
@@ -455,6 +473,21 @@ internal sealed class BatchExecutor(
             batch.Unlogged.Add((write, outcome));
         }
     }
+
+    /// <summary>Why the state of the cluster does not allow a write, or null.</summary>
+    private Failure? RefusalOf(WriteCommand command) =>
+        command switch
+        {
+            { Operation: PromoteOperation { Node: var heir } } => RefusalToPromote(new(heir)),
+            { Client: not null } when applied.Phase == ClusterPhase.Restoring => NodeAvailability.Restoring,
+
+            // A late step of the first restore would overwrite the writes of clients.
+            _ when command.Database == DatabaseName.RestoreMarker && applied.Phase != ClusterPhase.Restoring => new(
+                FailureCode.Conflict,
+                "The cluster is no longer new. Nothing was changed."
+            ),
+            _ => null,
+        };
 
     private Failure? RefusalToPromote(NodeId heir)
     {

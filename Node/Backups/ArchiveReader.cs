@@ -1,7 +1,7 @@
 using System.Formats.Tar;
 using System.Security.Cryptography;
 
-namespace DistDb.Tools.Backup;
+namespace DistDb.Node.Backups;
 
 /// <summary>Reads a backup archive once, from start to end: a list of SHA-256 checksums, then one file per database.</summary>
 internal sealed class ArchiveReader : IAsyncDisposable
@@ -98,6 +98,13 @@ internal sealed class ArchiveReader : IAsyncDisposable
         }
 
         return _sums.TryGetValue(name, out var sum) && hash.GetHashAndReset().AsSpan().SequenceEqual(sum);
+    }
+
+    /// <summary>Saves a database to a new file, and returns whether its checksum matches the list.</summary>
+    public async Task<bool> TryExtractAsync(string name, Stream content, string path, CancellationToken cancellation)
+    {
+        using var file = File.Create(path);
+        return await IsAsListedAsync(name, content, cancellation, file).ConfigureAwait(false);
     }
 
     public ValueTask DisposeAsync() => _reader.DisposeAsync();

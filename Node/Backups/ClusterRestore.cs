@@ -1,0 +1,173 @@
+using DistDb.Node.Archive;
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Database.Files;
+using DistDb.Node.Replication;
+
+namespace DistDb.Node.Backups;
+
+/// <summary>
+/// Restores a backup into a new cluster (docs/adr/0028). Runs on every node until the cluster has its data, but only the master acts. A
+/// failure is logged, and the restore starts again from the beginning.
+/// </summary>
+/// <param name="options">The backup and the point in time.</param>
+/// <param name="archive">The node's log archive, which also contains the old cluster's log; null for none.</param>
+/// <param name="node">This node.</param>
+/// <param name="logger">Logs the progress and failures.</param>
+internal sealed partial class ClusterRestore(ClusterRestoreOptions options, LogArchiveOptions? archive, ClusterNode node, ILogger<ClusterRestore> logger) : BackgroundService
+{
+    private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>The delay between attempts doubles up to this limit, because each one may download the whole backup.</summary>
+    private static readonly TimeSpan _retryIntervalMax = TimeSpan.FromMinutes(5);
+
+    private readonly ILogger _logger = logger;
+
+    private PointInTimeTarget Target => options.Target ?? PointInTimeTarget.Last;
+
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    {
+        var retryInterval = TimeSpan.FromSeconds(1);
+        try
+        {
+            while (node.AwaitsRestore)
+            {
+                // Check again: a node that has just caught up may have learned that the cluster is not new.
+                var isDue = node.IsUpToDate && node.Master == node.Id && node.AwaitsRestore;
+                if (isDue && await TryRestoreAsync(stoppingToken).ConfigureAwait(false) is { } reason && node.AwaitsRestore)
+                {
+                    LogFailed(options.Source, reason.TrimEnd('.'), retryInterval);
+                    await Task.Delay(retryInterval, stoppingToken).ConfigureAwait(false);
+                    retryInterval = retryInterval * 2 < _retryIntervalMax ? retryInterval * 2 : _retryIntervalMax;
+                }
+
+                await Task.Delay(_pollInterval, stoppingToken).ConfigureAwait(false);
+            }
+
+            LogNotNew();
+        }
+        catch (OperationCanceledException) when (stoppingToken.IsCancellationRequested)
+        {
+            // The node is stopping.
+        }
+    }
+
+    /// <summary>Returns the reason for a failure, or null.</summary>
+    private async Task<string?> TryRestoreAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            var folder = Directory.CreateDirectory(Path.Combine(node.Transfers.Folder, Guid.NewGuid().ToString("n")));
+            try
+            {
+                return await RestoreAsync(folder.FullName, cancellationToken).ConfigureAwait(false);
+            }
+            finally
+            {
+                folder.Delete(recursive: true);
+            }
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or InvalidDataException or PointInTimeException or StorageFailedException)
+        {
+            return e.Message;
+        }
+    }
+
+    private async Task<string?> RestoreAsync(string folder, CancellationToken cancellationToken)
+    {
+        var source = await BackupSource.FindAsync(options.Source, Target, cancellationToken).ConfigureAwait(false);
+        LogRestoring(source);
+        var download = Path.Combine(folder, "backup.tar");
+        var tar = await BackupSource.FetchAsync(source, download, null, cancellationToken).ConfigureAwait(false);
+        await ExtractAsync(tar, folder, cancellationToken).ConfigureAwait(false);
+        File.Delete(download);
+        await RollForwardAsync(folder, cancellationToken).ConfigureAwait(false);
+
+        var backups = Directory.GetFiles(folder, "*.db").Order(StringComparer.Ordinal).Select(Describe).ToList();
+        foreach (var name in backups.Select(b => b.Database))
+        {
+            // Foreign keys are not checked: the old cluster may have accepted violations during a migration.
+            if (ImportedFile.Prepare(DatabaseFile.PathIn(folder, name), foreignKeys: false, node.Extensions, cancellationToken) is { } refusal)
+            {
+                return $"Database \"{name}\": {refusal.Detail}";
+            }
+        }
+
+        if (await node.Transfers.LoadClusterAsync(backups, folder, cancellationToken).ConfigureAwait(false) is { } failure)
+        {
+            return failure.Detail;
+        }
+
+        var point = PointInTime.Describe(backups[0].Index, backups[0].TimeMs);
+        LogRestored(backups.Count, point);
+        return null;
+    }
+
+    private async Task RollForwardAsync(string folder, CancellationToken cancellationToken)
+    {
+        var clusterId = Describe(DatabaseFile.PathIn(folder, DatabaseName.Main.Value)).ClusterId ?? Guid.Empty;
+        if (archive is null)
+        {
+            return;
+        }
+
+        using var files = new ArchiveFiles(archive);
+        if (options.Target is null && await files.ListAsync(clusterId, cancellationToken).ConfigureAwait(false) is [])
+        {
+            LogNotArchived(archive.Target);
+            return;
+        }
+
+        PointInTime.RollForward(folder, archive.Target, Target, node.Extensions, cancellationToken);
+    }
+
+    private static async Task ExtractAsync(string tar, string folder, CancellationToken cancellationToken)
+    {
+        try
+        {
+            var reader = await ArchiveReader.OpenAsync(tar, cancellationToken).ConfigureAwait(false);
+            await using var _ = reader.ConfigureAwait(false);
+            while (await reader.NextAsync(cancellationToken).ConfigureAwait(false) is var (name, content))
+            {
+                if (!DatabaseName.TryParse(name, out var parsed) || parsed.Value != name)
+                {
+                    throw new InvalidDataException($"\"{name}\" is not a database name.");
+                }
+
+                if (!await reader.TryExtractAsync(name, content, DatabaseFile.PathIn(folder, name), cancellationToken).ConfigureAwait(false))
+                {
+                    throw new InvalidDataException($"the checksum of \"{name}\" is wrong.");
+                }
+            }
+
+            if (reader.Missing is { } missing)
+            {
+                throw new InvalidDataException($"\"{missing}\" is missing.");
+            }
+        }
+        catch (Exception e) when (e is InvalidDataException or EndOfStreamException)
+        {
+            throw new InvalidDataException($"The file is damaged, or not a backup of all databases: {e.Message}", e);
+        }
+    }
+
+    private static BackupDescription Describe(string path) =>
+        BackupFile.Describe(path) is { } backup && backup.Database == Path.GetFileNameWithoutExtension(path)
+            ? backup
+            : throw new InvalidDataException($"{Path.GetFileName(path)} is missing in the backup, or was not written by DistDb.");
+
+    [LoggerMessage(EventId = 810, Level = LogLevel.Information, Message = "Restoring {Backup} into the new cluster.")]
+    private partial void LogRestoring(string backup);
+
+    [LoggerMessage(EventId = 811, Level = LogLevel.Information, Message = "Restored {Count} databases as of {Point}.")]
+    private partial void LogRestored(int count, string point);
+
+    [LoggerMessage(EventId = 812, Level = LogLevel.Error, Message = "The restore from {Source} failed: {Reason}. The cluster is not ready. Retrying in {RetryInterval}.")]
+    private partial void LogFailed(string source, string reason, TimeSpan retryInterval);
+
+    [LoggerMessage(EventId = 813, Level = LogLevel.Warning, Message = "The archive {Archive} has no log of the backup's cluster. Writes after the backup are not restored.")]
+    private partial void LogNotArchived(string archive);
+
+    [LoggerMessage(EventId = 814, Level = LogLevel.Information, Message = "The cluster has started; --restore-from has no further effect.")]
+    private partial void LogNotNew();
+}
