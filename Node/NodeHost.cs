@@ -389,7 +389,12 @@ internal static partial class NodeHost
 
         if (settings.Restore is { } restore)
         {
-            services.AddHostedService(provider => new ClusterRestore(restore, settings.Replication.Archive, provider.GetRequiredService<ClusterNode>(), provider.GetRequiredService<ILogger<ClusterRestore>>()));
+            services.AddHostedService(provider => new ClusterRestore(
+                restore,
+                settings.Replication.Archive,
+                provider.GetRequiredService<ClusterNode>(),
+                provider.GetRequiredService<ILogger<ClusterRestore>>()
+            ));
         }
 
         services.AddHostedService<OrderlyStop>();
@@ -408,7 +413,11 @@ internal static partial class NodeHost
             node.Transfers.Folder,
             TimeProvider.System,
             provider.GetRequiredService<ILogger<BackupSchedule>>()
-        ) { AwaitsRestore = () => node.AwaitsRestore, PruneArchive = options.PrunesArchive && archive is not null ? PruneAsync : null };
+        )
+        {
+            AwaitsRestore = () => node.AwaitsRestore,
+            PruneArchive = options.PrunesArchive && archive is not null ? PruneAsync : null,
+        };
 
         async Task PruneAsync(long index, CancellationToken cancellationToken)
         {

@@ -105,7 +105,8 @@ public sealed record NodeSettings
 
         if (Replication.Archive is { } archive)
         {
-            yield return $"archive     of the log, every {archive.Interval:c} to {archive.Target}" + (Backups is { PrunesArchive: true } ? "; pruned with the backups" : "");
+            yield return $"archive     of the log, every {archive.Interval:c} to {archive.Target}"
+                + (Backups is { PrunesArchive: true } ? "; pruned with the backups" : "");
         }
 
         if (Restore is { } restore)

@@ -31,22 +31,45 @@ public static class CompactTool
             database,
         };
         connection.AddTo(command);
-        command.SetTool((parsed, cancellation) => RunAsync(connection.Read(parsed), parsed.GetValue(database), parsed.InvocationConfiguration.Output, cancellation));
+        command.SetTool(
+            (parsed, cancellation) =>
+                RunAsync(connection.Read(parsed), parsed.GetValue(database), parsed.InvocationConfiguration.Output, cancellation)
+        );
         return command;
     }
 
-    private static async Task<int> RunAsync(ConnectionSettings settings, string? database, TextWriter output, CancellationToken cancellation)
+    private static async Task<int> RunAsync(
+        ConnectionSettings settings,
+        string? database,
+        TextWriter output,
+        CancellationToken cancellation
+    )
     {
         using var cluster = await ClusterConnection.OpenAsync(settings, cancellation).ConfigureAwait(false);
         var exitCode = ExitCode.Success;
         foreach (var name in database is null ? await ListAsync(cluster, cancellation).ConfigureAwait(false) : [database])
         {
-            var (query, vacuum) = (NodeRequest.Query(SpaceSql) with { Database = name }, NodeRequest.Exec("VACUUM") with { Database = name });
+            var (query, vacuum) = (
+                NodeRequest.Query(SpaceSql) with
+                {
+                    Database = name,
+                },
+                NodeRequest.Exec("VACUUM") with
+                {
+                    Database = name,
+                }
+            );
             var space = await cluster.AskAsync(n => cluster.Client.QueryAsync(n, query, cancellation), cancellation).ConfigureAwait(false);
             await cluster.AskAsync(n => cluster.Client.ExecAsync(n, vacuum, cancellation), cancellation).ConfigureAwait(false);
             var (unused, isSupported) = (space.Rows[0][0].Integer, space.Rows[0][1].Integer != 0);
             var line =
-                settings.Json ? new JsonObject { ["database"] = name, ["unused_bytes"] = unused, ["supported"] = isSupported }.ToJsonString()
+                settings.Json
+                    ? new JsonObject
+                    {
+                        ["database"] = name,
+                        ["unused_bytes"] = unused,
+                        ["supported"] = isSupported,
+                    }.ToJsonString()
                 : !isSupported ? $"{name}: files of version 0.2 cannot be compacted. Back up the database and restore it with --replace."
                 : unused == 0 ? $"{name}: no unused space."
                 : $"{name}: each node releases {ByteSize.Describe(unused)} in the background.";

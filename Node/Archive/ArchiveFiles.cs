@@ -15,7 +15,8 @@ internal sealed class ArchiveFiles(LogArchiveOptions options) : IDisposable
     public async Task<IReadOnlyList<ArchiveSegment>> ListAsync(Guid clusterId, CancellationToken cancellationToken)
     {
         var all =
-            _store is not null ? ArchiveSegment.Find(await _store.ListAsync(ArchiveSegment.NameStart, cancellationToken).ConfigureAwait(false))
+            _store is not null
+                ? ArchiveSegment.Find(await _store.ListAsync(ArchiveSegment.NameStart, cancellationToken).ConfigureAwait(false))
             : Directory.Exists(options.Folder) ? ArchiveSegment.List(options.Folder)
             : [];
         return [.. all.Where(s => s.ClusterId == clusterId)];

@@ -58,9 +58,10 @@ internal sealed record ArchivePlan(string Database, long Index, long TimeMs, Lis
                             break;
                         case LoadDatabaseOperation load:
                             Add(load.Name, load.ForeignKeys);
-                            if (load.Name == backup.Database) {
-                            loads.Add(new(load.Staging, created.TryGetValue(load.Staging, out var at) ? at : null));
-}
+                            if (load.Name == backup.Database)
+                            {
+                                loads.Add(new(load.Staging, created.TryGetValue(load.Staging, out var at) ? at : null));
+                            }
 
                             break;
                     }

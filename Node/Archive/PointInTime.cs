@@ -60,7 +60,13 @@ public static class PointInTime
     /// <param name="cancellationToken">Cancels the operation between two entries.</param>
     /// <exception cref="PointInTimeException">A database cannot be restored. The files must not be used.</exception>
     /// <exception cref="IOException">A file cannot be read or written. The files must not be used.</exception>
-    internal static void RollForward(string folder, string archive, PointInTimeTarget target, SqliteExtensions extensions, CancellationToken cancellationToken)
+    internal static void RollForward(
+        string folder,
+        string archive,
+        PointInTimeTarget target,
+        SqliteExtensions extensions,
+        CancellationToken cancellationToken
+    )
     {
         var main = ReadBackup(DatabaseFile.PathIn(folder, DatabaseName.Main.Value));
         RequireEarlier(main, target);
@@ -97,13 +103,20 @@ public static class PointInTime
                 )
             );
         }
-
     }
 
-    private static string NewFolderBeside(string path) => Path.Combine(Path.GetDirectoryName(Path.GetFullPath(path))!, $".distdb-{Guid.NewGuid():n}");
+    private static string NewFolderBeside(string path) =>
+        Path.Combine(Path.GetDirectoryName(Path.GetFullPath(path))!, $".distdb-{Guid.NewGuid():n}");
 
-    private static PointInTimeResult Rebuild(string backupPath, ArchivedLog log, PointInTimeTarget target, string outputPath, SqliteExtensions extensions,
-        IProgress<PointInTimeProgress>? progress, CancellationToken cancellationToken)
+    private static PointInTimeResult Rebuild(
+        string backupPath,
+        ArchivedLog log,
+        PointInTimeTarget target,
+        string outputPath,
+        SqliteExtensions extensions,
+        IProgress<PointInTimeProgress>? progress,
+        CancellationToken cancellationToken
+    )
     {
         var backup = ReadBackup(backupPath);
         var folder = NewFolderBeside(outputPath);

@@ -16,12 +16,14 @@ internal static class BackupSource
     {
         if (!ObjectLocation.IsLocation(from))
         {
-            return Directory.Exists(from) ? Path.Combine(from, Select(from, Directory.GetFiles(from).Select(f => Path.GetFileName(f)), target))
+            return Directory.Exists(from)
+                    ? Path.Combine(from, Select(from, Directory.GetFiles(from).Select(f => Path.GetFileName(f)), target))
                 : File.Exists(from) ? from
                 : throw new FileNotFoundException($"There is no file {from}.");
         }
 
-        var location = ObjectLocation.TryParse(from) ?? throw new FileNotFoundException($"\"{from}\" is not valid; use s3://bucket/prefix.");
+        var location = ObjectLocation.TryParse(from)
+            ?? throw new FileNotFoundException($"\"{from}\" is not valid; use s3://bucket/prefix.");
         using var bucket = OpenBucket(location);
         if (location.Prefix.Length > 0 && await bucket.FindAsync(location.Prefix, cancellation).ConfigureAwait(false) is not null)
         {
@@ -60,7 +62,8 @@ internal static class BackupSource
         }
 
         // The time in a name is rounded down to a second.
-        bool IsTooNew(BackupName backup) => backup.Index > target.Index || backup.MadeAt.AddSeconds(1).ToUnixTimeMilliseconds() > target.TimeMs;
+        bool IsTooNew(BackupName backup) =>
+            backup.Index > target.Index || backup.MadeAt.AddSeconds(1).ToUnixTimeMilliseconds() > target.TimeMs;
 
         return backups.LastOrDefault(b => !IsTooNew(b), oldest).ToString();
     }

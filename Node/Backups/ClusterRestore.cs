@@ -14,7 +14,12 @@ namespace DistDb.Node.Backups;
 /// <param name="archive">The node's log archive, which also contains the old cluster's log; null for none.</param>
 /// <param name="node">This node.</param>
 /// <param name="logger">Logs the progress and failures.</param>
-internal sealed partial class ClusterRestore(ClusterRestoreOptions options, LogArchiveOptions? archive, ClusterNode node, ILogger<ClusterRestore> logger) : BackgroundService
+internal sealed partial class ClusterRestore(
+    ClusterRestoreOptions options,
+    LogArchiveOptions? archive,
+    ClusterNode node,
+    ILogger<ClusterRestore> logger
+) : BackgroundService
 {
     private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(100);
 
@@ -67,7 +72,8 @@ internal sealed partial class ClusterRestore(ClusterRestoreOptions options, LogA
                 folder.Delete(recursive: true);
             }
         }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException or InvalidDataException or PointInTimeException or StorageFailedException)
+        catch (Exception e)
+            when (e is IOException or UnauthorizedAccessException or InvalidDataException or PointInTimeException or StorageFailedException)
         {
             return e.Message;
         }
@@ -87,7 +93,10 @@ internal sealed partial class ClusterRestore(ClusterRestoreOptions options, LogA
         foreach (var name in backups.Select(b => b.Database))
         {
             // Foreign keys are not checked: the old cluster may have accepted violations during a migration.
-            if (ImportedFile.Prepare(DatabaseFile.PathIn(folder, name), foreignKeys: false, node.Extensions, cancellationToken) is { } refusal)
+            if (
+                ImportedFile.Prepare(DatabaseFile.PathIn(folder, name), foreignKeys: false, node.Extensions, cancellationToken) is
+                { } refusal
+            )
             {
                 return $"Database \"{name}\": {refusal.Detail}";
             }
@@ -134,7 +143,9 @@ internal sealed partial class ClusterRestore(ClusterRestoreOptions options, LogA
                     throw new InvalidDataException($"\"{name}\" is not a database name.");
                 }
 
-                if (!await reader.TryExtractAsync(name, content, DatabaseFile.PathIn(folder, name), cancellationToken).ConfigureAwait(false))
+                if (
+                    !await reader.TryExtractAsync(name, content, DatabaseFile.PathIn(folder, name), cancellationToken).ConfigureAwait(false)
+                )
                 {
                     throw new InvalidDataException($"the checksum of \"{name}\" is wrong.");
                 }
@@ -162,10 +173,18 @@ internal sealed partial class ClusterRestore(ClusterRestoreOptions options, LogA
     [LoggerMessage(EventId = 811, Level = LogLevel.Information, Message = "Restored {Count} databases as of {Point}.")]
     private partial void LogRestored(int count, string point);
 
-    [LoggerMessage(EventId = 812, Level = LogLevel.Error, Message = "The restore from {Source} failed: {Reason}. The cluster is not ready. Retrying in {RetryInterval}.")]
+    [LoggerMessage(
+        EventId = 812,
+        Level = LogLevel.Error,
+        Message = "The restore from {Source} failed: {Reason}. The cluster is not ready. Retrying in {RetryInterval}."
+    )]
     private partial void LogFailed(string source, string reason, TimeSpan retryInterval);
 
-    [LoggerMessage(EventId = 813, Level = LogLevel.Warning, Message = "The archive {Archive} has no log of the backup's cluster. Writes after the backup are not restored.")]
+    [LoggerMessage(
+        EventId = 813,
+        Level = LogLevel.Warning,
+        Message = "The archive {Archive} has no log of the backup's cluster. Writes after the backup are not restored."
+    )]
     private partial void LogNotArchived(string archive);
 
     [LoggerMessage(EventId = 814, Level = LogLevel.Information, Message = "The cluster has started; --restore-from has no further effect.")]

@@ -48,15 +48,26 @@ internal sealed class BackupOptionGroup
         $"Maximum delay until a committed entry is archived, such as 10s or 5m. Default: {DefaultArchiveEvery}."
     );
 
-    private readonly Option<bool> _archivePrune = SettingOption.Create("--archive-prune", false, "Delete archived log files that end before the oldest backup in --backup-to.");
+    private readonly Option<bool> _archivePrune = SettingOption.Create(
+        "--archive-prune",
+        false,
+        "Delete archived log files that end before the oldest backup in --backup-to."
+    );
 
-    private readonly Option<string> _restoreFrom = SettingOption.Create("--restore-from", "",
-        "Start a new cluster from the newest backup in this folder or bucket, rolled forward with --archive. Ignored if the cluster exists.");
+    private readonly Option<string> _restoreFrom = SettingOption.Create(
+        "--restore-from",
+        "",
+        "Start a new cluster from the newest backup in this folder or bucket, rolled forward with --archive. Ignored if the cluster exists."
+    );
 
-    private readonly Option<string> _restoreAt = SettingOption.Create("--at", "",
-        "With --restore-from: the time (2026-01-31T12:00:00Z) or log entry to restore. Default: the end of the archive.");
+    private readonly Option<string> _restoreAt = SettingOption.Create(
+        "--at",
+        "",
+        "With --restore-from: the time (2026-01-31T12:00:00Z) or log entry to restore. Default: the end of the archive."
+    );
 
-    public IEnumerable<Option> All => [_backupFolder, _backupEvery, _backupKeep, _backupKeepAge, _archiveFolder, _archiveEvery, _archivePrune, _restoreFrom, _restoreAt];
+    public IEnumerable<Option> All =>
+        [_backupFolder, _backupEvery, _backupKeep, _backupKeepAge, _archiveFolder, _archiveEvery, _archivePrune, _restoreFrom, _restoreAt];
 
     /// <summary>Reads the backup from which a new cluster starts; null for none. It need not exist, because the cluster may.</summary>
     /// <exception cref="SettingsException">A value is invalid.</exception>
@@ -70,7 +81,10 @@ internal sealed class BackupOptionGroup
 
         return from.Length == 0
             ? null
-            : new(File.Exists(from) ? Path.GetFullPath(from) : CheckFolder(_restoreFrom.Name, from), at.Length == 0 ? null : PointInTimeTarget.Parse(at));
+            : new(
+                File.Exists(from) ? Path.GetFullPath(from) : CheckFolder(_restoreFrom.Name, from),
+                at.Length == 0 ? null : PointInTimeTarget.Parse(at)
+            );
     }
 
     /// <summary>Reads the settings for scheduled backups; null for none.</summary>

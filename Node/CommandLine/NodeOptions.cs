@@ -48,7 +48,11 @@ internal sealed class NodeOptions
         var database = _database.Read(parsed, replication.RequestTimeout);
         replication = _replication.Apply(parsed, replication);
         var restore = _backups.ReadRestore(parsed);
-        replication = _history.Apply(parsed, replication) with { Archive = _backups.ReadArchive(parsed, location), StartsFromBackup = restore is not null };
+        replication = _history.Apply(parsed, replication) with
+        {
+            Archive = _backups.ReadArchive(parsed, location),
+            StartsFromBackup = restore is not null,
+        };
         var join = _join.ReadAddresses(parsed, location);
         var upstream = _join.ReadUpstream(parsed, id);
         var backups = _backups.ReadBackups(parsed);

@@ -118,7 +118,11 @@ internal sealed partial class DatabaseTransfers(
     /// <param name="folder">The folder with their files, which <see cref="ImportedFile.Prepare"/> has accepted.</param>
     /// <param name="cancellationToken">Cancels the transfer.</param>
     /// <returns>The reason for the failure, or null.</returns>
-    public async Task<Failure?> LoadClusterAsync(IReadOnlyList<BackupDescription> backups, string folder, CancellationToken cancellationToken)
+    public async Task<Failure?> LoadClusterAsync(
+        IReadOnlyList<BackupDescription> backups,
+        string folder,
+        CancellationToken cancellationToken
+    )
     {
         var step = new WriteCommand { Database = DatabaseName.RestoreMarker };
 
@@ -134,7 +138,8 @@ internal sealed partial class DatabaseTransfers(
         foreach (var backup in backups)
         {
             var path = DatabaseFile.PathIn(folder, backup.Database);
-            var result = await LoadAsync(path, backup.Database, replaces: true, backup.ForeignKeys, step, cancellationToken).ConfigureAwait(false);
+            var result = await LoadAsync(path, backup.Database, replaces: true, backup.ForeignKeys, step, cancellationToken)
+                .ConfigureAwait(false);
             if (result is WriteResult.NotDone { Failure: var failure })
             {
                 return failure;
@@ -148,7 +153,14 @@ internal sealed partial class DatabaseTransfers(
     }
 
     /// <summary>Replicates a file, and loads it with a write that has the other properties of <paramref name="command"/>.</summary>
-    private async Task<WriteResult> LoadAsync(string path, string name, bool replaces, bool foreignKeys, WriteCommand command, CancellationToken cancellationToken)
+    private async Task<WriteResult> LoadAsync(
+        string path,
+        string name,
+        bool replaces,
+        bool foreignKeys,
+        WriteCommand command,
+        CancellationToken cancellationToken
+    )
     {
         var staging = DatabaseName.StagingOf(Guid.NewGuid());
         lock (_staging)
@@ -168,9 +180,7 @@ internal sealed partial class DatabaseTransfers(
 
             var load = new LoadDatabaseOperation(name, staging, length, replaces, foreignKeys);
             var result = await pending
-                .SubmitAsync(
-                    command with { Operation = load }, Deadline.After(_loadLimit)
-                )
+                .SubmitAsync(command with { Operation = load }, Deadline.After(_loadLimit))
                 .WaitAsync(cancellationToken)
                 .ConfigureAwait(false);
             isLoaded = result is WriteResult.Done;

@@ -118,7 +118,13 @@ public static class RestoreTool
 
     /// <summary>Returns the local path of the backup.</summary>
     /// <exception cref="ToolException">There is no backup, or it cannot be downloaded.</exception>
-    private static async Task<string> FetchAsync(string from, Replay? replay, TemporaryFolder folder, TextWriter error, CancellationToken cancellation)
+    private static async Task<string> FetchAsync(
+        string from,
+        Replay? replay,
+        TemporaryFolder folder,
+        TextWriter error,
+        CancellationToken cancellation
+    )
     {
         if (from == "-")
         {
@@ -139,7 +145,10 @@ public static class RestoreTool
         }
         catch (IOException e)
         {
-            throw new ToolException($"{e.Message.TrimEnd('.')}. Nothing was restored.", e is FileNotFoundException ? ExitCode.WrongUsage : ExitCode.Failure);
+            throw new ToolException(
+                $"{e.Message.TrimEnd('.')}. Nothing was restored.",
+                e is FileNotFoundException ? ExitCode.WrongUsage : ExitCode.Failure
+            );
         }
     }
 }

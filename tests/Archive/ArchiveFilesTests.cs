@@ -14,7 +14,14 @@ public sealed class ArchiveFilesTests : IDisposable
         var (own, other) = (Guid.NewGuid(), Guid.NewGuid());
         Create(own, 0, 1, 9);
         Create(own, 1, 1, 4);
-        string[] kept = [Create(own, 0, 10, 19), Create(own, 0, 20, 29), Create(own, 1, 5, 9), Create(other, 0, 1, 2), Create(other, 0, 3, 4)];
+        string[] kept =
+        [
+            Create(own, 0, 10, 19),
+            Create(own, 0, 20, 29),
+            Create(own, 1, 5, 9),
+            Create(other, 0, 1, 2),
+            Create(other, 0, 3, 4),
+        ];
         using var files = new ArchiveFiles(new(_archive.FullName, TimeSpan.FromMinutes(1)));
 
         await files.DeleteBeforeAsync(own, 15, default);

@@ -248,7 +248,15 @@ public sealed class BackupScheduleTests : IDisposable
             WorkFolder,
             _time,
             _notes
-        ) { AwaitsRestore = () => _awaitsRestore, PruneArchive = (index, _) => { _pruned.Add(index); return Task.CompletedTask; } };
+        )
+        {
+            AwaitsRestore = () => _awaitsRestore,
+            PruneArchive = (index, _) =>
+            {
+                _pruned.Add(index);
+                return Task.CompletedTask;
+            },
+        };
         await schedule.StartAsync(CancellationToken.None);
         return schedule;
     }

@@ -13,10 +13,16 @@ public sealed class CompactToolTests
         (await cluster.Master.ExecAsync("DELETE FROM t")).IsOk.Should().BeTrue();
         using var output = new StringWriter();
 
-        var exitCode = await ToolRunner.InvokeAsync(DistDb.Program.CreateRoot(), ["compact", "--url", $"{cluster.Master.Address}"], new() { Output = output, Error = output });
+        var exitCode = await ToolRunner.InvokeAsync(
+            DistDb.Program.CreateRoot(),
+            ["compact", "--url", $"{cluster.Master.Address}"],
+            new() { Output = output, Error = output }
+        );
 
         exitCode.Should().Be(ExitCode.Success, $"{output}");
         $"{output}".Should().Match("main: each node releases * KB in the background.*");
-        await cluster.WaitUntilAsync("no page is free", async () => (await cluster.Master.QueryAsync("PRAGMA freelist_count")).Rows == "[[0]]");
+        await cluster.WaitUntilAsync("no page is free", async () =>
+            (await cluster.Master.QueryAsync("PRAGMA freelist_count")).Rows == "[[0]]"
+        );
     }
 }

@@ -83,8 +83,9 @@ public sealed class ObjectStorageTests : IAsyncLifetime
         await cluster.WaitUntilAsync("there is a backup", () => HasBackup);
         (await cluster.Master.ExecAsync("CREATE TABLE t(a)")).IsOk.Should().BeTrue();
         _server.Fault = _ => ObjectStoreFault.Unavailable;
-        (await cluster.Master.ExecAsync("INSERT INTO t VALUES (7)")).IsOk.Should().BeTrue("an outage of the store does not affect writes");
-        var index = (await cluster.Master.StatusAsync())!.Value.GetProperty("applied_index").GetInt64();
+        var insert = await cluster.Master.ExecAsync("INSERT INTO t VALUES (7)");
+        insert.IsOk.Should().BeTrue("an outage of the store does not affect writes");
+        var index = insert.Index;
         (await cluster.Master.ExecAsync("DELETE FROM t")).IsOk.Should().BeTrue();
         await cluster.WaitUntilAsync("the outage is reported", () => cluster.Logs.Contains("cannot be uploaded to s3://bucket/log"));
         _server.Fault = _ => ObjectStoreFault.None;
@@ -122,7 +123,10 @@ public sealed class ObjectStorageTests : IAsyncLifetime
         }
 
         var download = new TaskCompletionSource();
-        _server.Fault = r => r.StartsWith("GET", StringComparison.Ordinal) && r.Contains(".tar") && download.TrySetResult() ? ObjectStoreFault.Silence : ObjectStoreFault.None;
+        _server.Fault = r =>
+            r.StartsWith("GET", StringComparison.Ordinal) && r.Contains(".tar") && download.TrySetResult()
+                ? ObjectStoreFault.Silence
+                : ObjectStoreFault.None;
         await using var cluster = TestCluster.Create(1, _ => [.. options, "--restore-from", "s3://bucket/b"], _ => Variables);
         cluster.StartAll();
         await cluster.WaitUntilAsync("the backup is being downloaded", () => download.Task.IsCompleted);

@@ -331,7 +331,11 @@ public sealed class OptionTests : IDisposable
             "--peers",
             $"{id}={node.Address.GetLeftPart(UriPartial.Authority)}",
             "--read-replica",
-            "--archive-prune", "--restore-from", "ignored", "--at", "7",
+            "--archive-prune",
+            "--restore-from",
+            "ignored",
+            "--at",
+            "7",
         ];
         (await node.StopAsync()).Should().Be(0);
         node.Start(options);

@@ -12,7 +12,8 @@ public sealed class RestoreFromTests : IDisposable
 
     private string[] Tars => Directory.GetFiles(Backups, "*.tar");
 
-    private string[] Options => ["--backup-to", Backups, "--archive", Path.Combine(_place.FullName, "log"), "--archive-every", "1s", "--timeout", "60s"];
+    private string[] Options =>
+        ["--backup-to", Backups, "--archive", Path.Combine(_place.FullName, "log"), "--archive-every", "1s", "--timeout", "60s"];
 
     public void Dispose() => _place.Delete(recursive: true);
 
@@ -75,7 +76,9 @@ public sealed class RestoreFromTests : IDisposable
         async Task ShouldFailAsync(string reason)
         {
             cluster.StartAll();
-            await cluster.WaitUntilAsync(reason, async () => cluster.Logs.Contains(reason) && await cluster.Master.StatusAsync() is not null);
+            await cluster.WaitUntilAsync(reason, async () =>
+                cluster.Logs.Contains(reason) && await cluster.Master.StatusAsync() is not null
+            );
             (await cluster.Master.IsReadyAsync()).Should().BeFalse();
             (await cluster.Master.QueryAsync("SELECT 1")).Code.Should().Be("not_ready");
             (await cluster.Master.ExecAsync("CREATE TABLE x(a)")).Code.Should().Be("not_ready");
@@ -85,7 +88,12 @@ public sealed class RestoreFromTests : IDisposable
 
     private static async Task<Answer> RunAsync(TestNode node, string query, string database = "main")
     {
-        var request = new Dictionary<string, string> { ["command"] = "run", ["query"] = query, ["database"] = database };
+        var request = new Dictionary<string, string>
+        {
+            ["command"] = "run",
+            ["query"] = query,
+            ["database"] = database,
+        };
         var answer = await node.PostAsync(JsonSerializer.Serialize(request));
         answer.IsOk.Should().BeTrue(answer.Text);
         return answer;

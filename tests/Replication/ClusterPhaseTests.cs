@@ -28,7 +28,11 @@ public sealed class ClusterPhaseTests : IDisposable
         await cluster.UntilAsync(() => cluster[1].IsUpToDate && cluster[0].IsUpToDate, "the nodes have caught up");
         cluster[1].Databases.Should().Contain("first");
         cluster[1].IsReady.Should().BeFalse();
-        (await cluster.InsertAsync(1, "early")).Should().BeOfType<WriteResult.NotDone>().Which.Failure.Code.Should().Be(FailureCode.NotReady);
+        (await cluster.InsertAsync(1, "early"))
+            .Should()
+            .BeOfType<WriteResult.NotDone>()
+            .Which.Failure.Code.Should()
+            .Be(FailureCode.NotReady);
         (await cluster[1].Transfers.BackUpAsync(["main"], _files.FullName, default)).Failure!.Code.Should().Be(FailureCode.NotReady);
 
         (await LoadAsync(cluster, "main", "second")).Should().BeNull();

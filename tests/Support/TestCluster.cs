@@ -189,8 +189,10 @@ internal sealed class TestCluster : IAsyncDisposable
         });
 
     /// <summary>Waits until the master's archive contains a log entry.</summary>
-    public Task WaitUntilArchivedAsync(long index) => WaitUntilAsync($"entry {index} is archived", async () =>
-        (await Master.StatusAsync())?.GetProperty("archived_index").GetInt64() >= index);
+    public Task WaitUntilArchivedAsync(long index) =>
+        WaitUntilAsync($"entry {index} is archived", async () =>
+            (await Master.StatusAsync())?.GetProperty("archived_index").GetInt64() >= index
+        );
 
     /// <summary>Restarts a node and waits until it is ready.</summary>
     public async Task RestartAsync(TestNode node)
