@@ -45,9 +45,10 @@ internal sealed class WriteLoop : IDisposable
     private readonly EntryApplier _entries;
     private readonly DatabaseReplacer _replacer;
     private readonly CancellationTokenSource _stopped = new();
+    private readonly WakeSignal _signal = new();
 
     // Guards the state that other threads change. Never held while waiting for something else.
-    private readonly object _lock = new();
+    private readonly Lock _lock = new();
     private Leadership _leadership;
     private LogIndex _committed;
     private ReceivedSnapshot? _snapshot;
@@ -142,8 +143,9 @@ internal sealed class WriteLoop : IDisposable
         lock (_lock)
         {
             _snapshot = snapshot;
-            Monitor.Pulse(_lock);
         }
+
+        Wake();
     }
 
     /// <summary>
@@ -173,8 +175,9 @@ internal sealed class WriteLoop : IDisposable
         lock (_lock)
         {
             _overruleWanted = index;
-            Monitor.Pulse(_lock);
         }
+
+        Wake();
     }
 
     /// <summary>Queues a write if this node is the leader and has not received it before.</summary>
@@ -183,11 +186,19 @@ internal sealed class WriteLoop : IDisposable
         if (_queue.Enqueue(write) is { } refusal)
         {
             _responder.Refuse(write.Command.Id, write.Term, refusal);
+            return;
         }
-        else
+
+        lock (_lock)
         {
-            Wake();
+            // The loop looks at the queue anyway when this batch ends.
+            if (_batches.Open is not null)
+            {
+                return;
+            }
         }
+
+        Wake();
     }
 
     /// <summary>Queues a request of an interactive transaction if this node is the leader.</summary>
@@ -200,9 +211,10 @@ internal sealed class WriteLoop : IDisposable
             if (_leadership.Leads(request.Term))
             {
                 _transactions.Receive(from, request);
-                Monitor.Pulse(_lock);
             }
         }
+
+        Wake();
     }
 
     /// <summary>At the leader, sets the state of the nodes whose clients have interactive transactions. Thread safe.</summary>
@@ -228,9 +240,9 @@ internal sealed class WriteLoop : IDisposable
             }
 
             _leadership = leadership;
-            Monitor.Pulse(_lock);
         }
 
+        Wake();
         _batches.Drop(dropped, term);
     }
 
@@ -239,8 +251,9 @@ internal sealed class WriteLoop : IDisposable
         lock (_lock)
         {
             _committed = index;
-            Monitor.Pulse(_lock);
         }
+
+        Wake();
     }
 
     public void Stop()
@@ -248,9 +261,9 @@ internal sealed class WriteLoop : IDisposable
         lock (_lock)
         {
             _stopping = true;
-            Monitor.Pulse(_lock);
         }
 
+        Wake();
         _stopped.Cancel();
     }
 
@@ -291,14 +304,8 @@ internal sealed class WriteLoop : IDisposable
         }
     }
 
-    /// <summary>Wakes the loop, because the replica's health affects what it may do.</summary>
-    private void Wake()
-    {
-        lock (_lock)
-        {
-            Monitor.Pulse(_lock);
-        }
-    }
+    /// <summary>Makes the loop look for work.</summary>
+    private void Wake() => _signal.Set();
 
     private void Do(Work work, LogIndex committed, Leadership leadership)
     {
@@ -410,9 +417,10 @@ internal sealed class WriteLoop : IDisposable
 
     private Work WaitForWork(out LogIndex committed, out Leadership leadership)
     {
-        lock (_lock)
+        while (true)
         {
-            while (true)
+            long waitMs;
+            lock (_lock)
             {
                 (committed, leadership) = (_committed, _leadership);
                 if (FindWork() is { } work)
@@ -421,10 +429,11 @@ internal sealed class WriteLoop : IDisposable
                 }
 
                 // Writes that wait for a verification or a transaction can time out, and so can the transaction.
-                var waitMs = MayExecute && _batches.HasDeadlines ? ExpiryLookMs : long.MaxValue;
+                waitMs = MayExecute && _batches.HasDeadlines ? ExpiryLookMs : long.MaxValue;
                 waitMs = Math.Min(waitMs, MayCompact ? Math.Max(1, _compactAtMs - Environment.TickCount64) : long.MaxValue);
-                Monitor.Wait(_lock, waitMs == long.MaxValue ? Timeout.Infinite : (int)waitMs);
             }
+
+            _signal.Wait(waitMs == long.MaxValue ? Timeout.InfiniteTimeSpan : TimeSpan.FromMilliseconds(waitMs));
         }
     }
 
