@@ -82,6 +82,11 @@ internal sealed partial class ClusterRestore(
     private async Task<string?> RestoreAsync(string folder, CancellationToken cancellationToken)
     {
         var source = await BackupSource.FindAsync(options.Source, Target, cancellationToken).ConfigureAwait(false);
+        if (Target.Index is not null && source != options.Source)
+        {
+            return $"The backups may belong to several clusters, so the entry in --at is ambiguous. Use a time, or name a file, such as {source}.";
+        }
+
         LogRestoring(source);
         var download = Path.Combine(folder, "backup.tar");
         var tar = await BackupSource.FetchAsync(source, download, null, cancellationToken).ConfigureAwait(false);
@@ -114,17 +119,19 @@ internal sealed partial class ClusterRestore(
 
     private async Task RollForwardAsync(string folder, CancellationToken cancellationToken)
     {
-        var clusterId = Describe(DatabaseFile.PathIn(folder, DatabaseName.Main.Value)).ClusterId ?? Guid.Empty;
-        if (archive is null)
+        var main = Describe(DatabaseFile.PathIn(folder, DatabaseName.Main.Value));
+        if (archive is null || Target.Index == main.Index)
         {
             return;
         }
 
         using var files = new ArchiveFiles(archive);
-        if (options.Target is null && await files.ListAsync(clusterId, cancellationToken).ConfigureAwait(false) is [])
+        if (await files.ListAsync(main.ClusterId ?? Guid.Empty, cancellationToken).ConfigureAwait(false) is [])
         {
-            LogNotArchived(archive.Target);
-            return;
+            throw new PointInTimeException(
+                $"The archive {archive.Target} has no log of the backup's cluster. Correct --archive; or, to restore only the backup, "
+                    + $"name its file and add --at {main.Index}."
+            );
         }
 
         PointInTime.RollForward(folder, archive.Target, Target, node.Extensions, cancellationToken);
@@ -180,13 +187,6 @@ internal sealed partial class ClusterRestore(
     )]
     private partial void LogFailed(string source, string reason, TimeSpan retryInterval);
 
-    [LoggerMessage(
-        EventId = 813,
-        Level = LogLevel.Warning,
-        Message = "The archive {Archive} has no log of the backup's cluster. Writes after the backup are not restored."
-    )]
-    private partial void LogNotArchived(string archive);
-
-    [LoggerMessage(EventId = 814, Level = LogLevel.Information, Message = "The cluster has started; --restore-from has no further effect.")]
+    [LoggerMessage(EventId = 813, Level = LogLevel.Information, Message = "The cluster has started; --restore-from has no further effect.")]
     private partial void LogNotNew();
 }

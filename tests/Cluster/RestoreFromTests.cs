@@ -30,7 +30,7 @@ public sealed class RestoreFromTests : IDisposable
             await old.WaitUntilArchivedAsync((await RunAsync(old.Master, "INSERT INTO t VALUES (3)")).Index);
         }
 
-        await using (var past = await TestCluster.StartAsync(0, [.. Options[2..], "--restore-from", Backups, "--at", $"{point}"]))
+        await using (var past = await TestCluster.StartAsync(0, [.. Options[2..], "--restore-from", Tars.Single(), "--at", $"{point}"]))
         {
             await ShouldContainAsync(past.Master, "[[1],[2]]", "early", "later");
         }
@@ -61,7 +61,7 @@ public sealed class RestoreFromTests : IDisposable
         var tar = Tars.Single();
         var content = await File.ReadAllBytesAsync(tar);
         File.Delete(tar);
-        await using var cluster = TestCluster.Create(0, _ => ["--restore-from", Backups, "--backup-to", Backups, "--archive", "other"]);
+        await using var cluster = TestCluster.Create(0, _ => ["--backup-to", Backups, "--archive", "other"]);
 
         await ShouldFailAsync("There is no backup");
         Tars.Should().BeEmpty();
@@ -69,13 +69,17 @@ public sealed class RestoreFromTests : IDisposable
         await ShouldFailAsync("The file is damaged");
 
         await File.WriteAllBytesAsync(tar, content);
-        await cluster.RestartAsync(cluster.Master);
-        await ShouldContainAsync(cluster.Master, "[[1]]", "early");
-        await cluster.WaitUntilAsync("the missing log is reported", () => cluster.Logs.Contains("has no log of the backup's cluster"));
+        await ShouldFailAsync("has no log of the backup's cluster");
+        var entry = Path.GetFileNameWithoutExtension(tar).Split('-')[^1];
+        await ShouldFailAsync("the entry in --at is ambiguous", "--at", entry);
 
-        async Task ShouldFailAsync(string reason)
+        cluster.Master.Start("--restore-from", tar, "--at", entry);
+        await cluster.WaitUntilReadyAsync();
+        await ShouldContainAsync(cluster.Master, "[[1]]", "early");
+
+        async Task ShouldFailAsync(string reason, params string[] options)
         {
-            cluster.StartAll();
+            cluster.Master.Start(["--restore-from", Backups, .. options]);
             await cluster.WaitUntilAsync(reason, async () =>
                 cluster.Logs.Contains(reason) && await cluster.Master.StatusAsync() is not null
             );
