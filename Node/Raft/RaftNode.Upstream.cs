@@ -9,10 +9,12 @@ public sealed partial class RaftNode
 {
     // The latest request of each node that fetches from this one.
     private readonly SortedDictionary<NodeId, PendingFetch> _fetches = [];
-    private long _fetchElapsed;
+    private long _ticks;
+    private long _fetchedAtTick;
+    private long _pausedUntilTick;
 
-    // Ticks since this node was up to date, or received entries from its upstream.
-    private long _stalledElapsed;
+    // When this node last was up to date, or received entries from its upstream.
+    private long _progressAtTick;
 
     /// <summary>The node from which this one fetches entries while it is a learner; null for none.</summary>
     public NodeId? Upstream { get; init; }
@@ -20,18 +22,23 @@ public sealed partial class RaftNode
     /// <summary>Whether entries currently come from <see cref="Upstream"/> instead of the leader.</summary>
     public bool HasUpstream { get; private set; }
 
-    private bool MayFetch => Upstream is not null && Upstream != Leader && Membership.Find(Id) is { IsVoter: false } && MayVote;
+    private bool MayFetch =>
+        Upstream is not null && Upstream != Leader && _ticks >= _pausedUntilTick && Membership.Find(Id) is { IsVoter: false } && MayVote;
 
     /// <summary>Checks the upstream after a message from the leader.</summary>
     private void CheckUpstream(LogIndex leaderCommit)
     {
         if (leaderCommit <= CommitIndex)
         {
-            _stalledElapsed = 0;
+            _progressAtTick = _ticks;
+        }
+        else if (HasUpstream && _ticks - _progressAtTick >= _options.ElectionTimeoutTicksMin)
+        {
+            _pausedUntilTick = _ticks + _options.UpstreamPauseTicks;
         }
 
-        HasUpstream &= MayFetch && _stalledElapsed < _options.ElectionTimeoutTicksMin;
-        if (MayFetch && _fetchElapsed >= _options.ElectionTimeoutTicksMin)
+        HasUpstream &= MayFetch;
+        if (MayFetch && _ticks - _fetchedAtTick >= _options.ElectionTimeoutTicksMin)
         {
             SendFetch();
         }
@@ -39,7 +46,7 @@ public sealed partial class RaftNode
 
     private void SendFetch()
     {
-        _fetchElapsed = 0;
+        _fetchedAtTick = _ticks;
         _earlyMessages.Add(new Fetch(Id, Upstream!.Value, Term, CommitIndex));
     }
 
@@ -92,7 +99,7 @@ public sealed partial class RaftNode
             CommitIndex += m.Entries.Count;
         }
 
-        (HasUpstream, _stalledElapsed) = (true, 0);
+        (HasUpstream, _progressAtTick) = (true, _ticks);
         SendFetch();
     }
 

@@ -132,8 +132,7 @@ public sealed partial class RaftNode
     {
         CheckNotBusy();
         _electionElapsed++;
-        _fetchElapsed++;
-        _stalledElapsed++;
+        _ticks++;
         if (Role == Role.Leader)
         {
             TickLeader();

@@ -30,7 +30,9 @@ public sealed class UpstreamTests
         var sent = node.Receive(Append(A, 1, 3, 1, [], leaderCommit));
 
         sent.OfType<AppendEntriesAccepted>().Single().HasUpstream.Should().Be(hasUpstream);
-        sent.OfType<Fetch>().Should().ContainSingle("the upstream may have restarted");
+        sent.OfType<Fetch>().Any().Should().Be(hasUpstream, "a stalled upstream is tried again only after a pause");
+        node.Tick(DefaultOptions.UpstreamPauseTicks);
+        node.Receive(Append(A, 1, 3, 1, [], leaderCommit)).OfType<Fetch>().Should().ContainSingle();
     }
 
     [Fact]

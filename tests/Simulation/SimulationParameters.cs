@@ -102,6 +102,7 @@ internal sealed record SimulationParameters
             AppendBytesMax = Pick(random, 1, 64, 400, 1 << 20),
             InflightMessagesMax = Pick(random, 1, 2, 8, 64),
             TermGapMax = 0,
+            UpstreamPauseTicks = electionMin,
         };
         var electionTime = options.ElectionTimeoutTicksMax * VirtualClock.Tick;
         var changes = random.Next(4) > 0;
