@@ -323,6 +323,7 @@ internal static partial class NodeHost
             new ClusterSettings(location.Addresses)
             {
                 Nodes = location.Nodes,
+                HasSeeds = location.Seeds.Count > 0,
                 IsAdvertised = location.IsAdvertised,
                 GivenAddresses = location.GivenAddresses,
                 IsJoining = settings.Join.Count > 0 || settings.IsRebuilding,

@@ -1,4 +1,4 @@
-# A cluster of three nodes for Kubernetes 1.28 or newer. Build the image (packaging/Dockerfile), set its name below, then run
+# A cluster of three nodes for Kubernetes 1.28 or newer, with IPv4. Build the image (packaging/Dockerfile), set its name below, then run
 #   kubectl create secret generic distdb \
 #     --from-literal=DISTDB_CLUSTER_SECRET=$(openssl rand -hex 32) --from-literal=DISTDB_TOKEN=$(openssl rand -hex 32)
 #   kubectl apply -f packaging/kubernetes.yaml

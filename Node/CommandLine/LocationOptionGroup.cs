@@ -132,14 +132,15 @@ internal sealed class LocationOptionGroup
     /// <summary>Parses a URL, a host with a port, or an SRV name; null if it is invalid.</summary>
     /// <param name="text">The value.</param>
     /// <param name="scheme">The URL scheme if the value has none.</param>
-    public static Uri? ParseSeed(string text, string scheme) =>
-        PeerDirectory.ParseAddress(text)
-        ?? (
-            PeerDirectory.ParseAddress($"{scheme}://{text}") is { AbsolutePath: "/" } seed
-            && (SeedResolver.IsService(seed) || text.EndsWith($":{seed.Port}", StringComparison.Ordinal))
-                ? seed
-                : null
-        );
+    public static Uri? ParseSeed(string text, string scheme)
+    {
+        var isUrl = text.Contains("://", StringComparison.Ordinal);
+        return
+            PeerDirectory.ParseAddress(isUrl ? text : $"{scheme}://{text}") is { PathAndQuery: "/", UserInfo: "", Port: > 0 } seed
+            && (isUrl || SeedResolver.IsService(seed) || text.EndsWith($":{seed.Port}", StringComparison.Ordinal))
+            ? seed
+            : null;
+    }
 
     private static string CheckHost(string host) =>
         host == "localhost" || IPAddress.TryParse(host, out _)

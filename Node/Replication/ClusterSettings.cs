@@ -15,6 +15,9 @@ public sealed record ClusterSettings(IReadOnlyDictionary<NodeId, Uri> Addresses)
     /// <summary>The addresses that were set explicitly. They override addresses that the log recorded before this start.</summary>
     public IReadOnlyDictionary<NodeId, Uri> GivenAddresses { get; init; } = new Dictionary<NodeId, Uri>();
 
+    /// <summary>Whether other nodes are discovered. A new node then joins the cluster that it finds.</summary>
+    public bool HasSeeds { get; init; }
+
     /// <summary>Whether this node joins an existing cluster.</summary>
     public bool IsJoining { get; init; }
 

@@ -31,6 +31,9 @@ internal sealed class NodeAvailability(
     /// <summary>Whether this node is a member with its current log. False until it is added, or added again.</summary>
     public bool IsMember => directory.Membership.Find(self)?.LogId == storage.LogId;
 
+    /// <summary>Whether this node asks an existing cluster to add it.</summary>
+    public bool IsJoining => !IsMember && (cluster.IsJoining || (cluster.HasSeeds && storage.IsHeldBack && transport.HasMetCluster));
+
     /// <summary>Why this node does not serve clients now, or null.</summary>
     public Failure? Refusal() =>
         !health.Current.CanServe ? Unavailable()
@@ -38,7 +41,7 @@ internal sealed class NodeAvailability(
         : IsMember ? null
         : new(
             FailureCode.NotReady,
-            directory.Membership.Find(self) is null && !cluster.IsJoining
+            directory.Membership.Find(self) is null && !IsJoining
                 ? "This node is no longer a member of the cluster. Nothing was done; use another node."
                 : "This node is joining the cluster and does not have its data yet. Nothing was done; use another node, or try again later."
         );

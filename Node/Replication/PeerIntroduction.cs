@@ -28,7 +28,7 @@ internal sealed class PeerIntroduction(
             HasHistory = storage.LastIndex > LogIndex.Zero,
             Address = cluster.AddressOf(self),
             IsAdvertised = cluster.IsAdvertised,
-            IsJoining = cluster.IsJoining && !availability.IsMember,
+            IsJoining = availability.IsJoining,
             IsReadReplica = cluster.IsReadReplica,
             ClusterSize = cluster.Nodes.Count,
             ClusterId = storage.ClusterId ?? writes.Applied.ClusterId,

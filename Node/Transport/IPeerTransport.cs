@@ -14,6 +14,9 @@ public interface IPeerTransport
     /// </summary>
     IReadOnlyCollection<NodeId> NonMembers { get; }
 
+    /// <summary>Whether this process has met a member of an existing cluster, even one that is not its peer.</summary>
+    bool HasMetCluster { get; }
+
     /// <summary>
     /// Called with the reason, for the operator, when a member reports that this node was removed from the cluster. Called at most once, on
     /// any thread. Set it before the first connection.

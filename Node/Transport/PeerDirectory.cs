@@ -52,14 +52,17 @@ internal sealed partial class PeerDirectory(PeerTransportOptions options, ILogge
         }
     }
 
-    /// <summary>Whether this node is joining, or is not connected to all peers.</summary>
+    /// <summary>See <see cref="IPeerTransport.HasMetCluster"/>.</summary>
+    public bool HasMetCluster => _contacts.Values.Any(c => c.Identity is { HasHistory: true, IsJoining: false });
+
+    /// <summary>Whether this node is new or joining, or is not connected to all peers.</summary>
     public bool IsSearching
     {
         get
         {
             lock (_lock)
             {
-                return _isJoining || _peers.Keys.Any(id => LinkTo(id) is not { IsConnected: true });
+                return _isJoining || !Self().HasHistory || _peers.Keys.Any(id => LinkTo(id) is not { IsConnected: true });
             }
         }
     }
@@ -196,7 +199,7 @@ internal sealed partial class PeerDirectory(PeerTransportOptions options, ILogge
         lock (_lock)
         {
             var other = _links.GetValueOrDefault(met);
-            if (_peers.ContainsKey(met) && other is not { IsConnected: true })
+            if (other is not { IsConnected: true })
             {
                 ContactOf(met).Identity = identity;
                 Update();
@@ -279,13 +282,14 @@ internal sealed partial class PeerDirectory(PeerTransportOptions options, ILogge
 
     /// <summary>
     /// Rejects a process that uses a member's id with another log than the recorded one while the process with the recorded log runs at the
-    /// member's address; otherwise null. A node that lost its log can return when its old process has ended.
+    /// member's address; otherwise null. A node that lost its log can return when its old process has ended. A copy of the member's folder
+    /// is rejected too if it advertises another address, because the cluster would follow it.
     /// </summary>
     private AdmissionResult? TakenPlace(PeerIdentity other) =>
         _peers.TryGetValue(new(other.Node), out var known)
-        && known.LogId != other.LogId
         && _links.GetValueOrDefault(new(other.Node)) is { Identity: { } member, Address.Url: var address }
         && member.LogId == known.LogId
+        && (other.LogId != known.LogId || (other.IsAdvertised && other.Address != member.Address))
             ? AdmissionResult.Refused(
                 $"another process runs as node {other.Node} at {address.GetLeftPart(UriPartial.Authority)} "
                     + "with the log known to the cluster; start this node with another id, or stop the other process "

@@ -32,6 +32,8 @@ public sealed partial class PeerTransport : BackgroundService, IPeerTransport
 
     public IReadOnlyCollection<NodeId> NonMembers => _directory.NonMembers;
 
+    public bool HasMetCluster => _directory.HasMetCluster;
+
     public Action<string>? Expelled
     {
         get => _directory.Expelled;

@@ -54,6 +54,8 @@ public sealed class CommandLineTests : IDisposable
     [InlineData("master 2 --peers db.test", "with their port")]
     [InlineData("master 2 --peers db.test:8080 --host 0.0.0.0", "--advertise")]
     [InlineData("master 2 --advertise 0.0.0.0:8080", "--advertise")]
+    [InlineData("master 2 --advertise 127.0.0.1:0", "--advertise")]
+    [InlineData("master 2 --advertise http://127.0.0.1:8080/path", "--advertise")]
     [InlineData("master 2 --port 65536", "--port")]
     [InlineData("master 2 --dns-server dns.test", "--dns-server")]
     [InlineData("node 1 2 --upstream 0", "--read-replica")]

@@ -80,6 +80,39 @@ public sealed class DiscoveryTests : IAsyncLifetime, IDisposable
         await WaitForAddressesAsync();
     }
 
+    [Fact]
+    public async Task Initial_nodes_without_their_disks_join_the_grown_cluster_instead_of_forming_another()
+    {
+        Publish(10, 11, 12, 13, 14);
+        var nodes = Enumerable.Range(0, 5).Select(id => Start(id, 10 + id, "--peers", Name)).ToList();
+        await _cluster.WaitForMembersAsync("0 1 2 3 4");
+        await _cluster.WaitUntilReadyAsync();
+        (await nodes[0].ExecAsync("CREATE TABLE t AS SELECT 7 AS a")).Status.Should().Be(200);
+        await _cluster.ConvergeAsync();
+
+        nodes[..3].ForEach(node => node.Kill());
+        nodes[..2].ForEach(StartEmpty);
+        await _cluster.WaitUntilAsync("both wait", () => nodes[..2].All(n => n.Current().Contains("but the cluster is not")));
+        nodes[2].Start("--peers", Name);
+
+        await _cluster.WaitUntilReadyAsync();
+        (await nodes[0].QueryAsync("SELECT a FROM t")).Scalar.GetInt32().Should().Be(7);
+
+        // A removed node needs no other options either.
+        await _cluster.WaitForMembersAsync("0 1 2 3 4");
+        nodes[1].Kill();
+        await _cluster.WaitUntilAsync("it is removed", async () => (await nodes[0].DeleteAsync("/cluster/members/1")).Status is 200 or 404);
+        await _cluster.WaitForMembersAsync("0 2 3 4");
+        StartEmpty(nodes[1]);
+        await _cluster.WaitForMembersAsync("0 1 2 3 4");
+
+        void StartEmpty(TestNode node)
+        {
+            Directory.Delete(node.Folder, recursive: true);
+            node.Start("--peers", Name);
+        }
+    }
+
     private static async Task<IEnumerable<string?>> AddressesAsync(TestNode node) =>
         (await node.GetAsync("/cluster/members"))
             .Json.GetProperty("members")

@@ -160,6 +160,10 @@ public sealed class OptionTests : IDisposable
     private IEnumerable<string> NodeOptions(int id) =>
         [.. _nodeOptions.SelectMany(o => (string[])[o.Option, Fill(o.Value, id)]), "--log-reads", .. _authority.Options];
 
+    /// <summary><see cref="DiscoveryTests"/> checks their effects.</summary>
+    private static string[] AddressOptions(TestNode node) =>
+        ["--port", $"{node.Address.Port}", "--advertise", $"{node.Address}", "--dns-server", "127.0.0.1"];
+
     private static string Fill(string text, int id) =>
         text.Replace("{id}", id.ToString(CultureInfo.InvariantCulture), StringComparison.Ordinal);
 
@@ -330,7 +334,10 @@ public sealed class OptionTests : IDisposable
             _cluster[2].Address.GetLeftPart(UriPartial.Authority),
             "--peers",
             $"{id}={node.Address.GetLeftPart(UriPartial.Authority)}",
+            .. AddressOptions(node),
             "--read-replica",
+            "--upstream",
+            "2",
             "--archive-prune",
             "--restore-from",
             "ignored",
@@ -342,7 +349,11 @@ public sealed class OptionTests : IDisposable
         Note([id == 0 ? "master" : "node", .. id == 0 ? Array.Empty<string>() : ["1"], "2", .. options]);
         await _cluster.WaitUntilReadyAsync();
         Directory.GetDirectories(Path.Combine(node.Folder, "quarantine")).Should().NotBeEmpty("its old files were put aside");
-        node.Current().Should().Contain("read replica").And.Contain("pruned with the backups").And.Contain("ignored to entry 7");
+        node.Current()
+            .Should()
+            .Contain("read replica behind node 2")
+            .And.Contain("pruned with the backups")
+            .And.Contain("ignored to entry 7");
 
         (await node.StopAsync()).Should().Be(0);
         node.Start();
@@ -364,6 +375,7 @@ public sealed class OptionTests : IDisposable
             "recover",
             "2",
             "2",
+            .. AddressOptions(_cluster[2]),
             "--force",
             "--yes",
             "--data",

@@ -105,6 +105,8 @@ public sealed class MemberDirectoryTests
 
         public IReadOnlyCollection<NodeId> NonMembers => [];
 
+        public bool HasMetCluster => false;
+
         public Action<string>? Expelled { get; set; }
 
         public void Introduce(Func<PeerIdentity> self, Action<NodeId, PeerMessage> receive) => throw new NotSupportedException();

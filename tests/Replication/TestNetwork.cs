@@ -265,6 +265,8 @@ internal sealed class TestNetwork : IDisposable
 
         public IReadOnlyCollection<NodeId> NonMembers => [];
 
+        public bool HasMetCluster => Peers.Keys.Any(peer => IdentityOf(peer) is { HasHistory: true, IsJoining: false });
+
         public Action<string>? Expelled { get; set; }
 
         public void Introduce(Func<PeerIdentity> self, Action<NodeId, PeerMessage> receive) => (Self, Receive) = (self, receive);

@@ -392,6 +392,27 @@ public sealed class PeerTransportTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task An_advertised_address_is_followed_only_after_the_old_process_has_ended()
+    {
+        var zero = await StartAsync(0);
+        var first = await StartAsync(2, zero);
+        zero.SetPeers([first]);
+        await zero.TalkWithAsync(first);
+        var copy = await CreateAsync(2);
+        _nodes.Add(copy);
+        copy.IsAdvertised = true;
+        copy.SetPeers([zero]);
+        await copy.RunAsync();
+
+        await UntilAsync("it is rejected", () => copy.ProblemWith(zero)?.Contains("another process runs as node 2") == true);
+        await zero.TalkWithAsync(first);
+
+        await StopAsync(first);
+        await UntilAsync("it is followed", () => zero.Transport.StateOf(copy.Id).Identity is { IsAdvertised: true });
+        await zero.TalkWithAsync(copy);
+    }
+
+    [Fact]
     public async Task A_duplicate_process_is_disconnected_when_the_member_returns()
     {
         var zero = await StartAsync(0);

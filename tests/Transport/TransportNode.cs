@@ -50,6 +50,8 @@ internal sealed class TransportNode : IAsyncDisposable, ILogger<PeerTransport>
 
     public bool IsJoining { get; set; }
 
+    public bool IsAdvertised { get; set; }
+
     public Guid ClusterId { get; set; }
 
     public PeerTransport Transport { get; }
@@ -207,6 +209,7 @@ internal sealed class TransportNode : IAsyncDisposable, ILogger<PeerTransport>
             HasHistory = !IsJoining,
             Address = Address.GetLeftPart(UriPartial.Authority),
             IsJoining = IsJoining,
+            IsAdvertised = IsAdvertised,
             ClusterSize = 3,
             ClusterId = ClusterId,
             Sqlite = "3.53.4",

@@ -15,7 +15,14 @@ internal sealed class ClusterBootstrap(IReadOnlyCollection<NodeId> others, TimeS
     private const long WarningAfterMs = 1000;
 
     private readonly long _started = Environment.TickCount64;
+    private long? _majorityMetAtMs;
     private bool _hasWarned;
+
+    /// <summary>
+    /// Whether to wait for the whole timeout after a majority was met. With discovery, that is the time to meet nodes that joined later, and
+    /// may be the only ones with a history.
+    /// </summary>
+    public bool ExpectsMoreNodes { get; init; }
 
     /// <summary>Whether the node may vote from now on.</summary>
     /// <param name="identityOf">What each node reported about itself; null if it was not reached yet.</param>
@@ -23,13 +30,16 @@ internal sealed class ClusterBootstrap(IReadOnlyCollection<NodeId> others, TimeS
     {
         // A node that joins an existing cluster does not belong to this new one.
         var met = others.Select(identityOf).OfType<PeerIdentity>().Where(m => !m.IsJoining).ToList();
-        if (met.Any(m => m.HasHistory))
+        if (met.Any(m => m.HasHistory) || met.Count + 1 < Quorum.Size(others.Count + 1))
         {
             return false;
         }
 
-        return met.Count == others.Count
-            || (met.Count + 1 >= Quorum.Size(others.Count + 1) && Environment.TickCount64 - _started >= timeout.TotalMilliseconds);
+        var now = Environment.TickCount64;
+        _majorityMetAtMs ??= now;
+        return ExpectsMoreNodes
+            ? now - _majorityMetAtMs >= timeout.TotalMilliseconds
+            : met.Count == others.Count || now - _started >= timeout.TotalMilliseconds;
     }
 
     /// <summary>Returns true once, if this takes longer than it should when all nodes start together.</summary>

@@ -22,8 +22,12 @@ internal sealed partial class MemberChanges(
 )
 {
     private readonly TaskCompletionSource<string> _removed = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly ClusterBootstrap _formation = new([.. cluster.Nodes.Where(n => n != self)], options.FormationTimeout);
+    private readonly ClusterBootstrap _formation = new([.. cluster.Nodes.Where(n => n != self)], options.FormationTimeout)
+    {
+        ExpectsMoreNodes = cluster.HasSeeds,
+    };
     private string? _loggedMembers;
+    private bool _hasLoggedCluster;
 
     /// <summary>Completes with the reason if this node must stop, because it is no longer a member.</summary>
     public Task<string> Removed => _removed.Task;
@@ -65,6 +69,10 @@ internal sealed partial class MemberChanges(
         {
             _loggedMembers = members;
             LogMembers(members);
+            if (availability.IsMember && cluster.Upstream is { } upstream && view.Membership.Find(upstream) is null)
+            {
+                LogUnknownUpstream(upstream);
+            }
         }
     }
 
@@ -96,7 +104,15 @@ internal sealed partial class MemberChanges(
             return;
         }
 
-        if (_formation.IsNewCluster(transport.IdentityOf))
+        if (transport.HasMetCluster)
+        {
+            if (!availability.IsMember && !_hasLoggedCluster)
+            {
+                _hasLoggedCluster = true;
+                LogClusterExists();
+            }
+        }
+        else if (_formation.IsNewCluster(transport.IdentityOf))
         {
             raft.Release();
         }
@@ -116,6 +132,20 @@ internal sealed partial class MemberChanges(
         Message = "This node's log is new. Waiting for {Missing} to determine whether the cluster is also new."
     )]
     private partial void LogForming(string missing);
+
+    [LoggerMessage(
+        EventId = 419,
+        Level = LogLevel.Information,
+        Message = "This node's log is new, but the cluster is not. Waiting for its leader to add this node."
+    )]
+    private partial void LogClusterExists();
+
+    [LoggerMessage(
+        EventId = 472,
+        Level = LogLevel.Warning,
+        Message = "The upstream, node {Upstream}, is not a member of the cluster. This replica gets the writes from the leader."
+    )]
+    private partial void LogUnknownUpstream(NodeId upstream);
 
     [LoggerMessage(EventId = 408, Level = LogLevel.Information, Message = "Cluster members: {Members} (non-voters in brackets).")]
     private partial void LogMembers(string members);
