@@ -23,11 +23,13 @@ public static class DistDbDbContextOptionsExtensions
 
     /// <summary>Connects the context to a DistDb cluster.</summary>
     /// <param name="options">The options of the context.</param>
-    /// <param name="connectionString">For example <c>Servers=http://a:8080,http://b:8080;Database=shop</c>.</param>
+    /// <param name="connectionString">
+    /// For example <c>Servers=http://a:8080,http://b:8080;Database=shop</c>; null if <c>SetConnectionString</c> sets it later.
+    /// </param>
     /// <param name="configure">Sets further options.</param>
     public static TBuilder UseDistDb<TBuilder>(
         this TBuilder options,
-        string connectionString,
+        string? connectionString,
         Action<DistDbDbContextOptionsBuilder>? configure = null
     )
         where TBuilder : DbContextOptionsBuilder => Use(options, extension => extension.WithConnectionString(connectionString), configure);

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Text.RegularExpressions;
 using System.Transactions;
 using Dapper;
@@ -69,6 +70,21 @@ public sealed class EntityFrameworkTests(SharedCluster shared) : IClassFixture<S
         }
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Only_one_of_two_simultaneous_instances_creates_the_tables(bool isAsync)
+    {
+        await using var faster = Open($"race_{isAsync}");
+        var isCreated = false;
+        await using var slower = Open($"race_{isAsync}", options =>
+            options.LogTo((id, _) => id == RelationalEventId.TransactionStarting, _ => isCreated |= faster.Database.EnsureCreated())
+        );
+
+        (isAsync ? await slower.Database.EnsureCreatedAsync() : slower.Database.EnsureCreated()).Should().BeFalse();
+        isCreated.Should().BeTrue();
+    }
+
     [Fact]
     public async Task Conflicts_are_reported_and_save_nothing()
     {
@@ -138,18 +154,20 @@ public sealed class EntityFrameworkTests(SharedCluster shared) : IClassFixture<S
         (await shop.SaveChangesAsync()).Should().Be(1);
     }
 
-    [Fact]
-    public async Task Many_rows_are_saved_with_few_requests()
+    [Theory]
+    [InlineData(null, 3)]
+    [InlineData(50, 9)]
+    public async Task Many_rows_are_saved_with_few_requests(int? batchSize, int requests)
     {
-        (await CreateAsync("batches")).Dispose();
+        (await CreateAsync($"batches{batchSize}")).Dispose();
         var commands = 0;
-        await using var shop = Open("batches", options =>
-            options.LogTo((id, _) => id == RelationalEventId.CommandExecuted, _ => Interlocked.Increment(ref commands))
+        await using var shop = Open($"batches{batchSize}", options =>
+            options.UseDistDb(batchSize is { } size ? distDb => distDb.MaxBatchSize(size) : null).BeforeCommand("INSERT", () => commands++)
         );
         var customers = Enumerable.Range(0, 450).Select(n => new Customer { Name = $"{n}" }).ToList();
         shop.AddRange(customers);
         (await shop.SaveChangesAsync()).Should().Be(450);
-        commands.Should().Be(3);
+        commands.Should().Be(requests);
         (await shop.Customers.AsNoTracking().ToDictionaryAsync(c => c.Id, c => c.Name))
             .Should()
             .BeEquivalentTo(customers.ToDictionary(c => c.Id, c => c.Name), "each entity has the key of its row");
@@ -249,16 +267,7 @@ public sealed class EntityFrameworkTests(SharedCluster shared) : IClassFixture<S
         await shop.GetService<IMigrator>().MigrateAsync("Initial");
         await shop.Database.ExecuteSqlAsync($"INSERT INTO __DistDbMigrationsLock VALUES (1, 'slow', 0, 1)");
         var isTaking = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        await using var other = Open("slow", options => options.LogTo(
-                (id, _) => id == RelationalEventId.CommandExecuting,
-                data =>
-                {
-                    if (((CommandEventData)data).Command.CommandText.Contains("ON CONFLICT", StringComparison.Ordinal))
-                    {
-                        isTaking.TrySetResult();
-                    }
-                }
-            ));
+        await using var other = Open("slow", options => options.BeforeCommand("ON CONFLICT", () => isTaking.TrySetResult()));
         Task waiting;
         await using (var connection = new DistDbConnection($"Servers={Servers};Database=slow"))
         {
@@ -277,6 +286,53 @@ public sealed class EntityFrameworkTests(SharedCluster shared) : IClassFixture<S
         await shop.Database.ExecuteSqlAsync($"DELETE FROM __DistDbMigrationsLock");
         await waiting;
         (await shop.Database.GetPendingMigrationsAsync()).Should().BeEmpty();
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Repeated_SaveChanges_keeps_relations_even_if_the_generated_keys_differ(bool isKeyTaken)
+    {
+        await using var other = await CreateAsync($"repeated_{isKeyTaken}");
+        other.Add(new Customer { Name = "old", Orders = { new() { Total = 3 } } });
+        await other.SaveChangesAsync();
+        var commits = 0;
+        await using var shop = Open($"repeated_{isKeyTaken}", options => options.LogTo(
+                (id, _) => id == RelationalEventId.TransactionCommitting,
+                data =>
+                {
+                    if (++commits == 1)
+                    {
+                        ((TransactionEventData)data).Transaction.Rollback();
+                        other.Database.ExecuteSql($"INSERT INTO Customers (Name, Version) SELECT 'other', 0 WHERE {isKeyTaken}");
+                        throw CreateError("Lost.", "transaction_lost", isTransient: true, DistDbOutcome.NotDone, null);
+                    }
+                }
+            ));
+        shop.Add(new Customer { Name = "a", Orders = { new() { Total = 1 } } });
+        shop.Add(
+            new Customer
+            {
+                Name = "b",
+                Orders =
+                {
+                    new() { Total = 2 },
+                    await shop.Orders.SingleAsync(),
+                },
+            }
+        );
+
+        (await shop.SaveChangesAsync()).Should().Be(5);
+
+        commits.Should().BeGreaterThan(1);
+        var saved = await shop
+            .Customers.AsNoTracking()
+            .Include(c => c.Orders)
+            .Where(c => c.Orders.Any())
+            .OrderBy(c => c.Name)
+            .ToListAsync();
+        saved.Select(c => (c.Name, c.Orders.Sum(o => o.Total))).Should().Equal(("a", 1), ("b", 5));
+        shop.Customers.Local.Should().BeEquivalentTo(saved);
     }
 
     [Fact]
@@ -311,6 +367,15 @@ public sealed class EntityFrameworkTests(SharedCluster shared) : IClassFixture<S
         (await shop.Customers.OrderBy(c => c.Id).Select(c => c.Name).ToListAsync()).Should().Equal("first", "second");
         await shop.Invoking(s => s.Database.MigrateAsync()).Should().NotThrowAsync("the master is down, but there is nothing to migrate");
     }
+
+    [UnsafeAccessor(UnsafeAccessorKind.Constructor)]
+    private static extern DistDbException CreateError(
+        string message,
+        string code,
+        bool isTransient,
+        DistDbOutcome outcome,
+        Exception? inner
+    );
 
     private Shop Open(string database, Action<DbContextOptionsBuilder>? configure = null)
     {

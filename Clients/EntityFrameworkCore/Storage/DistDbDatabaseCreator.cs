@@ -10,7 +10,35 @@ internal sealed class DistDbDatabaseCreator(
     ISqlGenerationHelper sql
 ) : RelationalDatabaseCreator(dependencies)
 {
+    private bool _hasCreatedTables;
+
     private string QuotedName => sql.DelimitIdentifier(connection.DbConnection.Database);
+
+    public override bool EnsureCreated()
+    {
+        _hasCreatedTables = false;
+        try
+        {
+            return base.EnsureCreated();
+        }
+        catch (DistDbException e) when (IsLostRace(e))
+        {
+            return base.EnsureCreated();
+        }
+    }
+
+    public override async Task<bool> EnsureCreatedAsync(CancellationToken cancellationToken = default)
+    {
+        _hasCreatedTables = false;
+        try
+        {
+            return await base.EnsureCreatedAsync(cancellationToken).ConfigureAwait(false);
+        }
+        catch (DistDbException e) when (IsLostRace(e))
+        {
+            return await base.EnsureCreatedAsync(cancellationToken).ConfigureAwait(false);
+        }
+    }
 
     public override bool Exists() => ExistsAsync().GetAwaiter().GetResult();
 
@@ -53,6 +81,7 @@ internal sealed class DistDbDatabaseCreator(
         try
         {
             base.CreateTables();
+            _hasCreatedTables = true;
         }
         finally
         {
@@ -66,12 +95,17 @@ internal sealed class DistDbDatabaseCreator(
         try
         {
             await base.CreateTablesAsync(cancellationToken).ConfigureAwait(false);
+            _hasCreatedTables = true;
         }
         finally
         {
             connection.ChangesSchema = false;
         }
     }
+
+    /// <summary>Whether another instance of the application created the tables after this one had found none.</summary>
+    private bool IsLostRace(DistDbException error) =>
+        !_hasCreatedTables && error.Message.EndsWith("already exists", StringComparison.Ordinal);
 
     /// <summary>
     /// Executes a statement with strong consistency, because another client may just have created the database or its tables. Not executed

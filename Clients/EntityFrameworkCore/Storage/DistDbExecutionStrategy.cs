@@ -1,4 +1,6 @@
 using DistDb.Data;
+using Microsoft.EntityFrameworkCore.ChangeTracking.Internal;
+using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Storage;
 
 namespace DistDb.EntityFrameworkCore.Storage;
@@ -31,6 +33,36 @@ internal sealed class DistDbExecutionStrategy(ExecutionStrategyDependencies depe
     {
         base.OnFirstExecution();
         _started = RetriesOnFailure ? TimeProvider.System.GetTimestamp() : 0;
+    }
+
+    /// <summary>
+    /// After a failed <c>SaveChanges</c>, new entities have their temporary keys again, but EF still tracks them by the keys of the lost
+    /// transaction. SQLite generates the same keys again, so EF would see no change, and save the temporary values in foreign keys.
+    /// </summary>
+    protected override void OnRetry()
+    {
+        var tracker = Dependencies.CurrentContext.Context.GetService<IStateManager>();
+        foreach (var entry in tracker.GetEntriesForState(added: true, modified: true).ToList())
+        {
+            var temporary = entry
+                .EntityType.GetProperties()
+                .Where(p => (p.IsKey() || p.IsForeignKey()) && entry.HasTemporaryValue(p))
+                .ToList();
+            foreach (var foreignKey in entry.EntityType.GetForeignKeys().Where(key => key.Properties.Any(temporary.Contains)))
+            {
+                tracker.UpdateDependentMap(entry, foreignKey);
+            }
+
+            foreach (var key in entry.EntityType.GetKeys().Where(key => key.Properties.Any(temporary.Contains)))
+            {
+                tracker.UpdateIdentityMap(entry, key);
+            }
+
+            foreach (var property in temporary)
+            {
+                entry.SetRelationshipSnapshotValue(property, entry[property]);
+            }
+        }
     }
 
     /// <summary>

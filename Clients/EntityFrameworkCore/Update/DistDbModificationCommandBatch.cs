@@ -4,10 +4,10 @@ using Microsoft.EntityFrameworkCore.Update;
 namespace DistDb.EntityFrameworkCore.Update;
 
 /// <summary>Rows that <c>SaveChanges</c> sends in one request.</summary>
-internal sealed class DistDbModificationCommandBatch(ModificationCommandBatchFactoryDependencies dependencies)
-    : AffectedCountModificationCommandBatch(dependencies, RowsMax)
+internal sealed class DistDbModificationCommandBatch(ModificationCommandBatchFactoryDependencies dependencies, int? rowsMax)
+    : AffectedCountModificationCommandBatch(dependencies, rowsMax ?? DefaultRowsMax)
 {
-    private const int RowsMax = 200;
+    private const int DefaultRowsMax = 200;
 
     /// <summary>
     /// Maximum size of the texts and blobs of several rows. A node accepts 16 MiB per request by default (<c>--max-body</c>).
