@@ -16,4 +16,5 @@ DISTDB_EXTENSIONS=$PWD/node_modules/@photostructure/sqlite-vec/dist/linux-$(node
 export DISTDB_EXTENSIONS
 data=$(mktemp -d)
 trap 'rm -rf "$data"' EXIT
-../../run-cluster.sh 2 --base-port "$(free_port)" --data "$data" -- sh -c "node clients.mjs && node migrations.mjs && node vectors.mjs"
+../../run-cluster.sh 2 --base-port "$(free_port)" --data "$data" -- \
+  sh -c "node clients.mjs && node vectors.mjs && node migrations.mjs '$data'"

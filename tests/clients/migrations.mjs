@@ -17,6 +17,7 @@ import { Kysely } from 'kysely';
 
 const require = createRequire(import.meta.url);
 const url = process.env.DISTDB_URL;
+const dataFolder = process.argv[2];
 const client = createClient({ url });
 const run = promisify(execFile);
 
@@ -199,23 +200,25 @@ await check('SQLAlchemy', async base => {
   }
 });
 
-await check('drizzle on another node', async base => {
+// This test must be the last one, because it kills the master.
+await check('drizzle while the master is down', async base => {
   const address = new URL(base);
   address.port = Number(address.port) + 2;
   // A strong read makes the other node catch up with what was done at the master.
   const catchUp = () => fetch(new URL('/query', address), { method: 'POST', body: JSON.stringify({ command: 'query', query: 'SELECT 1', consistency: 'strong' }) });
-  const allow = async schema_changes => {
-    const changed = await fetch(`${url}/cluster/settings`, { method: 'PUT', body: JSON.stringify({ schema_changes }) });
-    assert.equal(changed.status, 200);
-    assert.equal((await catchUp()).status, 200);
-  };
   const db = createClient({ url: address.href });
   await catchUp();
   await assert.rejects(db.execute('CREATE TABLE no(a)'), /Only the master may change the schema/);
-  await allow('forward');
+  const changed = await fetch(`${url}/cluster/settings`, { method: 'PUT', body: JSON.stringify({ schema_changes: 'forward' }) });
+  assert.equal(changed.status, 200);
+  assert.equal((await catchUp()).status, 200);
+  const masterProcess = Number(await readFile(join(dataFolder, 'node-0', 'node.lock'), 'utf8'));
+  assert.ok(masterProcess > 0);
+  process.kill(masterProcess, 'SIGKILL');
+  // If the master was the leader, this waits for the next one.
+  assert.equal((await catchUp()).status, 200);
   await migrate(drizzle(db), { migrationsFolder: 'drizzle' });
   assert.equal((await db.execute('SELECT count(*) AS n FROM __drizzle_migrations')).rows[0].n, 2);
-  await allow('master');
 });
 
 client.close();
