@@ -10,7 +10,7 @@ cd "$(dirname "$0")/.."
 
 filter=${1:-FullyQualifiedName~DistDb}
 if [[ $filter == --quick ]]; then
-  filter='FullyQualifiedName~.Updates.|FullyQualifiedName~Transactions|FullyQualifiedName~NorthwindFunctions|FullyQualifiedName~Arithmetic'
+  filter=$(printf 'FullyQualifiedName~.%s.\n' Updates Transactions NorthwindFunctions Arithmetic | paste -sd '|')
 fi
 
 work=$(mktemp -d)

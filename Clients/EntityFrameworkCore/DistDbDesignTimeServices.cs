@@ -17,7 +17,7 @@ public sealed class DistDbDesignTimeServices : IDesignTimeServices
         // The first registration counts.
         serviceCollection.AddEntityFrameworkDistDb();
         serviceCollection
-            .AddSingleton<IDatabaseModelFactory, DistDbDatabaseModelFactory>()
+            .AddScoped<IDatabaseModelFactory, DistDbDatabaseModelFactory>()
             .AddSingleton<IProviderConfigurationCodeGenerator, DistDbCodeGenerator>();
         new SqliteDesignTimeServices().ConfigureDesignTimeServices(serviceCollection);
     }

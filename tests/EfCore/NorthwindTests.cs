@@ -1,3 +1,4 @@
+using System.Data.Common;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.BulkUpdates;
 using Microsoft.EntityFrameworkCore.Query;
@@ -50,3 +51,69 @@ public sealed class NorthwindAggregateOperators(NorthwindFixture fixture)
 
 public sealed class NorthwindBulkUpdates(NorthwindBulkFixture fixture, ITestOutputHelper output)
     : NorthwindBulkUpdatesRelationalTestBase<NorthwindBulkFixture>(fixture, output);
+
+public sealed class NorthwindAsNoTracking(NorthwindFixture fixture) : NorthwindAsNoTrackingQueryTestBase<NorthwindFixture>(fixture);
+
+public sealed class NorthwindAsTracking(NorthwindFixture fixture) : NorthwindAsTrackingQueryTestBase<NorthwindFixture>(fixture);
+
+public sealed class NorthwindCompiled(NorthwindFixture fixture) : NorthwindCompiledQueryTestBase<NorthwindFixture>(fixture);
+
+public sealed class NorthwindEFPropertyInclude(NorthwindFixture fixture)
+    : NorthwindEFPropertyIncludeQueryTestBase<NorthwindFixture>(fixture);
+
+public sealed class NorthwindIncludeNoTracking(NorthwindFixture fixture)
+    : NorthwindIncludeNoTrackingQueryTestBase<NorthwindFixture>(fixture);
+
+public sealed class NorthwindKeylessEntities(NorthwindFixture fixture)
+    : NorthwindKeylessEntitiesQueryRelationalTestBase<NorthwindFixture>(fixture);
+
+public sealed class NorthwindQueryTagging(NorthwindFixture fixture) : NorthwindQueryTaggingQueryTestBase<NorthwindFixture>(fixture);
+
+public sealed class NorthwindSplitIncludeNoTracking(NorthwindFixture fixture)
+    : NorthwindSplitIncludeNoTrackingQueryTestBase<NorthwindFixture>(fixture);
+
+public sealed class NorthwindStringInclude(NorthwindFixture fixture) : NorthwindStringIncludeQueryTestBase<NorthwindFixture>(fixture);
+
+public sealed class NorthwindChangeTracking(NorthwindFixture fixture) : NorthwindChangeTrackingQueryTestBase<NorthwindFixture>(fixture)
+{
+    protected override NorthwindContext CreateNoTrackingContext() =>
+        new Northwind(
+            new DbContextOptionsBuilder(Fixture.CreateOptions()).UseQueryTrackingBehavior(QueryTrackingBehavior.NoTracking).Options
+        );
+}
+
+public sealed class NorthwindDbFunctions(NorthwindFixture fixture) : NorthwindDbFunctionsQueryRelationalTestBase<NorthwindFixture>(fixture)
+{
+    protected override string CaseInsensitiveCollation => "NOCASE";
+
+    protected override string CaseSensitiveCollation => "BINARY";
+}
+
+public sealed class NorthwindFiltersFixture : NorthwindQueryRelationalFixture<NorthwindQueryFiltersCustomizer>
+{
+    protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+
+    protected override Type ContextType => typeof(Northwind);
+}
+
+public sealed class NorthwindQueryFilters(NorthwindFiltersFixture fixture)
+    : NorthwindQueryFiltersQueryTestBase<NorthwindFiltersFixture>(fixture);
+
+public sealed class NorthwindSql(NorthwindFixture fixture) : NorthwindSqlQueryTestBase<NorthwindFixture>(fixture)
+{
+    protected override DbParameter CreateDbParameter(string name, object value) => Store.CreateParameter(name, value);
+}
+
+public sealed class NorthwindFromSql(NorthwindFixture fixture) : FromSqlQueryTestBase<NorthwindFixture>(fixture)
+{
+    protected override DbParameter CreateDbParameter(string name, object value) => Store.CreateParameter(name, value);
+}
+
+public sealed class NorthwindUnmappedTypes(NorthwindFixture fixture) : SqlQueryTestBase<NorthwindFixture>(fixture)
+{
+    protected override DbParameter CreateDbParameter(string name, object value) => Store.CreateParameter(name, value);
+}
+
+public sealed class NorthwindNoClientEval(NorthwindFixture fixture) : QueryNoClientEvalTestBase<NorthwindFixture>(fixture);
+
+public sealed class NorthwindWarnings(NorthwindFixture fixture) : WarningsTestBase<NorthwindFixture>(fixture);

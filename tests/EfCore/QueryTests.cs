@@ -1,13 +1,10 @@
 using Microsoft.EntityFrameworkCore;
-using Microsoft.EntityFrameworkCore.BulkUpdates;
-using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Query;
 using Microsoft.EntityFrameworkCore.Query.Translations;
 using Microsoft.EntityFrameworkCore.Query.Translations.Operators;
 using Microsoft.EntityFrameworkCore.Query.Translations.Temporal;
 using Microsoft.EntityFrameworkCore.TestModels.NullSemanticsModel;
 using Microsoft.EntityFrameworkCore.TestUtilities;
-using Xunit.Abstractions;
 
 namespace DistDb.EfCoreTests;
 
@@ -42,57 +39,6 @@ public sealed class JsonFixture : JsonQueryRelationalFixture
 
 public sealed class JsonColumns(JsonFixture fixture) : JsonQueryRelationalTestBase<JsonFixture>(fixture);
 
-public sealed class TPHFixture : TPHInheritanceQueryFixture
-{
-    protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
-}
-
-public sealed class TPHInheritance(TPHFixture fixture, ITestOutputHelper output) : TPHInheritanceQueryTestBase<TPHFixture>(fixture, output);
-
-public sealed class TPHBulkFixture : TPHInheritanceBulkUpdatesFixture
-{
-    protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
-}
-
-public sealed class TPHBulkUpdates(TPHBulkFixture fixture, ITestOutputHelper output)
-    : TPHInheritanceBulkUpdatesTestBase<TPHBulkFixture>(fixture, output);
-
-public sealed class TPTFixture : TPTInheritanceQueryFixture
-{
-    protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
-}
-
-public sealed class TPTInheritance(TPTFixture fixture, ITestOutputHelper output) : TPTInheritanceQueryTestBase<TPTFixture>(fixture, output);
-
-public sealed class TPTBulkFixture : TPTInheritanceBulkUpdatesFixture
-{
-    protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
-}
-
-public sealed class TPTBulkUpdates(TPTBulkFixture fixture, ITestOutputHelper output)
-    : TPTInheritanceBulkUpdatesTestBase<TPTBulkFixture>(fixture, output);
-
-public sealed class TPCFixture : TPCInheritanceQueryFixture
-{
-    // SQLite cannot generate keys that are unique across tables.
-    public override bool UseGeneratedKeys => false;
-
-    protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
-}
-
-public sealed class TPCInheritance(TPCFixture fixture, ITestOutputHelper output) : TPCInheritanceQueryTestBase<TPCFixture>(fixture, output);
-
-public sealed class TPCBulkFixture : TPCInheritanceBulkUpdatesFixture
-{
-    // SQLite cannot generate keys that are unique across tables.
-    public override bool UseGeneratedKeys => false;
-
-    protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
-}
-
-public sealed class TPCBulkUpdates(TPCBulkFixture fixture, ITestOutputHelper output)
-    : TPCInheritanceBulkUpdatesTestBase<TPCBulkFixture>(fixture, output);
-
 public sealed class NullSemanticsFixture : NullSemanticsQueryFixtureBase
 {
     protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
@@ -100,13 +46,8 @@ public sealed class NullSemanticsFixture : NullSemanticsQueryFixtureBase
 
 public sealed class NullSemantics(NullSemanticsFixture fixture) : NullSemanticsQueryTestBase<NullSemanticsFixture>(fixture)
 {
-    protected override NullSemanticsContext CreateContext(bool useRelationalNulls = false)
-    {
-        var options = new DbContextOptionsBuilder(Fixture.CreateOptions());
-        var extension = options.Options.Extensions.OfType<RelationalOptionsExtension>().Single();
-        ((IDbContextOptionsBuilderInfrastructure)options).AddOrUpdateExtension(extension.WithUseRelationalNulls(useRelationalNulls));
-        return new(options.Options);
-    }
+    protected override NullSemanticsContext CreateContext(bool useRelationalNulls = false) =>
+        new(Store.Change(new(Fixture.CreateOptions()), options => options.WithUseRelationalNulls(useRelationalNulls)).Options);
 }
 
 public sealed class ManyToManyFixture : ManyToManyQueryRelationalFixture
@@ -153,3 +94,116 @@ public sealed class DateTimeFunctions(BasicTypesFixture fixture) : DateTimeTrans
 public sealed class TimeOnlyFunctions(BasicTypesFixture fixture) : TimeOnlyTranslationsTestBase<BasicTypesFixture>(fixture);
 
 public sealed class TimeSpanFunctions(BasicTypesFixture fixture) : TimeSpanTranslationsTestBase<BasicTypesFixture>(fixture);
+
+public sealed class MiscellaneousOperators(BasicTypesFixture fixture)
+    : MiscellaneousOperatorTranslationsTestBase<BasicTypesFixture>(fixture);
+
+public sealed class GearsOfWarFromSql(GearsOfWarFixture fixture) : GearsOfWarFromSqlQueryTestBase<GearsOfWarFixture>(fixture);
+
+public sealed class ManyToManyNoTracking(ManyToManyFixture fixture)
+    : ManyToManyNoTrackingQueryRelationalTestBase<ManyToManyFixture>(fixture);
+
+public sealed class ComplexNavigationsCollectionsSplit(ComplexNavigationsFixture fixture)
+    : ComplexNavigationsCollectionsSplitQueryRelationalTestBase<ComplexNavigationsFixture>(fixture);
+
+public sealed class SharedTypeFixture : ComplexNavigationsSharedTypeQueryRelationalFixtureBase
+{
+    protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+}
+
+public sealed class ComplexNavigationsSharedType(SharedTypeFixture fixture)
+    : ComplexNavigationsSharedTypeQueryRelationalTestBase<SharedTypeFixture>(fixture);
+
+public sealed class ComplexNavigationsCollectionsSharedType(SharedTypeFixture fixture)
+    : ComplexNavigationsCollectionsSharedTypeQueryRelationalTestBase<SharedTypeFixture>(fixture);
+
+public sealed class ComplexNavigationsCollectionsSplitSharedType(SharedTypeFixture fixture)
+    : ComplexNavigationsCollectionsSplitSharedTypeQueryRelationalTestBase<SharedTypeFixture>(fixture);
+
+public sealed class CompositeKeysFixture : CompositeKeysQueryRelationalFixtureBase
+{
+    protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+}
+
+public sealed class CompositeKeys(CompositeKeysFixture fixture) : CompositeKeysQueryRelationalTestBase<CompositeKeysFixture>(fixture);
+
+public sealed class CompositeKeysSplit(CompositeKeysFixture fixture)
+    : CompositeKeysSplitQueryRelationalTestBase<CompositeKeysFixture>(fixture);
+
+public sealed class OptionalDependentFixture : OptionalDependentQueryFixtureBase
+{
+    protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+}
+
+public sealed class OptionalDependent(OptionalDependentFixture fixture) : OptionalDependentQueryTestBase<OptionalDependentFixture>(fixture);
+
+public sealed class ComplexTypesFixture : ComplexTypeQueryRelationalFixtureBase
+{
+    protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+}
+
+public sealed class ComplexTypes(ComplexTypesFixture fixture) : ComplexTypeQueryRelationalTestBase<ComplexTypesFixture>(fixture);
+
+public sealed class Ef6GroupBy(Ef6GroupBy.Fixed fixture) : Ef6GroupByTestBase<Ef6GroupBy.Fixed>(fixture)
+{
+    public sealed class Fixed : Ef6GroupByFixtureBase, ITestSqlLoggerFactory
+    {
+        public TestSqlLoggerFactory TestSqlLoggerFactory => (TestSqlLoggerFactory)ListLoggerFactory;
+
+        protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+    }
+}
+
+public sealed class FunkyData(FunkyData.Fixed fixture) : FunkyDataQueryTestBase<FunkyData.Fixed>(fixture)
+{
+    public sealed class Fixed : FunkyDataQueryFixtureBase, ITestSqlLoggerFactory
+    {
+        public TestSqlLoggerFactory TestSqlLoggerFactory => (TestSqlLoggerFactory)ListLoggerFactory;
+
+        protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+    }
+}
+
+public sealed class IncludeOneToOne(IncludeOneToOne.Fixed fixture) : IncludeOneToOneTestBase<IncludeOneToOne.Fixed>(fixture)
+{
+    public sealed class Fixed : OneToOneQueryFixtureBase
+    {
+        protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+    }
+}
+
+public sealed class NullKeys(NullKeys.Fixed fixture) : NullKeysTestBase<NullKeys.Fixed>(fixture)
+{
+    public sealed class Fixed : NullKeysFixtureBase
+    {
+        protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+    }
+}
+
+public sealed class OwnedTypes(OwnedTypes.Fixed fixture) : OwnedQueryRelationalTestBase<OwnedTypes.Fixed>(fixture)
+{
+    public sealed class Fixed : RelationalOwnedQueryFixture
+    {
+        protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+    }
+}
+
+public sealed class PrimitiveCollections(PrimitiveCollections.Fixed fixture)
+    : PrimitiveCollectionsQueryRelationalTestBase<PrimitiveCollections.Fixed>(fixture)
+{
+    public sealed class Fixed : PrimitiveCollectionsQueryFixtureBase, ITestSqlLoggerFactory
+    {
+        public TestSqlLoggerFactory TestSqlLoggerFactory => (TestSqlLoggerFactory)ListLoggerFactory;
+
+        protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+    }
+}
+
+public sealed class QueryFilterFuncletization(QueryFilterFuncletization.Fixed fixture)
+    : QueryFilterFuncletizationTestBase<QueryFilterFuncletization.Fixed>(fixture)
+{
+    public sealed class Fixed : QueryFilterFuncletizationRelationalFixture
+    {
+        protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+    }
+}

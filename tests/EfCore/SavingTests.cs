@@ -5,6 +5,7 @@ using Microsoft.EntityFrameworkCore.Migrations;
 using Microsoft.EntityFrameworkCore.Storage;
 using Microsoft.EntityFrameworkCore.TestUtilities;
 using Microsoft.EntityFrameworkCore.Update;
+using Microsoft.Extensions.DependencyInjection;
 
 namespace DistDb.EfCoreTests;
 
@@ -126,30 +127,6 @@ public sealed class JsonUpdates(JsonUpdates.Fixed fixture) : JsonUpdateTestBase<
     }
 }
 
-public sealed class BuiltInTypes(BuiltInTypes.Fixed fixture) : BuiltInDataTypesTestBase<BuiltInTypes.Fixed>(fixture)
-{
-    public sealed class Fixed : BuiltInDataTypesFixtureBase
-    {
-        public override bool StrictEquality => false;
-
-        public override bool SupportsAnsi => false;
-
-        public override bool SupportsUnicodeToAnsiConversion => true;
-
-        public override bool SupportsLargeStringComparisons => true;
-
-        public override bool SupportsBinaryKeys => true;
-
-        public override bool SupportsDecimalComparisons => true;
-
-        public override bool PreservesDateTimeKind => false;
-
-        public override DateTime DefaultDateTime => default;
-
-        protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
-    }
-}
-
 public sealed class MigrationsInfrastructure(MigrationsInfrastructure.Fixed fixture)
     : MigrationsInfrastructureTestBase<MigrationsInfrastructure.Fixed>(fixture)
 {
@@ -165,6 +142,130 @@ public sealed class MigrationsInfrastructure(MigrationsInfrastructure.Fixed fixt
     protected override Task ExecuteSqlAsync(string value) => ((Store)Fixture.TestStore).ExecuteAsync(value);
 
     public sealed class Fixed : MigrationsInfrastructureFixtureBase
+    {
+        protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+    }
+}
+
+public sealed class GraphUpdates(GraphUpdates.Fixed fixture) : GraphUpdatesTestBase<GraphUpdates.Fixed>(fixture)
+{
+    protected override void UseTransaction(DatabaseFacade facade, IDbContextTransaction transaction) =>
+        facade.UseTransaction(transaction.GetDbTransaction());
+
+    public sealed class Fixed : GraphUpdatesFixtureBase
+    {
+        protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+
+        protected override string StoreName => nameof(GraphUpdates);
+
+        protected override void OnModelCreating(ModelBuilder modelBuilder, DbContext context)
+        {
+            base.OnModelCreating(modelBuilder, context);
+            SqliteModel.GenerateOwnedKeys(modelBuilder);
+        }
+    }
+}
+
+public sealed class ProxyGraphUpdates(ProxyGraphUpdates.Fixed fixture) : ProxyGraphUpdatesTestBase<ProxyGraphUpdates.Fixed>(fixture)
+{
+    protected override bool DoesLazyLoading => true;
+
+    protected override bool DoesChangeTracking => false;
+
+    protected override void UseTransaction(DatabaseFacade facade, IDbContextTransaction transaction) =>
+        facade.UseTransaction(transaction.GetDbTransaction());
+
+    public sealed class Fixed : ProxyGraphUpdatesFixtureBase
+    {
+        protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+
+        protected override string StoreName => nameof(ProxyGraphUpdates);
+
+        public override DbContextOptionsBuilder AddOptions(DbContextOptionsBuilder builder) =>
+            base.AddOptions(builder).UseLazyLoadingProxies();
+
+        protected override IServiceCollection AddServices(IServiceCollection serviceCollection) =>
+            base.AddServices(serviceCollection.AddEntityFrameworkProxies());
+    }
+}
+
+public sealed class StoreGeneratedFixup(StoreGeneratedFixup.Fixed fixture)
+    : StoreGeneratedFixupRelationalTestBase<StoreGeneratedFixup.Fixed>(fixture)
+{
+    protected override bool EnforcesFKs => true;
+
+    protected override void UseTransaction(DatabaseFacade facade, IDbContextTransaction transaction) =>
+        facade.UseTransaction(transaction.GetDbTransaction());
+
+    public sealed class Fixed : StoreGeneratedFixupRelationalFixtureBase
+    {
+        protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+    }
+}
+
+public sealed class ComplexCollectionJsonUpdate(ComplexCollectionJsonUpdate.Fixed fixture)
+    : ComplexCollectionJsonUpdateTestBase<ComplexCollectionJsonUpdate.Fixed>(fixture)
+{
+    public sealed class Fixed : ComplexCollectionJsonUpdateFixtureBase
+    {
+        protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+    }
+}
+
+public sealed class StoreValueGeneration(StoreValueGeneration.Fixed fixture)
+    : StoreValueGenerationTestBase<StoreValueGeneration.Fixed>(fixture)
+{
+    /// <summary>Only DistDb sends several rows in one command.</summary>
+    protected override int ShouldExecuteInNumberOfCommands(
+        EntityState firstOperationType,
+        EntityState? secondOperationType,
+        GeneratedValues generatedValues,
+        bool withSameEntityType
+    ) => Store.Servers is null && secondOperationType is not null ? 2 : 1;
+
+    /// <summary>DistDb needs no transaction for a command that only inserts.</summary>
+    protected override bool ShouldCreateImplicitTransaction(
+        EntityState firstOperationType,
+        EntityState? secondOperationType,
+        GeneratedValues generatedValues,
+        bool withSameEntityType
+    ) =>
+        secondOperationType is not null
+        && (Store.Servers is null || (firstOperationType, secondOperationType) is not (EntityState.Added, EntityState.Added));
+
+    public sealed class Fixed : StoreValueGenerationFixtureBase
+    {
+        protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+    }
+}
+
+public sealed class DataAnnotation(DataAnnotation.Fixed fixture) : DataAnnotationRelationalTestBase<DataAnnotation.Fixed>(fixture)
+{
+    protected override TestHelpers TestHelpers => StoreHelpers.Instance;
+
+    protected override void UseTransaction(DatabaseFacade facade, IDbContextTransaction transaction) =>
+        facade.UseTransaction(transaction.GetDbTransaction());
+
+    public sealed class Fixed : DataAnnotationRelationalFixtureBase
+    {
+        protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+    }
+}
+
+public sealed class ConferencePlanner(ConferencePlanner.Fixed fixture) : ConferencePlannerTestBase<ConferencePlanner.Fixed>(fixture)
+{
+    protected override void UseTransaction(DatabaseFacade facade, IDbContextTransaction transaction) =>
+        facade.UseTransaction(transaction.GetDbTransaction());
+
+    public sealed class Fixed : ConferencePlannerFixtureBase
+    {
+        protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+    }
+}
+
+public sealed class MusicStore(MusicStore.Fixed fixture) : MusicStoreTestBase<MusicStore.Fixed>(fixture)
+{
+    public sealed class Fixed : MusicStoreFixtureBase
     {
         protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
     }

@@ -5,6 +5,7 @@ using DistDb.EntityFrameworkCore;
 using Microsoft.Data.Sqlite;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Design;
+using Microsoft.EntityFrameworkCore.Diagnostics;
 using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Sqlite.Design.Internal;
 using Microsoft.EntityFrameworkCore.TestUtilities;
@@ -43,8 +44,26 @@ internal sealed class Store : RelationalTestStore
         Servers is null ? builder.UseSqlite(connection, Configure) : builder.UseDistDb(connection, Configure);
 
     /// <inheritdoc cref="Use(DbContextOptionsBuilder, DbConnection)"/>
-    public static DbContextOptionsBuilder Use(DbContextOptionsBuilder builder, string connectionString) =>
+    public static DbContextOptionsBuilder Use(DbContextOptionsBuilder builder, string? connectionString) =>
         Servers is null ? builder.UseSqlite(connectionString, Configure) : builder.UseDistDb(connectionString, Configure);
+
+    /// <summary>Selects the provider, without a connection or other options.</summary>
+    public static DbContextOptionsBuilder Use(DbContextOptionsBuilder builder) =>
+        Servers is null ? builder.UseSqlite() : builder.UseDistDb();
+
+    /// <summary>Changes the options of the selected provider.</summary>
+    public static DbContextOptionsBuilder Change(
+        DbContextOptionsBuilder builder,
+        Func<RelationalOptionsExtension, RelationalOptionsExtension> change
+    )
+    {
+        ((IDbContextOptionsBuilderInfrastructure)builder).AddOrUpdateExtension(change(RelationalOptionsExtension.Extract(builder.Options)));
+        return builder;
+    }
+
+    /// <summary>Creates a parameter of the selected provider.</summary>
+    public static DbParameter CreateParameter(string name, object value) =>
+        Servers is null ? new SqliteParameter(name, value) : new DistDbParameter(name, value);
 
     /// <summary>Creates a connection to a database.</summary>
     public static DbConnection Connect(string name) =>
@@ -53,7 +72,9 @@ internal sealed class Store : RelationalTestStore
             : new DistDbConnection($"Servers={Servers};Database={name.ToLowerInvariant()}");
 
     public override DbContextOptionsBuilder AddProviderOptions(DbContextOptionsBuilder builder) =>
-        UseConnectionString ? Use(builder, ConnectionString) : Use(builder, Connection);
+        (UseConnectionString ? Use(builder, ConnectionString) : Use(builder, Connection)).ConfigureWarnings(warnings =>
+            warnings.Ignore(SqliteEventId.CompositeKeyWithValueGeneration, SqliteEventId.SchemaConfiguredWarning)
+        );
 
     /// <summary>Executes statements that a test has as text.</summary>
     public async Task ExecuteAsync(string sql)
