@@ -423,12 +423,10 @@ public sealed class DatabaseWriter : IDisposable
             return false;
         }
 
-        if (_compactor.Run())
-        {
-            // This makes the file smaller.
-            _ = Checkpoint();
-        }
+        _compactor.Run();
 
+        // This makes the file smaller. After many steps at once, it would pause the writes for long.
+        _ = Checkpoint();
         return true;
     }
 

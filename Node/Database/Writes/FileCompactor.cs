@@ -38,8 +38,7 @@ internal sealed class FileCompactor(Connection connection, WriterTransaction tra
     }
 
     /// <summary>Returns free pages for a few milliseconds. No entry is open.</summary>
-    /// <returns>Whether none are left.</returns>
-    public bool Run()
+    public void Run()
     {
         var started = Stopwatch.GetTimestamp();
         while (Read(_countFree) > 0 && Stopwatch.GetElapsedTime(started) < _stepMax)
@@ -49,7 +48,6 @@ internal sealed class FileCompactor(Connection connection, WriterTransaction tra
 
         transaction.Commit();
         transaction.Begin();
-        return Read(_countFree) == 0;
     }
 
     public void Dispose()
