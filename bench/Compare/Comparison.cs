@@ -31,11 +31,13 @@ internal sealed record ComparisonLine(string What, int Clients, string System, S
 
 /// <summary>The results of a comparison.</summary>
 /// <param name="Lines">Results of the loads.</param>
-/// <param name="MemoryBytes">Memory use of each system's nodes after all loads.</param>
+/// <param name="MemoryBytes">Memory use of each system's nodes after the loads that they share.</param>
+/// <param name="BulkMemoryBytes">Memory use of DistDb's nodes after the bulk inserts, which no other system gets.</param>
 /// <param name="FailOvers">For each system, the times from killing the leader to the next successful write, in ascending order.</param>
 internal sealed record ComparisonOutcome(
     IReadOnlyList<ComparisonLine> Lines,
     IReadOnlyDictionary<string, long> MemoryBytes,
+    long BulkMemoryBytes,
     IReadOnlyDictionary<string, IReadOnlyList<TimeSpan>> FailOvers
 );
 
@@ -72,13 +74,24 @@ internal sealed class Comparison(DistDbPeer distDb, IReadOnlyList<Peer> others, 
 
         Peer[] all = [distDb, .. others];
         var memory = all.ToDictionary(peer => peer.Name, peer => peer.MemoryBytes);
+        for (var round = 1; round <= plan.Rounds; round++)
+        {
+            await InsertInBulkAsync(cancellation).ConfigureAwait(false);
+        }
+
+        var bulkMemory = distDb.MemoryBytes;
         var failOvers = new Dictionary<string, IReadOnlyList<TimeSpan>>();
         foreach (var peer in all)
         {
             failOvers[peer.Name] = await FailOverAsync(peer, cancellation).ConfigureAwait(false);
         }
 
-        return new([.. _samples.GroupBy(sample => (sample.What, sample.Clients, sample.System)).Select(Median)], memory, failOvers);
+        return new(
+            [.. _samples.GroupBy(sample => (sample.What, sample.Clients, sample.System)).Select(Median)],
+            memory,
+            bulkMemory,
+            failOvers
+        );
     }
 
     private static ComparisonLine Median(
@@ -177,7 +190,10 @@ internal sealed class Comparison(DistDbPeer distDb, IReadOnlyList<Peer> others, 
                 }
             }
         }
+    }
 
+    private async Task InsertInBulkAsync(CancellationToken cancellation)
+    {
         foreach (var clients in plan.Clients)
         {
             var rows = await distDb.RunAsync(Operation.Rows, clients, plan.Load, cancellation).ConfigureAwait(false);

@@ -47,6 +47,9 @@ internal static class ComparisonReport
         }
 
         rest.Write(output, isCsv: false);
+        output.WriteLine(
+            $"After the bulk inserts, which only {self} gets, its nodes used {Report.Number(outcome.BulkMemoryBytes >> 20, "N0")} MiB."
+        );
         if (
             P50Of("write", self) is { } write
             && P50Of(Comparison.DiskSynced, "machine") is { } sync
@@ -79,6 +82,7 @@ internal static class ComparisonReport
                     line.Median.Failed,
                 }),
                 outcome.MemoryBytes,
+                outcome.BulkMemoryBytes,
                 FailOverMs = outcome.FailOvers.ToDictionary(
                     one => one.Key,
                     one => one.Value.Select(time => Math.Round(time.TotalMilliseconds))
