@@ -114,6 +114,12 @@ public sealed partial class RaftNode
     /// </summary>
     public bool IsHesitant { get; set; }
 
+    /// <summary>
+    /// Whether there is no connection to <see cref="Leader"/>. Its process has probably ended, so this node waits for it only a third of the
+    /// usual time. A mistake is harmless, because an election requires pre-votes from a majority (ADR 21).
+    /// </summary>
+    public bool IsLeaderDisconnected { get; set; }
+
     /// <summary>Ticks until the next timer may fire, at least 1. Earlier ticks have no effect unless a message arrives.</summary>
     public int TicksUntilDue =>
         Math.Max(
@@ -125,7 +131,7 @@ public sealed partial class RaftNode
 
     private bool IsSingleVoter => _voters.Length == 1;
 
-    private int ElectionTimeoutTicks => _electionTimeout + (IsHesitant ? _options.ElectionTimeoutTicksMax : 0);
+    private int ElectionTimeoutTicks => Patience(_electionTimeout) + (IsHesitant ? _options.ElectionTimeoutTicksMax : 0);
 
     /// <summary>Advances the time by one tick.</summary>
     public void Tick()
@@ -310,7 +316,10 @@ public sealed partial class RaftNode
     private void CheckNotBusy() => Invariant.Check(!_readyTaken, "a Ready is completed before the next step");
 
     /// <summary>Whether this node is the leader, or received a message from a leader within the shortest election timeout.</summary>
-    private bool HasActiveLeader => Role == Role.Leader || (Leader is not null && _electionElapsed < _options.ElectionTimeoutTicksMin);
+    private bool HasActiveLeader =>
+        Role == Role.Leader || (Leader is not null && _electionElapsed < Patience(_options.ElectionTimeoutTicksMin));
+
+    private int Patience(int ticks) => Leader is not null && IsLeaderDisconnected ? ticks / 3 : ticks;
 
     private void BecomeFollower(Term term, NodeId? leader)
     {

@@ -5,6 +5,25 @@ namespace DistDb.Tests.Raft;
 
 public sealed class ElectionTests
 {
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_disconnected_leader_is_replaced_sooner_but_only_if_it_is_silent(bool isDisconnected)
+    {
+        var node = new TestNode();
+        node.Raft.IsLeaderDisconnected = isDisconnected;
+        for (var i = 0; i < 20; i++)
+        {
+            node.Receive(Append(A, 1, 0, 0, []));
+            node.Tick(DefaultOptions.HeartbeatTicks).Should().BeEmpty();
+            node.Ask<PreVoteResponse>(PreVoteRequest(B, 2)).Granted.Should().BeFalse();
+        }
+
+        var sent = node.Tick();
+        node.Ask<PreVoteResponse>(PreVoteRequest(B, 2)).Granted.Should().Be(isDisconnected);
+        sent.Concat(node.Tick(DefaultOptions.ElectionTimeoutTicksMin / 2)).OfType<PreVote>().Any().Should().Be(isDisconnected);
+    }
+
     // Raft §5.1: "If one server's current term is smaller than the other's, then it updates its current term to the larger value."
     [Theory]
     [InlineData(Role.Follower)]

@@ -348,7 +348,11 @@ internal sealed class SimulatedNode(
         switch (input)
         {
             case Input.TimePassed:
-                var mayAct = Core!.TicksUntilDue == 1 || Core.HasReady;
+                Core!.IsLeaderDisconnected =
+                    parameters.NoticesDisconnects
+                    && Core.Leader is { } followed
+                    && (cluster[followed.Value].Core is null || !network.IsConnected(id, followed));
+                var mayAct = Core.TicksUntilDue == 1 || Core.HasReady;
                 Core.Tick();
                 checker.OnTick(this, mayAct);
                 _manager?.Tick();

@@ -57,7 +57,7 @@ internal sealed class Simulation
         }
         else if (seed % UpstreamsEvery == UpstreamsEvery - 1)
         {
-            _parameters = _parameters.ForUpstreams();
+            _parameters = _parameters.ForUpstreams() with { NoticesDisconnects = _random.Next(2) == 0 };
         }
 
         _trace = new(_clock, all);

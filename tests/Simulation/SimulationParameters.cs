@@ -22,6 +22,9 @@ internal sealed record SimulationParameters
     /// <summary>Whether learners fetch entries from random nodes, also in circles, and remain learners for longer.</summary>
     public bool HasUpstreams { get; private init; }
 
+    /// <summary>Whether followers notice that their leader is down or cut off.</summary>
+    public bool NoticesDisconnects { get; init; }
+
     /// <summary>Whether nodes start with a new log that must not vote yet.</summary>
     public required bool BeginsHeldBack { get; init; }
 

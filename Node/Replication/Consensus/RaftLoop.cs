@@ -202,6 +202,7 @@ internal sealed class RaftLoop : IDisposable
             ticked += elapsed * _options.TickInterval;
             var (quiet, loud) = CountTicks(elapsed, due);
             Tick(quiet);
+            _core.IsLeaderDisconnected = _core is { Role: Role.Follower, Leader: { } leader } && !_transport.StateOf(leader).IsConnected;
             foreach (var input in inputs)
             {
                 Handle(input);
