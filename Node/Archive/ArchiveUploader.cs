@@ -4,8 +4,8 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Archive;
 
 /// <summary>
-/// Uploads the segments that <see cref="LogArchiver"/> has written to a local folder. They are on disk until the store has them, so an outage
-/// only delays the upload. The newest segment stays in the folder, because the archiver continues after it.
+/// Uploads the segments that <see cref="LogArchiver"/> has written to a local folder. They are on disk until the store has them, so an
+/// outage only delays the upload. The newest segment stays in the folder, because the archiver continues after it.
 /// </summary>
 /// <param name="folder">The local folder.</param>
 /// <param name="open">Opens the archive; called when it is first used.</param>

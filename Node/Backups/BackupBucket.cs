@@ -85,8 +85,9 @@ internal sealed class BackupBucket(ObjectLocation location, string node, Func<Ob
         if (name != node)
         {
             throw new ObjectStoreException(
-                $"{location}: the store does not support conditional writes (If-Match, If-None-Match), so nodes cannot share this location, "
-                    + $"and {name} already uses it. Use --backup-to on one node only, or give each node its own prefix. If {name} no longer "
+                $"{location}: the store does not support conditional writes (If-Match, If-None-Match), so nodes cannot share this "
+                    + $"location, and {name} already uses it. Use --backup-to on one node only, or give each node its own prefix. "
+                    + $"If {name} no longer "
                     + $"makes backups, delete {location.Describe(OwnerName)}"
             );
         }

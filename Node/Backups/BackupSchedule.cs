@@ -49,7 +49,9 @@ internal sealed partial class BackupSchedule(
     /// <summary>Deletes the archived log before an entry; null to keep it.</summary>
     public Func<long, CancellationToken, Task>? PruneArchive { get; init; }
 
-    /// <summary>The time of the newest backup of all nodes that share the target, as far as this node knows; null if there is none.</summary>
+    /// <summary>
+    /// The time of the newest backup of all nodes that share the target, as far as this node knows; null if there is none.
+    /// </summary>
     public DateTimeOffset? NewestAt => Volatile.Read(ref _newest)?.MadeAt;
 
     /// <summary>Delay before the next attempt after a failure.</summary>

@@ -84,7 +84,8 @@ internal sealed partial class ClusterRestore(
         var source = await BackupSource.FindAsync(options.Source, Target, cancellationToken).ConfigureAwait(false);
         if (Target.Index is not null && source != options.Source)
         {
-            return $"The backups may belong to several clusters, so the entry in --at is ambiguous. Use a time, or name a file, such as {source}.";
+            return "The backups may belong to several clusters, so the entry in --at is ambiguous. "
+                + $"Use a time, or name a file, such as {source}.";
         }
 
         LogRestoring(source);

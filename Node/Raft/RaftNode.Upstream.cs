@@ -1,8 +1,8 @@
 namespace DistDb.Node.Raft;
 
 /// <summary>
-/// Chained replication (ADR 30). Learners need only committed entries, and those are the same on all nodes. So a learner can fetch them from
-/// any node, its upstream. The leader then sends it only heartbeats. They show whether entries are missing: if the upstream does not
+/// Chained replication (ADR 30). Learners need only committed entries, and those are the same on all nodes. So a learner can fetch them
+/// from any node, its upstream. The leader then sends it only heartbeats. They show whether entries are missing: if the upstream does not
 /// deliver them within an election timeout, the leader does.
 /// </summary>
 public sealed partial class RaftNode

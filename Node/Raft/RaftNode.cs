@@ -115,8 +115,8 @@ public sealed partial class RaftNode
     public bool IsHesitant { get; set; }
 
     /// <summary>
-    /// Whether there is no connection to <see cref="Leader"/>. Its process has probably ended, so this node waits for it only a third of the
-    /// usual time. A mistake is harmless, because an election requires pre-votes from a majority (ADR 21).
+    /// Whether there is no connection to <see cref="Leader"/>. Its process has probably ended, so this node waits for it only a third of
+    /// the usual time. A mistake is harmless, because an election requires pre-votes from a majority (ADR 21).
     /// </summary>
     public bool IsLeaderDisconnected { get; set; }
 

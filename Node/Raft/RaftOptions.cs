@@ -17,7 +17,8 @@ public sealed record RaftOptions
     public int ElectionTimeoutTicksMax { get; init; } = 60;
 
     /// <summary>
-    /// How long a learner does not use an upstream that has stalled. Default 500: each failed attempt delays entries by an election timeout.
+    /// How long a learner does not use an upstream that has stalled. Default 500: each failed attempt delays entries by an election
+    /// timeout.
     /// </summary>
     public int UpstreamPauseTicks { get; init; } = 500;
 

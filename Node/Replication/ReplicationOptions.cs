@@ -136,8 +136,8 @@ public sealed record ReplicationOptions
     public TimeSpan MasterSilenceMax { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>
-    /// The leader removes a member that has not responded to it for this long; see <see cref="Members.MembershipPolicy.FindDead"/>. Zero for
-    /// never. Default zero, because a removed node must join again.
+    /// The leader removes a member that has not responded to it for this long; see <see cref="Members.MembershipPolicy.FindDead"/>. Zero
+    /// for never. Default zero, because a removed node must join again.
     /// </summary>
     public TimeSpan RemoveDeadAfter { get; init; }
 

@@ -33,7 +33,8 @@ internal sealed partial class TableStatistics(
     private static readonly Statement _findTables = Sql(
         """
         SELECT name FROM pragma_table_list AS t
-        WHERE schema = 'main' AND type = 'table' AND name NOT LIKE 'sqlite\_%' ESCAPE '\' AND EXISTS (SELECT 1 FROM pragma_index_list(t.name))
+        WHERE schema = 'main' AND type = 'table' AND name NOT LIKE 'sqlite\_%' ESCAPE '\'
+            AND EXISTS (SELECT 1 FROM pragma_index_list(t.name))
         """
     );
 

@@ -19,7 +19,9 @@ public sealed record PeerIdentity
     /// <summary>The node's URL, such as <c>http://127.0.0.1:8081</c>.</summary>
     public required string Address { get; init; }
 
-    /// <summary>Whether <see cref="Address"/> overrides the address that other nodes know, so that they follow the node if it moves.</summary>
+    /// <summary>
+    /// Whether <see cref="Address"/> overrides the address that other nodes know, so that they follow the node if it moves.
+    /// </summary>
     public bool IsAdvertised { get; init; }
 
     /// <summary>Whether it wants to join an existing cluster.</summary>

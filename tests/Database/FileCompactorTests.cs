@@ -8,7 +8,8 @@ namespace DistDb.Tests.Database;
 public sealed class FileCompactorTests
 {
     private const string Fill =
-        "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 3000) INSERT INTO t(a, b) SELECT i, hex(randomblob(500)) FROM n";
+        "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 3000) "
+        + "INSERT INTO t(a, b) SELECT i, hex(randomblob(500)) FROM n";
 
     [Theory]
     [InlineData("DELETE FROM t WHERE a % 3 <> 0", true)]

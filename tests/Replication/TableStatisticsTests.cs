@@ -44,7 +44,8 @@ public sealed class TableStatisticsTests
 
         Task InsertAsync(int count) =>
             WriteAsync(
-                $"WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < {count}) INSERT INTO events SELECT i % 10, i FROM n"
+                $"WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < {count}) "
+                    + "INSERT INTO events SELECT i % 10, i FROM n"
             );
 
         async Task WriteAsync(string sql) => Done(await cluster[0].WriteAsync("main", [TestCluster.Sql(sql)], false, null, default));

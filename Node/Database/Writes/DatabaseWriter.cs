@@ -409,7 +409,9 @@ public sealed class DatabaseWriter : IDisposable
         return isWhole ? AppliedIndex : null;
     }
 
-    /// <summary>Returns free pages of the file to the operating system for a few milliseconds, if there are many or a client requested it.</summary>
+    /// <summary>
+    /// Returns free pages of the file to the operating system for a few milliseconds, if there are many or a client requested it.
+    /// </summary>
     /// <returns>Whether there was something to do.</returns>
     /// <exception cref="InvalidOperationException">An entry is open.</exception>
     /// <exception cref="DatabaseTamperedException">Another program has changed the file.</exception>

@@ -238,8 +238,8 @@ internal sealed partial class MembershipManager(
     [LoggerMessage(
         EventId = 471,
         Level = LogLevel.Warning,
-        Message = "Removing node {Node} from the cluster, because it has not responded for {RemoveDeadAfter}. To add it again, start it with "
-            + "--rebuild --join <address of any node>."
+        Message = "Removing node {Node} from the cluster, because it has not responded for {RemoveDeadAfter}. To add it again, "
+            + "start it with --rebuild --join <address of any node>."
     )]
     private partial void LogRemovingDead(NodeId node, TimeSpan removeDeadAfter);
 

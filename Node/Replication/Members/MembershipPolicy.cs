@@ -70,7 +70,9 @@ internal static class MembershipPolicy
         return null;
     }
 
-    /// <summary>The next dead member to remove, or null. Never the master, and a voter only if <see cref="VotersMin"/> others remain.</summary>
+    /// <summary>
+    /// The next dead member to remove, or null. Never the master, and a voter only if <see cref="VotersMin"/> others remain.
+    /// </summary>
     public static Member? FindDead(Membership current, MembershipFacts facts) =>
         current.Members.FirstOrDefault(m =>
             facts.Dead.Contains(m.Id)

@@ -67,7 +67,9 @@ internal sealed class AppliedIndexWaiter
         }
     }
 
-    /// <summary>Clients are about to be told that their writes are done, in an entry that is applied next. Called by the write loop.</summary>
+    /// <summary>
+    /// Clients are about to be told that their writes are done, in an entry that is applied next. Called by the write loop.
+    /// </summary>
     public void Answer(LogIndex index) => Interlocked.Exchange(ref _answered, index.Value);
 
     /// <summary>
