@@ -17,8 +17,8 @@ internal sealed class Simulation
     /// <summary>In every simulation whose seed is a multiple of this, content is damaged.</summary>
     private const int DamagedContentEvery = 5;
 
-    // In one of this many simulations, learners fetch entries from other nodes.
-    private const int UpstreamsEvery = 5;
+    /// <summary>From this seed on in every 10,000, learners fetch entries from other nodes, and followers may notice disconnects.</summary>
+    public const int UpstreamsFrom = 8000;
 
     // The numbers of the requests in the final phase start here.
     private const long FinalBase = 1_000_000_000;
@@ -55,7 +55,7 @@ internal sealed class Simulation
         {
             _parameters = _parameters.ForDamagedContent();
         }
-        else if (seed % UpstreamsEvery == UpstreamsEvery - 1)
+        else if (seed % 10_000 >= UpstreamsFrom)
         {
             _parameters = _parameters.ForUpstreams() with { NoticesDisconnects = _random.Next(2) == 0 };
         }

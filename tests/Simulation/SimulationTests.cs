@@ -32,6 +32,21 @@ public sealed class SimulationTests
         sum.StuckCount.Should().BeLessThan(SeedsPerTest / 20);
     }
 
+    [Fact]
+    public void Raft_invariants_hold_with_upstreams_and_noticed_disconnects()
+    {
+        var fetchingCount = Enumerable
+            .Range(Simulation.UpstreamsFrom, 100)
+            .Count(seed =>
+            {
+                using var trace = new StringWriter();
+                Simulation.Run(seed, trace: trace);
+                return trace.ToString().Contains($"takes {nameof(FetchResponse)}", StringComparison.Ordinal);
+            });
+
+        fetchingCount.Should().BeGreaterThan(25);
+    }
+
     /// <summary>
     /// One node's folder is repeatedly replaced by an old copy. The other nodes must continue to work, and no node may continue with a
     /// conflicting log.
