@@ -163,6 +163,16 @@ public sealed class CheckerTests
         watch.Elapsed.Should().BeLessThan(TimeSpan.FromSeconds(20));
     }
 
+    [Fact]
+    public void Sets_with_many_inserts_of_unknown_outcome_are_decided()
+    {
+        long[] items = [.. Enumerable.Range(1, 40).Select(i => (long)i)];
+        var inserts = items.Select(i => Insert(i, i, 50, Outcome.Unknown)).ToList();
+
+        Expect(Verdict.Linearizable, new SetModel(), [.. inserts, ReadSet(60, 61, items[20..]), ReadSet(62, 63, items)]);
+        Expect(Verdict.Violated, new SetModel(), [.. inserts, ReadSet(60, 61, items), ReadSet(62, 63, items[1..])]);
+    }
+
     private static void Expect<TState, TCall>(Verdict verdict, Model<TState, TCall> model, params Operation<TCall>[] history)
         where TState : notnull
     {

@@ -101,7 +101,7 @@ public sealed class RandomHistoryTests(ITestOutputHelper output)
             .Range(1, OperationsMax)
             .Select(i => new Operation<SetCall>("", new SetCall.Insert(i), Outcome.Done, 0, 0))
             .ToList();
-        var (numbered, _) = new SetModel().Prepare(all);
+        var numbered = new SetModel(all);
         Compare(
             new(
                 numbered,
@@ -113,7 +113,7 @@ public sealed class RandomHistoryTests(ITestOutputHelper output)
                         : call
             ),
             new SetModel(),
-            history => new SetModel().Prepare(history).Model
+            history => new SetModel(history)
         );
 
         SetCall.Read ReadOf(SetState state) => new([.. Enumerable.Range(0, OperationsMax).Where(state.Contains).Select(i => (long)i + 1)]);

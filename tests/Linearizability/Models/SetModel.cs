@@ -11,7 +11,8 @@ internal sealed class SetModel : Model<SetState, SetCall>
     public SetModel()
         : this([]) { }
 
-    private SetModel(IReadOnlyList<Operation<SetCall>> history)
+    /// <summary>Numbers the items in the order of their inserts in a history.</summary>
+    public SetModel(IReadOnlyList<Operation<SetCall>> history)
     {
         _numbers = history
             .Select(o => o.Call)
@@ -30,6 +31,9 @@ internal sealed class SetModel : Model<SetState, SetCall>
 
     public override SetState Initial => SetState.Empty(_numbers.Count);
 
+    /// <summary>Whether the items must be inserted in the order of their numbers.</summary>
+    private bool IsOrdered { get; init; }
+
     public override bool TryApply(SetState state, SetCall call, out SetState next)
     {
         switch (call)
@@ -37,7 +41,7 @@ internal sealed class SetModel : Model<SetState, SetCall>
             case SetCall.Insert insert:
                 var number = _numbers[insert.Item];
                 next = state.With(number);
-                return !state.Contains(number);
+                return !state.Contains(number) && (!IsOrdered || number == 0 || state.Contains(number - 1));
             case SetCall.Read read:
                 next = state;
                 return state.Equals(_reads[read]);
@@ -51,9 +55,20 @@ internal sealed class SetModel : Model<SetState, SetCall>
     public override string Describe(SetState state) =>
         $"{{{string.Join(' ', _numbers.Where(n => state.Contains(n.Value)).Select(n => n.Key))}}}";
 
-    /// <summary>Numbers the items, and uses the reads to determine which inserts of unknown outcome took effect.</summary>
+    /// <summary>
+    /// Uses the reads to determine which inserts of unknown outcome took effect, and fixes the order of all inserts. Items are never
+    /// removed, so those that more reads contain were inserted earlier. Inserts between the same two reads commute, so it is enough to try
+    /// them in the order of their returns.
+    /// </summary>
     public override (Model<SetState, SetCall> Model, IReadOnlyList<Operation<SetCall>> History) Prepare(
         IReadOnlyList<Operation<SetCall>> history
-    ) =>
-        (new SetModel(history), Observation.Settle(history, call => (call as SetCall.Insert)?.Item, call => (call as SetCall.Read)?.Items));
+    )
+    {
+        var settled = Observation.Settle(history, call => (call as SetCall.Insert)?.Item, call => (call as SetCall.Read)?.Items);
+        var readCounts = settled.SelectMany(o => (o.Call as SetCall.Read)?.Items ?? []).CountBy(item => item).ToDictionary();
+        var ordered = settled
+            .OrderByDescending(o => o.Call is SetCall.Insert insert ? readCounts.GetValueOrDefault(insert.Item) : 0)
+            .ThenBy(o => o.Returned);
+        return (new SetModel([.. ordered]) { IsOrdered = true }, settled);
+    }
 }
