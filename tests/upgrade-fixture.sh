@@ -3,7 +3,7 @@
 # can start with them. Run it once for each release; existing files are not overwritten.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-version=$(sed -nE 's|.*<Version>(.*)</Version>.*|\1|p' DistDb.csproj)
+version=$(sed -nE 's|.*<Version>(.*)</Version>.*|\1|p' Directory.Build.props)
 target=tests/data/upgrade/$version.tar.gz
 [[ ! -e $target ]] || { echo "$target exists already." >&2; exit 1; }
 data=$(mktemp -d)
