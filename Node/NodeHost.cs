@@ -208,15 +208,15 @@ internal static partial class NodeHost
 
         // Must come before the error handlers, so that it sees their responses.
         app.Use(ConnectionLimit.CloseAnonymousAsync);
-        app.Use((context, next) => context.RequestServices.GetRequiredService<ClientConnections>().InvokeAsync(context, next));
-        app.Use((context, next) => context.RequestServices.GetRequiredService<RequestMetrics>().InvokeAsync(context, next));
+        Use<ClientConnections>(app, connections => connections.InvokeAsync);
+        Use<RequestMetrics>(app, metrics => metrics.InvokeAsync);
         app.UseExceptionHandler();
         app.UseStatusCodePages();
 
         // Must come before access control, because a browser's preflight requests have no token.
-        UseCors(app);
+        app.UseWhen(context => context.Request.Headers.Origin.Count > 0, UseCors);
 
-        app.Use((context, next) => context.RequestServices.GetRequiredService<AccessControl>().InvokeAsync(context, next));
+        Use<AccessControl>(app, access => access.InvokeAsync);
         ConsoleEndpoints.Map(app);
         QueryEndpoint.Map(app);
         TransactionEndpoints.Map(app);
@@ -236,6 +236,15 @@ internal static partial class NodeHost
         AccessEndpoint.Map(app);
         return app;
     }
+
+    /// <summary>Adds a service as middleware. It is created when the web server starts, because it may open the node's files.</summary>
+    private static void Use<T>(WebApplication app, Func<T, Func<HttpContext, RequestDelegate, Task>> select)
+        where T : notnull =>
+        app.Use(next =>
+        {
+            var invoke = select(app.Services.GetRequiredService<T>());
+            return context => invoke(context, next);
+        });
 
     private static void ConfigureConnections(ListenOptions listen)
     {
@@ -259,11 +268,11 @@ internal static partial class NodeHost
     }
 
     /// <summary>Allows the web console of one node to access the other nodes, and rejects pages from any other origin (ADR 12).</summary>
-    private static void UseCors(WebApplication app)
+    private static void UseCors(IApplicationBuilder app)
     {
         // Evaluated at the first request, because it needs the node, whose files must not be opened earlier.
         app.UseCors(cors =>
-            cors.SetIsOriginAllowed(origin => app.Services.GetRequiredService<ClusterOrigins>().Contains(origin))
+            cors.SetIsOriginAllowed(origin => app.ApplicationServices.GetRequiredService<ClusterOrigins>().Contains(origin))
                 .WithMethods(HttpMethods.Get, HttpMethods.Post, HttpMethods.Put, HttpMethods.Delete)
                 .WithHeaders(HeaderNames.Authorization, HeaderNames.ContentType, ChangesRequest.LastEventId)
                 .WithExposedHeaders(

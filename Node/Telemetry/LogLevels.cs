@@ -50,6 +50,9 @@ internal sealed class LogLevels(LogLevel minimum)
 
                 // Every readiness check of a node that is not ready would log an error. The node itself logs when its readiness changes.
                 "Microsoft.Extensions.Diagnostics.HealthChecks.DefaultHealthCheckService" => LogLevel.None,
+
+                // If any level is enabled, the web server creates an activity and a log scope for each request.
+                "Microsoft.AspNetCore.Hosting.Diagnostics" => LogLevel.None,
                 _ when category?.StartsWith(Framework, StringComparison.Ordinal) == true => LogLevel.Warning,
                 _ => LogLevel.Trace,
             };
