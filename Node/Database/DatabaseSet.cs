@@ -12,18 +12,20 @@ namespace DistDb.Node.Database;
 /// node's position in the log, the cluster's members and the list of databases.
 /// <para>The files are not committed atomically. <c>main</c> is committed last, and each file stores its last entry. After a crash, an
 /// entry is executed again only in the files that lack it. This works because its effect on a file depends only on the entry and that
-/// file.</para>
+/// file. The query history may be committed even later (<see cref="HistoryBuffer"/>); its readers wait for that.</para>
 /// <para>One thread writes. Other threads may use only members that are marked as thread safe.</para>
 /// </summary>
 public sealed class DatabaseSet : IDisposable
 {
     private static readonly string _mainName = DatabaseName.Main.Value;
+    private static readonly string _historyName = DatabaseName.HistoryQuery.Value;
 
     private readonly DatabaseList _list = new();
     private readonly DatabaseCache _databases;
     private readonly OpenSnapshots _snapshots;
     private readonly StagedFileLoader _loader;
     private readonly SqliteSelector _sqlite;
+    private readonly HistoryBuffer _history;
 
     // Held while an entry is committed, so that a read snapshot contains the entry in all databases or in none. Taken before the lock of
     // _databases.
@@ -41,6 +43,7 @@ public sealed class DatabaseSet : IDisposable
         _snapshots = new(_databases);
         _loader = new(_databases, _list);
         _sqlite = new(_databases, _list);
+        _history = new(_databases);
     }
 
     /// <summary>The folder of the files.</summary>
@@ -82,7 +85,7 @@ public sealed class DatabaseSet : IDisposable
     public long AppliedIndex => Interlocked.Read(ref _appliedIndex);
 
     /// <summary>
-    /// The last entry that <c>main</c> includes. Higher than <see cref="AppliedIndex"/> if another file lost more in a power failure.
+    /// The last entry that <c>main</c> includes. Higher than <see cref="AppliedIndex"/> if another file lost more in a crash.
     /// </summary>
     public long MainIndex => Main.AppliedIndex;
 
@@ -120,6 +123,9 @@ public sealed class DatabaseSet : IDisposable
 
     /// <summary>The number of open databases. Thread safe.</summary>
     public int OpenCount => _databases.Count;
+
+    /// <summary>When <see cref="FlushHistory"/> must be called, in <see cref="Environment.TickCount64"/>; null if no rows wait.</summary>
+    public long? HistoryDueAtMs => _history.DueAtMs;
 
     private DatabaseWriter Main => _databases.Main.Writer;
 
@@ -162,12 +168,12 @@ public sealed class DatabaseSet : IDisposable
     }
 
     /// <summary>The last entry that changed a database's content for clients; may be higher if this node was just started.</summary>
-    public long ContentIndexOf(string name) => name == _mainName ? _mainContentIndex : _databases.Get(name).Writer.AppliedIndex;
+    public long ContentIndexOf(string name) => name == _mainName ? _mainContentIndex : WriterOf(name).AppliedIndex;
 
     /// <inheritdoc cref="DatabaseWriter.Step"/>
     /// <param name="name">An existing database.</param>
     public StepOutcome Step(string name, InteractiveTransaction transaction, Statement statement, WriteRights rights, TimeSpan limit) =>
-        _databases.Get(name).Writer.Step(transaction, statement, rights, limit);
+        WriterOf(name).Step(transaction, statement, rights, limit);
 
     /// <inheritdoc cref="DatabaseWriter.Describe(InteractiveTransaction, Statement)"/>
     /// <param name="name">An existing database.</param>
@@ -257,19 +263,15 @@ public sealed class DatabaseSet : IDisposable
         var entry = Entry;
         if (entry.OperationCommand is { Operation: UseSqliteOperation use } command)
         {
+            _history.Flush();
             ChangeLibrary(use, entry.Context, command, batch);
             return;
-        }
-
-        if (QueryHistory.Concerns(batch))
-        {
-            entry.AddToHistory(batch);
         }
 
         string[] begun = [.. entry.BegunNames];
         lock (_commitLock)
         {
-            CommitAll(entry, batch);
+            CommitWithHistory(entry, batch);
         }
 
         NotifyChanges(begun, batch);
@@ -297,11 +299,20 @@ public sealed class DatabaseSet : IDisposable
     /// <returns>The last entry that now survives a power failure. Null if readers prevented a complete checkpoint, or another program is
     /// doing one: try again later.</returns>
     /// <inheritdoc cref="DatabaseWriter.Checkpoint" path="/exception"/>
-    public long? Checkpoint() =>
+    public long? Checkpoint()
+    {
+        _history.Flush();
+
         // Every commit changes main, so main was synced too, and it contains AppliedIndex.
-        _databases.Checkpoint()
-            ? AppliedIndex
-            : null;
+        return _databases.Checkpoint() ? AppliedIndex : null;
+    }
+
+    /// <summary>Commits the waiting rows of the query history. An entry may be open.</summary>
+    /// <inheritdoc cref="DatabaseWriter.Commit" path="/exception"/>
+    public void FlushHistory() => _history.Flush();
+
+    /// <summary>Ends all waits for <see cref="FlushHistory"/>, because the writing thread ends.</summary>
+    public void AbandonHistory() => _history.Abandon();
 
     /// <summary>Compacts one of the open databases for a few milliseconds, if there is something to do. No entry is open.</summary>
     /// <returns>Whether there was something to do.</returns>
@@ -309,27 +320,24 @@ public sealed class DatabaseSet : IDisposable
     public bool Compact() => _entry is null && _databases.Written.Any(d => d.Writer.Compact());
 
     /// <summary>
-    /// Keeps a database open for reading; null if it does not exist. Waits while the content is being replaced. Thread safe.
+    /// Keeps a database open for reading; null if it does not exist. Waits while the content is being replaced, and until the query
+    /// history is complete. Thread safe.
     /// </summary>
     /// <exception cref="OperationCanceledException">Cancelled while waiting.</exception>
     /// <exception cref="StorageFailedException">The database cannot be opened, or there is no content now.</exception>
     public Task<DatabaseLease?> LeaseAsync(string name, CancellationToken cancellationToken) =>
-        _databases.LeaseAsync(name, cancellationToken);
+        name == _historyName ? LeaseHistoryAsync(cancellationToken) : _databases.LeaseAsync(name, cancellationToken);
 
-    /// <summary>Opens a read snapshot of all databases as of the last commit. Thread safe.</summary>
+    /// <summary>
+    /// Opens a read snapshot of all databases as of the last commit. Thread safe. It waits for <see cref="FlushHistory"/>, so the writing
+    /// thread may call it only after that, or after an entry with an operation.
+    /// </summary>
     /// <returns>Null if some files are older than others, or none are open.</returns>
     /// <exception cref="DatabaseTamperedException">A file was replaced by another one.</exception>
     /// <exception cref="StorageFailedException">A file cannot be read.</exception>
     /// <param name="names">The databases; null for all.</param>
-    public ContentSnapshot? Pin(IReadOnlyCollection<string>? names = null)
-    {
-        lock (_commitLock)
-        {
-            return IsOpen && Main.AppliedIndex == AppliedIndex
-                ? _snapshots.Open(Names.Where(n => names is null || names.Contains(n)), AppliedIndex, Main.AppliedTimeMs)
-                : null;
-        }
-    }
+    public ContentSnapshot? Pin(IReadOnlyCollection<string>? names = null) =>
+        names is null || names.Contains(_historyName) ? PinWithHistory(names) : PinNow(names);
 
     /// <summary>
     /// Replaces all databases with those of another folder. Waits for running queries, and blocks later ones until it is complete. After a
@@ -410,6 +418,73 @@ public sealed class DatabaseSet : IDisposable
         }
     }
 
+    /// <summary>The writer of an existing database, which includes all committed entries.</summary>
+    private DatabaseWriter WriterOf(string name)
+    {
+        if (name == _historyName)
+        {
+            _history.Flush();
+        }
+
+        return _databases.Get(name).Writer;
+    }
+
+    private async Task<DatabaseLease?> LeaseHistoryAsync(CancellationToken cancellationToken)
+    {
+        await _history.Written.WaitAsync(cancellationToken).ConfigureAwait(false);
+        return await _databases.LeaseAsync(_historyName, cancellationToken).ConfigureAwait(false);
+    }
+
+    private ContentSnapshot? PinWithHistory(IReadOnlyCollection<string>? names)
+    {
+        Task written;
+        lock (_commitLock)
+        {
+            _history.Pause();
+            written = _history.Written;
+        }
+
+        try
+        {
+            written.Wait();
+            return _history.IsEmpty ? PinNow(names) : null;
+        }
+        finally
+        {
+            _history.Resume();
+        }
+    }
+
+    private ContentSnapshot? PinNow(IReadOnlyCollection<string>? names)
+    {
+        lock (_commitLock)
+        {
+            return IsOpen && Main.AppliedIndex == AppliedIndex
+                ? _snapshots.Open(Names.Where(n => names is null || names.Contains(n)), AppliedIndex, Main.AppliedTimeMs)
+                : null;
+        }
+    }
+
+    private void CommitWithHistory(EntryTransaction entry, WriteBatch? batch)
+    {
+        var recorded = QueryHistory.Concerns(batch) ? batch : null;
+        if (recorded is not null && _history.Accepts(entry.Context.Index, recorded))
+        {
+            entry.TouchHistory();
+            CommitAll(entry, batch);
+            _history.Add(entry.Context, recorded);
+            return;
+        }
+
+        _history.Flush();
+        if (recorded is not null)
+        {
+            entry.AddToHistory(recorded);
+        }
+
+        CommitAll(entry, batch);
+    }
+
     private void CommitAll(EntryTransaction entry, WriteBatch? batch)
     {
         var (created, dropped) = (entry.Created, entry.Dropped);
@@ -488,6 +563,7 @@ public sealed class DatabaseSet : IDisposable
         lock (_commitLock)
         {
             _databases.Close();
+            _history.Clear();
         }
     }
 }

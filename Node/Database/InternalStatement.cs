@@ -29,12 +29,13 @@ internal sealed unsafe class InternalStatement(Connection connection, string sql
 
     public InternalStatement Bind(int position, string value)
     {
-        var bytes = Encoding.UTF8.GetBytes(value + "\0");
+        // The buffer is never empty, because SQLite would bind a null pointer as NULL.
+        const int ShortLength = 128;
+        var bytes = value.Length <= ShortLength ? stackalloc byte[3 * ShortLength] : new byte[Encoding.UTF8.GetByteCount(value)];
+        var count = Encoding.UTF8.GetBytes(value, bytes);
         fixed (byte* text = bytes)
         {
-            return Bound(
-                _sqlite.sqlite3_bind_text64(Handle, position, text, (ulong)bytes.Length - 1, Sqlite3.Transient, Sqlite3.EncodingUtf8)
-            );
+            return Bound(_sqlite.sqlite3_bind_text64(Handle, position, text, (ulong)count, Sqlite3.Transient, Sqlite3.EncodingUtf8));
         }
     }
 

@@ -54,7 +54,14 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
             Directory = new(Id, cluster, transport, Log.Membership ?? cluster.InitialMembership);
             var isUnchanged = CleanShutdownMarker.TakeNote(folder.DatabasesPath, folder.CleanShutdownMarkerPath);
             isUnchanged &= !SnapshotInstallation.Recover(folder, Log);
-            Databases = new(folder.DatabasesPath, databaseOptions with { Library = options.SqliteLibraries[0] });
+            Databases = new(
+                folder.DatabasesPath,
+                databaseOptions with
+                {
+                    Library = options.SqliteLibraries[0],
+                    HistoryDelay = WriteLoop.HistoryDelay,
+                }
+            );
             var replacement = new DatabaseStartup(folder, Databases, Log, Directory, logger).Open();
             Health = new(ReplicaHealth.Started(mustCompare: options.VerifyInterval > TimeSpan.Zero && !isUnchanged));
             if (replacement is not null)
@@ -330,7 +337,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
             Log.IsHeldBack,
             Log.HardState,
             Log,
-            LogIndex.Max(isWithoutDatabases ? LogIndex.Zero : new(Databases.AppliedIndex), Log.BaseIndex),
+            LogIndex.Max(isWithoutDatabases ? LogIndex.Zero : new(Databases.MainIndex), Log.BaseIndex),
             _options.Raft,
             new Random(RandomNumberGenerator.GetInt32(int.MaxValue))
         )

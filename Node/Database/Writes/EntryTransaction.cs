@@ -173,9 +173,12 @@ internal sealed class EntryTransaction(EntryContext context, DatabaseCache datab
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public void AddToHistory(WriteBatch batch)
     {
-        _touched.Add(_historyName);
+        TouchHistory();
         Use(_historyName)?.Writer.History!.Add(Context.Index, batch);
     }
+
+    /// <summary>Records that the entry has rows for the query history, so that it is applied again if they are lost in a crash.</summary>
+    public void TouchHistory() => _touched.Add(_historyName);
 
     /// <summary>
     /// Commits the entry in every database that it changes, and in <c>main</c> last. A database that it creates must already exist.

@@ -67,6 +67,7 @@ internal sealed class QueryHistory(Connection connection) : IDisposable
     public void Add(long entry, WriteBatch batch)
     {
         var terms = batch.History!;
+        var time = Text(batch.TimeMs);
         foreach (var write in batch.Writes.Where(IsOfClient))
         {
             var command = write.Command;
@@ -77,7 +78,7 @@ internal sealed class QueryHistory(Connection connection) : IDisposable
                 {
                     Insert(
                         entry,
-                        read.TimeMs,
+                        Text(read.TimeMs),
                         command.Id.Node,
                         address,
                         read.Client,
@@ -95,7 +96,7 @@ internal sealed class QueryHistory(Connection connection) : IDisposable
             var (database, summary, query) = Describe(write);
             Insert(
                 entry,
-                batch.TimeMs,
+                time,
                 command.Id.Node,
                 address,
                 command.Client,
@@ -141,7 +142,7 @@ internal sealed class QueryHistory(Connection connection) : IDisposable
 
     private void Insert(
         long entry,
-        long timeMs,
+        string time,
         int node,
         string? address,
         string? client,
@@ -153,7 +154,7 @@ internal sealed class QueryHistory(Connection connection) : IDisposable
     ) =>
         _insert
             .Bind(1, entry)
-            .Bind(2, Text(timeMs))
+            .Bind(2, time)
             .Bind(3, node)
             .BindOptional(4, address)
             .BindOptional(5, client)

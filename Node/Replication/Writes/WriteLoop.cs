@@ -24,6 +24,9 @@ namespace DistDb.Node.Replication.Writes;
 /// </summary>
 internal sealed class WriteLoop : IDisposable
 {
+    /// <summary>How long rows of the query history may wait: long enough for a dozen entries, too short for a reader to notice.</summary>
+    public static readonly TimeSpan HistoryDelay = TimeSpan.FromMilliseconds(25);
+
     private const int ExpiryLookMs = 50;
 
     /// <summary>How often to look for databases with many free pages.</summary>
@@ -119,9 +122,12 @@ internal sealed class WriteLoop : IDisposable
 
             // The log takes precedence: after a recovery, the database gets its new cluster id from it.
             Applied.Load(Applied.Index, log.ClusterId ?? databases.ClusterId);
+
+            // After a crash, clients may know entries that some files lack. Reads wait until these are applied again.
+            waiter.Answer(new(databases.MainIndex));
         }
 
-        _committed = LogIndex.Max(Applied.Index, log.BaseIndex);
+        _committed = raft.CommitIndex;
         _checkpointTried = Applied.Index;
     }
 
@@ -280,6 +286,18 @@ internal sealed class WriteLoop : IDisposable
     /// <exception cref="RaftStorageException">The log cannot be read.</exception>
     public void Run()
     {
+        try
+        {
+            WorkUntilStopped();
+        }
+        finally
+        {
+            _databases.AbandonHistory();
+        }
+    }
+
+    private void WorkUntilStopped()
+    {
         while (true)
         {
             var work = WaitForWork(out var committed, out var leadership);
@@ -313,6 +331,9 @@ internal sealed class WriteLoop : IDisposable
         {
             case Work.Repair:
                 _replacer.BeginRepair(_replacer.Reason!);
+                break;
+            case Work.FlushHistory:
+                _databases.FlushHistory();
                 break;
             case Work.Apply:
                 ApplyUpTo(committed);
@@ -408,6 +429,7 @@ internal sealed class WriteLoop : IDisposable
         Stop,
         Repair,
         Install,
+        FlushHistory,
         Apply,
         Overrule,
         Abandon,
@@ -430,15 +452,22 @@ internal sealed class WriteLoop : IDisposable
 
                 // Writes that wait for a verification or a transaction can time out, and so can the transaction.
                 waitMs = MayExecute && _batches.HasDeadlines ? ExpiryLookMs : long.MaxValue;
-                waitMs = Math.Min(waitMs, MayCompact ? Math.Max(1, _compactAtMs - Environment.TickCount64) : long.MaxValue);
+                waitMs = Math.Min(waitMs, Math.Min(MsUntil(MayCompact ? _compactAtMs : null), MsUntil(_databases.HistoryDueAtMs)));
             }
 
             _signal.Wait(waitMs == long.MaxValue ? Timeout.InfiniteTimeSpan : TimeSpan.FromMilliseconds(waitMs));
         }
     }
 
+    private static long MsUntil(long? atMs) => atMs is { } at ? Math.Max(1, at - Environment.TickCount64) : long.MaxValue;
+
     private Work? FindWork()
     {
+        if (_databases.HistoryDueAtMs is { } dueAtMs && (_stopping || Environment.TickCount64 >= dueAtMs))
+        {
+            return Work.FlushHistory;
+        }
+
         if (_stopping)
         {
             return Work.Stop;

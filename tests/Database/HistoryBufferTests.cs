@@ -1,0 +1,195 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Database.Comparison;
+using DistDb.Node.Database.Files;
+using DistDb.Node.Database.Reads;
+using DistDb.Node.Database.Writes;
+
+namespace DistDb.Tests.Database;
+
+/// <summary>Compares a replica whose query history waits for later entries with one that commits it with each entry.</summary>
+public sealed class HistoryBufferTests : IDisposable
+{
+    private const string History = "history_query";
+
+    private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("distdb-history-");
+    private readonly List<(EntryContext Context, WriteBatch Batch)> _log = [];
+    private readonly DatabaseSet _immediate;
+    private DatabaseSet _delayed;
+    private HistorySettings _settings = new(1000, 100_000, new Dictionary<int, string>());
+
+    public HistoryBufferTests()
+    {
+        _immediate = new(Path.Combine(_folder.FullName, "immediate"), new());
+        _immediate.Open(0);
+        _delayed = OpenDelayed();
+        Write(new() { Statements = [TestDatabase.Sql("CREATE TABLE t(a)")] });
+    }
+
+    public void Dispose()
+    {
+        _immediate.Dispose();
+        _delayed.Dispose();
+        _folder.Delete(recursive: true);
+    }
+
+    [Theory]
+    [InlineData(1000, 100_000)]
+    [InlineData(3, 100_000)]
+    [InlineData(1000, 2)]
+    public void Rows_do_not_depend_on_the_delay(int rowsMax, long ageMaxMs)
+    {
+        _settings = _settings with { RowsMax = rowsMax, AgeMaxMs = ageMaxMs };
+        Insert(10);
+
+        _delayed.FlushHistory();
+
+        ExpectEqualContent();
+    }
+
+    [Fact]
+    public async Task Only_readers_of_the_history_wait_for_its_rows()
+    {
+        Insert(3);
+        using var main = await _delayed.LeaseAsync("main", default);
+        using var backup = _delayed.Pin(["main"]);
+        var leasing = _delayed.LeaseAsync(History, default);
+        leasing.IsCompleted.Should().BeFalse();
+
+        _delayed.FlushHistory();
+
+        using var lease = await leasing;
+        var outcome = await lease!.Readers.QueryAsync(TestDatabase.Sql("SELECT id FROM queries"), new(Timeout.InfiniteTimeSpan), default);
+        outcome.Should().BeOfType<ReadOutcome.RowsRead>().Which.Rows.Rows.Should().HaveCount(4);
+    }
+
+    [Fact]
+    public async Task Snapshots_contain_all_rows_while_entries_continue()
+    {
+        _settings = _settings with { RowsMax = int.MaxValue, AgeMaxMs = int.MaxValue };
+        Insert(3);
+
+        var pinning = Task.Run(() => _delayed.Pin());
+        while (!pinning.IsCompleted)
+        {
+            Write(new() { Statements = [TestDatabase.Sql("DELETE FROM t")] });
+        }
+
+        using var snapshot = await pinning;
+        snapshot!.Digest(default).SelectMany(d => d.Tables).Single(t => t.Name == "queries").RowCount.Should().Be(snapshot.Index);
+    }
+
+    [Fact]
+    public void There_is_no_snapshot_if_rows_were_abandoned()
+    {
+        Insert(3);
+
+        _delayed.AbandonHistory();
+
+        _delayed.Pin().Should().BeNull();
+    }
+
+    [Fact]
+    public void Operations_and_checkpoints_write_the_rows()
+    {
+        Insert(3);
+        Write(new() { Operation = new CreateDatabaseOperation("books", IfNotExists: false) });
+        ExpectEqualContent();
+
+        Insert(3);
+        _delayed.Checkpoint().Should().Be(_log.Count);
+        DatabaseFile.ReadAppliedIndex(DatabaseFile.PathIn(_delayed.Folder, History)).Should().Be(_log.Count);
+    }
+
+    [Fact]
+    public void Rows_survive_the_rollback_of_an_open_entry()
+    {
+        Insert(3);
+        _delayed.Begin(new(_log.Count + 1, TestDatabase.StartMs, 0));
+
+        _delayed.FlushHistory();
+        _delayed.Rollback();
+
+        ExpectEqualContent();
+    }
+
+    [Fact]
+    public void Rows_that_a_crash_lost_are_created_from_the_log()
+    {
+        Insert(5);
+        _delayed.Dispose();
+
+        _delayed = OpenDelayed();
+        (_delayed.AppliedIndex, _delayed.MainIndex).Should().Be((1, 6));
+        Replay();
+        _delayed.FlushHistory();
+
+        ExpectEqualContent();
+    }
+
+    [Fact]
+    public void Rows_are_not_repeated_if_a_crash_lost_other_files()
+    {
+        Insert(5);
+        _delayed.FlushHistory();
+        _delayed.Dispose();
+        DatabaseFile.Delete(_delayed.MainPath);
+
+        _delayed = OpenDelayed();
+        Insert(2);
+        _delayed.FlushHistory();
+
+        ExpectEqualContent();
+    }
+
+    private static List<TableDigest> Tables(DatabaseSet databases)
+    {
+        using var snapshot = databases.Pin()!;
+        return [.. snapshot.Digest(default).SelectMany(d => d.Tables)];
+    }
+
+    private DatabaseSet OpenDelayed()
+    {
+        var databases = new DatabaseSet(Path.Combine(_folder.FullName, "delayed"), new() { HistoryDelay = TimeSpan.FromHours(1) });
+        databases.Open(0);
+        return databases;
+    }
+
+    private void ExpectEqualContent()
+    {
+        _delayed.HistoryDueAtMs.Should().BeNull();
+        Tables(_delayed).Should().Equal(Tables(_immediate));
+    }
+
+    private void Insert(int count)
+    {
+        for (var i = 0; i < count; i++)
+        {
+            Write(new() { Statements = [TestDatabase.Sql($"INSERT INTO t VALUES ({i})")] });
+        }
+
+        _delayed.HistoryDueAtMs.Should().NotBeNull();
+    }
+
+    private void Write(WriteCommand command)
+    {
+        command = command with { Client = "127.0.0.1" };
+        var context = new EntryContext(_log.Count + 1, TestDatabase.StartMs + _log.Count, 0);
+        _immediate.Begin(context);
+        var outcome = (WriteOutcome.Succeeded)_immediate.Execute(command, 0, new(MayChangeSchema: true), Timeout.InfiniteTimeSpan);
+        var batch = new WriteBatch(context.TimeMs, context.Seed, [new(command, outcome.Observation)]) { History = _settings };
+        _immediate.Commit(batch);
+        _log.Add((context, batch));
+        Replay();
+    }
+
+    private void Replay()
+    {
+        foreach (var (context, batch) in _log.Skip((int)_delayed.AppliedIndex))
+        {
+            _delayed.Begin(context);
+            _delayed.Replay(batch.Writes[0], 0, collectRows: false);
+            _delayed.Commit(batch);
+        }
+    }
+}
