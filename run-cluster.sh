@@ -133,9 +133,10 @@ build() {
   command -v dotnet >/dev/null ||
     fail "the build requires the .NET SDK 10; see https://learn.microsoft.com/dotnet/core/install/linux-debian"
   # Code analysis takes half of the build time and is disabled. The separate folder keeps this build from being used where analysis is
-  # required. The output shows the progress; after the first empty line, it is a summary.
+  # required. The output shows the progress; after the first empty line, it is a summary. The compiler runs too briefly to gain from
+  # recompiling its own code.
   echo "Building ..."
-  DOTNET_NOLOGO=1 DOTNET_SYSTEM_GLOBALIZATION_INVARIANT=1 \
+  DOTNET_NOLOGO=1 DOTNET_SYSTEM_GLOBALIZATION_INVARIANT=1 DOTNET_TieredPGO=0 DOTNET_TC_CallCountThreshold=300 \
     dotnet build "$root/DistDb.csproj" -c Release --artifacts-path "$root/artifacts/cluster" -p:RunAnalyzers=false \
     -v minimal --nologo -tl:off | sed '/^$/,$d' || fail "the build failed."
   program=(dotnet "$root/artifacts/cluster/bin/DistDb/release/distdb.dll")

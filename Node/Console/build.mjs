@@ -1,5 +1,5 @@
 // Builds the console: node build.mjs <output folder>. Installs the packages first if package-lock.json has changed.
-// Called by the build of DistDb.csproj. A lock file prevents concurrent builds.
+// Called by the build of DistDb.csproj. A lock file prevents concurrent builds. Types are checked separately: npm run check.
 import { createHash } from 'node:crypto'
 import { execFile } from 'node:child_process'
 import { closeSync, existsSync, openSync, readFileSync, rmSync, writeFileSync, writeSync } from 'node:fs'
@@ -21,15 +21,7 @@ const stamp = join(modules, '.installed-from')
 await takeLock()
 try {
   await install()
-  await run('openapi-typescript', '../Api/openapi.json', '--output', 'src/api/openapi.d.ts', '--default-non-nullable', 'false')
-  const results = await Promise.allSettled([
-    run('tsc', '--noEmit'),
-    run('vite', 'build', '--outDir', outDir, '--emptyOutDir', '--logLevel', 'warn'),
-  ])
-  const failed = results.find(result => result.status === 'rejected')
-  if (failed) {
-    throw failed.reason
-  }
+  await exec(join(modules, '.bin', 'vite'), ['build', '--outDir', outDir, '--emptyOutDir', '--logLevel', 'warn'])
 } finally {
   rmSync(lock, { force: true })
 }
@@ -40,12 +32,8 @@ async function install() {
     return
   }
 
-  await exec('npm', ['ci', '--no-fund', '--no-audit', '--loglevel=error'])
+  await exec('npm', ['ci', '--prefer-offline', '--no-fund', '--no-audit', '--loglevel=error'])
   writeFileSync(stamp, wanted)
-}
-
-function run(tool, ...args) {
-  return exec(join(modules, '.bin', tool), args)
 }
 
 async function exec(command, args) {

@@ -13,7 +13,8 @@ function precompress(): Plugin {
         const path = join(dir!, fileName)
         const content = readFileSync(path)
         const params = {
-          [constants.BROTLI_PARAM_QUALITY]: constants.BROTLI_MAX_QUALITY,
+          // Higher levels add seconds to each build.
+          [constants.BROTLI_PARAM_QUALITY]: 9,
           [constants.BROTLI_PARAM_SIZE_HINT]: content.length,
         }
         writeFileSync(`${path}.br`, brotliCompressSync(content, { params }))
