@@ -7,10 +7,9 @@ cd "$(dirname "$0")/console"
 
 command -v npm >/dev/null || { echo "tests/console.sh requires npm with Node.js 20.19 or newer." >&2; exit 1; }
 [ -n "${NATIVE_DISTDB:-}" ] || [ -e ../../bin/Release/net10.0/distdb.dll ] || dotnet build ../../DistDb.csproj -c Release --nologo -v quiet
-need "${CHROMIUM:-chromium}=chromium"
+need_chromium
 
-CHROMIUM=$(command -v "${CHROMIUM:-chromium}")
-export CHROMIUM
+npm run check --silent --prefix ../../Node/Console
 PLAYWRIGHT_SKIP_BROWSER_DOWNLOAD=1 npm ci --silent --no-fund --no-audit
 npx tsc
 npx playwright test "$@"

@@ -16,3 +16,11 @@ need() { # program=debian-package...
     exit 1
   fi
 }
+
+# Sets CHROMIUM to the browser for tests. Prefers the headless shell, which needs much less processor time than the whole browser.
+need_chromium() {
+  CHROMIUM=${CHROMIUM:-$(command -v chromium-headless-shell || command -v chromium || echo chromium-headless-shell)}
+  need "$CHROMIUM=chromium-headless-shell"
+  CHROMIUM=$(command -v "$CHROMIUM")
+  export CHROMIUM
+}

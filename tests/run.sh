@@ -14,19 +14,19 @@ if (($# == 0)); then
   need sqlite3=sqlite3 dnsmasq=dnsmasq-base
   command -v clang >/dev/null || need gcc=build-essential
   # Report the programs for the npm checks now, not after the build.
-  ! has_npm || need promtool=prometheus "${CHROMIUM:-chromium}=chromium"
+  ! has_npm || { need promtool=prometheus; need_chromium; }
 else
   need sqlite3=sqlite3
 fi
 
+# These processes are too short for recompiling frequently used code.
+export DOTNET_TieredPGO=0 DOTNET_TC_CallCountThreshold=300
 dotnet build tests/DistDb.slnx -c Release --nologo -v quiet
 
 # The tests start hundreds of nodes for a few seconds each. Native nodes start much faster, but take minutes to build. So only a complete
 # run builds them; other runs use them if they are up to date.
 NATIVE_DISTDB=$(packaging/native.sh --find) || { (($# > 0)) || NATIVE_DISTDB=$(packaging/native.sh); }
 export NATIVE_DISTDB
-# These processes are too short for recompiling frequently used code.
-export DOTNET_TieredPGO=0 DOTNET_TC_CallCountThreshold=300
 
 arguments=("$@")
 if [[ ${1:-} == --quick ]]; then
@@ -39,18 +39,25 @@ if [[ ${1:-} == --quick ]]; then
 fi
 
 log=$(mktemp)
-trap 'rm -f "$log"' EXIT
+trap 'rm -f "$log" "$log.console"' EXIT
 status=0
 dotnet test tests/DistDb.Tests.csproj -c Release --no-build --nologo --logger "console;verbosity=normal" "${arguments[@]}" |
   tee "$log" || status=$?
 
 if (($# == 0)); then
+  if has_npm; then
+    # The browser's tests take as long as all other scripts together, and use only one core.
+    tests/console.sh >"$log.console" 2>&1 &
+    console=$!
+  fi
   tests/efcore.sh --quick || { echo "tests/efcore.sh failed." >&2; status=1; }
   tests/aspire.sh || { echo "tests/aspire.sh failed." >&2; status=1; }
   if has_npm; then
-    for script in api clients objects console; do
+    for script in api clients objects; do
       "tests/$script.sh" || { echo "tests/$script.sh failed." >&2; status=1; }
     done
+    wait "$console" || { echo "tests/console.sh failed." >&2; status=1; }
+    cat "$log.console"
   else
     echo "Skipped tests/api.sh, clients.sh, objects.sh and console.sh, which require npm with Node.js 20 or newer."
   fi

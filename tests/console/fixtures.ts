@@ -47,7 +47,8 @@ export async function open(page: Page, url: string, path: string): Promise<void>
 
 /** Checks that the page has no serious accessibility problems, with the given rules of axe, or by default with all for WCAG AA. */
 export async function expectAccessible(page: Page, ...rules: string[]): Promise<void> {
-  const axe = new AxeBuilder({ page })
+  // The default mode opens another page for each check, which only helps with frames.
+  const axe = new AxeBuilder({ page }).setLegacyMode()
   const { violations } = await (
     rules.length > 0 ? axe.withRules(rules) : axe.withTags(['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa', 'best-practice'])
   ).analyze()
