@@ -326,7 +326,7 @@ public sealed class DatabaseWriter : IDisposable
         _schema.EndEntry(isCommitted: true);
         _state.OnCommitted(_stamp);
         _transaction.Begin();
-        _state.Read();
+        _state.ReadIfChanged();
         _tokens.EndEntry(isCommitted: true);
         _queries.EndEntry(isCommitted: true);
     }

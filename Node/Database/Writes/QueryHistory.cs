@@ -128,7 +128,9 @@ internal sealed class QueryHistory(Connection connection) : IDisposable
             null => (
                 write.Command.Database,
                 write.Summary ?? new("WRITE", null),
-                string.Join(";\n", write.Command.Statements.Where(s => s.Sql.Length > 0).Select(s => s.Sql))
+                write.Command.Statements is [var only]
+                    ? only.Sql
+                    : string.Join(";\n", write.Command.Statements.Where(s => s.Sql.Length > 0).Select(s => s.Sql))
             ),
             CreateDatabaseOperation { Name: var name, ForeignKeys: var foreignKeys } => (
                 name,

@@ -18,6 +18,8 @@ internal sealed class ReplicaState(Connection connection) : IDisposable
         "UPDATE _distdb_state SET applied_index = ?1, time_ms = ?2"
     );
 
+    private bool _hasChanged;
+
     /// <summary>The last log entry that the content includes.</summary>
     public long AppliedIndex { get; private set; }
 
@@ -33,7 +35,7 @@ internal sealed class ReplicaState(Connection connection) : IDisposable
     /// <summary>Which nodes accept schema changes.</summary>
     public SchemaPolicy SchemaPolicy { get; private set; }
 
-    /// <summary>Reads the properties after a commit, or when the content was replaced.</summary>
+    /// <summary>Reads the properties when the file was opened, or its content was replaced.</summary>
     public void Read()
     {
         _ = _read.Step();
@@ -43,6 +45,16 @@ internal sealed class ReplicaState(Connection connection) : IDisposable
         MasterNode = (int)_read.Integer(3);
         SchemaPolicy = (SchemaPolicy)_read.Integer(4);
         _read.Reset();
+        _hasChanged = false;
+    }
+
+    /// <summary>Reads the properties after a commit, if the entry may have changed more than the index and time.</summary>
+    public void ReadIfChanged()
+    {
+        if (_hasChanged)
+        {
+            Read();
+        }
     }
 
     /// <summary>Stores the open entry's index and time, just before its commit.</summary>
@@ -52,12 +64,13 @@ internal sealed class ReplicaState(Connection connection) : IDisposable
     /// Notes that an entry was committed. Separate from <see cref="Read"/>, which needs the lock for the next entry: if another program
     /// prevents that, this entry is committed nevertheless.
     /// </summary>
-    public void OnCommitted(EntryContext stamp) => AppliedIndex = stamp.Index;
+    public void OnCommitted(EntryContext stamp) => (AppliedIndex, AppliedTimeMs) = (stamp.Index, stamp.TimeMs);
 
     public void SetClusterId(Guid id)
     {
         using var statement = connection.CreateInternal("UPDATE _distdb_state SET cluster_id = ?1");
         statement.Bind(1, id.ToByteArray()).Run();
+        _hasChanged = true;
     }
 
     /// <param name="membership">The members in the log's format.</param>
@@ -71,12 +84,14 @@ internal sealed class ReplicaState(Connection connection) : IDisposable
     {
         using var statement = connection.CreateInternal("UPDATE _distdb_state SET master_node = ?1");
         statement.Bind(1, node).Run();
+        _hasChanged = true;
     }
 
     public void SetSchemaPolicy(SchemaPolicy policy)
     {
         using var statement = connection.CreateInternal("INSERT OR REPLACE INTO _distdb_settings VALUES ('schema_changes', ?1)");
         statement.Bind(1, (long)policy).Run();
+        _hasChanged = true;
     }
 
     /// <param name="fingerprint">The library's <see cref="SqliteLibrary.Fingerprint"/>.</param>

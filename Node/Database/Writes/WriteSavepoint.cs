@@ -25,8 +25,12 @@ internal sealed class WriteSavepoint(Connection connection, WriterSchema schema,
     {
         connection.SeedEntry(stamp, ordinal);
 
-        // This update sets changes() to 1.
-        _pin.Run();
+        if (connection.Changes != 1)
+        {
+            // This update sets changes() to 1.
+            _pin.Run();
+        }
+
         _savepoint.Run();
         connection.LastInsertId = 0;
         changes.BeginWrite(ordinal, key);
