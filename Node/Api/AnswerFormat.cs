@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Primitives;
 using Microsoft.Net.Http.Headers;
 
 namespace DistDb.Node.Api;
@@ -13,7 +14,10 @@ internal static class AnswerFormat
     /// JSON. If the client accepts neither, the response is JSON too, as RFC 9110 (12.5.1) allows: that is better than an error after the
     /// work was done.
     /// </summary>
-    public static bool IsCsv(IList<MediaTypeHeaderValue> accept) => Quality(accept, _csv) > Quality(accept, _json);
+    public static bool IsCsv(StringValues accept) =>
+        accept is not ([] or ["*/*" or "application/json"])
+        && MediaTypeHeaderValue.TryParseList(accept, out var ranges)
+        && Quality(ranges, _csv) > Quality(ranges, _json);
 
     private static double Quality(IList<MediaTypeHeaderValue> accept, MediaTypeHeaderValue type) =>
         accept

@@ -339,6 +339,9 @@ internal static class QueryEndpoint
             writeBody(json, query.ContainsKey("objects"));
             ResultJson.WriteOrigin(json, index.Value, node.Id.Value, Stopwatch.GetElapsedTime(started).TotalMilliseconds);
             json.WriteEndObject();
+
+            // Otherwise the response needs a second packet, which marks its end.
+            context.Response.ContentLength = json.BytesCommitted + json.BytesPending;
         }
 
         await context.Response.BodyWriter.FlushAsync(context.RequestAborted).ConfigureAwait(false);

@@ -77,7 +77,12 @@ internal sealed partial class RowStreamWriter(ClusterNode node, ILogger<RowStrea
 
         writer.End(index.Value, node.Id.Value, Stopwatch.GetElapsedTime(started).TotalMilliseconds);
         writer.Commit();
-        await response.BodyWriter.FlushAsync(cancellationToken).ConfigureAwait(false);
+
+        // ASP.NET Core sends a small response together with its end, which saves a packet.
+        if (response.HasStarted)
+        {
+            await response.BodyWriter.FlushAsync(cancellationToken).ConfigureAwait(false);
+        }
 
         async ValueTask WriteAsync(IReadOnlyList<SqlValue[]> rows, CancellationToken stopped)
         {
@@ -96,7 +101,7 @@ internal sealed partial class RowStreamWriter(ClusterNode node, ILogger<RowStrea
     private static IRowsWriter Create(HttpContext context)
     {
         var query = context.Request.Query;
-        return AnswerFormat.IsCsv(context.Request.GetTypedHeaders().Accept)
+        return AnswerFormat.IsCsv(context.Request.Headers.Accept)
             ? new CsvRowsWriter(context.Response.BodyWriter)
             : new JsonRowsWriter(context.Response.BodyWriter, query.ContainsKey("pretty"), query.ContainsKey("objects"));
     }

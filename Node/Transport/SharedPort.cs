@@ -28,7 +28,10 @@ public sealed class SharedPort(Action<Socket> acceptPeer, IMemoryPoolFactory<byt
             var socket = SocketTransportOptions.CreateDefaultBoundListenSocket(endpoint);
             TcpOptions.AcceptWithData(socket);
             socket.Listen(Backlog);
-            return new(new Listener(socket, acceptPeer, memory.Create(), new(new(), logger)));
+
+            // A buffer of 4 KiB for each idle connection saves a system call for each request.
+            var options = new SocketConnectionFactoryOptions { WaitForDataBeforeAllocatingBuffer = false };
+            return new(new Listener(socket, acceptPeer, memory.Create(), new(options, logger)));
         }
         catch (SocketException e) when (e.SocketErrorCode == SocketError.AddressAlreadyInUse)
         {

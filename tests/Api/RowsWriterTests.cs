@@ -3,7 +3,6 @@ using System.Text;
 using System.Text.Json;
 using DistDb.Node.Api;
 using DistDb.Node.Commands;
-using Microsoft.Net.Http.Headers;
 
 namespace DistDb.Tests.Api;
 
@@ -68,8 +67,7 @@ public sealed class RowsWriterTests
     [InlineData("text/csv, */*", false)]
     [InlineData("text/html, application/xml;q=0.9, */*;q=0.8", false)]
     [InlineData("application/xml", false)]
-    public void CSV_is_returned_if_the_client_prefers_it(string accept, bool isCsv) =>
-        AnswerFormat.IsCsv(MediaTypeHeaderValue.ParseList([accept])).Should().Be(isCsv);
+    public void CSV_is_returned_if_the_client_prefers_it(string accept, bool isCsv) => AnswerFormat.IsCsv(accept).Should().Be(isCsv);
 
     private static string Written(Func<IBufferWriter<byte>, IRowsWriter> create)
     {
