@@ -10,7 +10,7 @@ using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication;
 
-/// <summary>Passes each message from a peer to the component that handles it. Thread safe; must not block.</summary>
+/// <summary>Passes each message from a peer to the component that handles it. Thread safe.</summary>
 internal sealed partial class PeerMessageRouter(
     RaftStorage storage,
     RaftLoop raft,

@@ -26,7 +26,7 @@ public interface IPeerTransport
     /// <summary>Connects the transport to its node. Call this first.</summary>
     /// <param name="self">Returns this node's current identity. Called at the beginning of each connection, and by <see cref="SetPeers"/>
     /// to check whether the node is joining.</param>
-    /// <param name="receive">Receives the messages. Called on any thread; must not block.</param>
+    /// <param name="receive">Receives the messages. Called on any thread. The next ones wait, so it should return quickly.</param>
     void Introduce(Func<PeerIdentity> self, Action<NodeId, PeerMessage> receive);
 
     /// <summary>

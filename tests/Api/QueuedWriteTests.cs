@@ -50,11 +50,12 @@ public sealed class QueuedWriteTests(ApiCluster api)
 
         (
             await node.PostAsync(
-                """{"command":"exec","transaction":[{"query":"DELETE FROM t WHERE a = 77"},{"query":"SELECT 1"}],"id":"queued-two","wait":false}"""
+                """
+                {"command":"exec","id":"queued-two","wait":false,
+                 "transaction":[{"query":"DELETE FROM t WHERE a = 77"},{"query":"SELECT 1"}]}
+                """
             )
-        )
-            .Status.Should()
-            .BeOneOf(202, 200);
+        ).Status.Should().BeOneOf(202, 200);
         (await ResultAsync(node, "queued-two")).Json.GetProperty("results").GetArrayLength().Should().Be(2);
         (await Cluster[2].GetAsync("/writes/queued-two")).Code.Should().Be("no_such_write", "only the other node accepted it");
     }

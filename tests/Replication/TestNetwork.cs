@@ -25,10 +25,10 @@ internal sealed class TestNetwork : IDisposable
     private readonly List<Rule> _rules = [];
     private readonly List<Letter> _sent = [];
     private readonly List<Letter> _delivered = [];
-    private readonly Channel<Letter> _underWay = Channel.CreateUnbounded<Letter>();
-    private readonly Task _pump;
 
-    public TestNetwork() => _pump = Task.Run(DeliverAsync);
+    // By receiver, so that a node whose disk hangs does not delay the messages of others.
+    private readonly Dictionary<int, (ChannelWriter<Letter> Letters, Task Pump)> _underWay = [];
+    private bool _isDisposed;
 
     /// <summary>All messages sent so far, including lost ones.</summary>
     public IReadOnlyList<Letter> Sent
@@ -109,13 +109,38 @@ internal sealed class TestNetwork : IDisposable
 
     public Rule Duplicate(Func<Letter, bool> which) => Add(new(this, which, Handling.Duplicate));
 
-    /// <summary>Delivers a message created by the test, regardless of rules and partitions.</summary>
-    public void Inject(Letter letter) => _underWay.Writer.TryWrite(letter);
+    /// <summary>Delivers a message regardless of rules and partitions.</summary>
+    public void Inject(Letter letter)
+    {
+        lock (_lock)
+        {
+            if (_isDisposed)
+            {
+                return;
+            }
+
+            if (!_underWay.TryGetValue(letter.To, out var queue))
+            {
+                var letters = Channel.CreateUnbounded<Letter>();
+                _underWay[letter.To] = queue = (letters, Task.Run(() => DeliverAsync(letters)));
+            }
+
+            queue.Letters.TryWrite(letter);
+        }
+    }
 
     public void Dispose()
     {
-        _underWay.Writer.Complete();
-        _pump.GetAwaiter().GetResult();
+        lock (_lock)
+        {
+            _isDisposed = true;
+        }
+
+        foreach (var (letters, pump) in _underWay.Values)
+        {
+            letters.Complete();
+            pump.GetAwaiter().GetResult();
+        }
     }
 
     private static PeerMessage Copy(Letter letter)
@@ -162,7 +187,7 @@ internal sealed class TestNetwork : IDisposable
                 copies--
             )
             {
-                _underWay.Writer.TryWrite(letter);
+                Inject(letter);
             }
         }
     }
@@ -183,9 +208,9 @@ internal sealed class TestNetwork : IDisposable
         }
     }
 
-    private async Task DeliverAsync()
+    private async Task DeliverAsync(ChannelReader<Letter> letters)
     {
-        await foreach (var letter in _underWay.Reader.ReadAllAsync())
+        await foreach (var letter in letters.ReadAllAsync())
         {
             Action<NodeId, PeerMessage>? receive;
             lock (_lock)
@@ -251,7 +276,7 @@ internal sealed class TestNetwork : IDisposable
                 network._rules.Remove(this);
                 foreach (var letter in Matched)
                 {
-                    network._underWay.Writer.TryWrite(letter);
+                    network.Inject(letter);
                 }
             }
         }

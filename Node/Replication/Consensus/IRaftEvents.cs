@@ -2,7 +2,7 @@ using DistDb.Node.Raft;
 
 namespace DistDb.Node.Replication.Consensus;
 
-/// <summary>Events of the <see cref="RaftLoop"/>. They are raised on its thread, so methods must not block.</summary>
+/// <summary>Events of the <see cref="RaftLoop"/>. They are raised within its passes, so methods must not block.</summary>
 internal interface IRaftEvents
 {
     /// <summary>Leadership changed. Raised before all events that result from it.</summary>

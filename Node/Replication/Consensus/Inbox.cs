@@ -1,12 +1,9 @@
-using System.Diagnostics;
-
 namespace DistDb.Node.Replication.Consensus;
 
-/// <summary>Bounded queue of a thread: many threads add items, one takes all of them at once.</summary>
+/// <summary>Bounded queue: many threads add items, one takes all of them at once.</summary>
 internal sealed class Inbox<T>(int capacity)
 {
     private readonly Lock _lock = new();
-    private readonly WakeSignal _signal = new();
     private List<T> _items = [];
 
     /// <summary>Adds an item. Returns false if the queue is full.</summary>
@@ -15,25 +12,13 @@ internal sealed class Inbox<T>(int capacity)
     /// <summary>Adds an item even if the queue is full. For items that are few and must not be lost.</summary>
     public void Post(T item) => TryAdd(item, int.MaxValue);
 
-    /// <summary>
-    /// Waits for items until the timeout, and takes all of them in order. The caller owns the returned list and passes in an empty one.
-    /// </summary>
-    public List<T> Drain(List<T> empty, TimeSpan timeout)
+    /// <summary>Takes all items in order. The caller owns the returned list and passes in an empty one.</summary>
+    public List<T> Drain(List<T> empty)
     {
-        var started = Stopwatch.GetTimestamp();
-        while (true)
+        lock (_lock)
         {
-            var remaining = timeout - Stopwatch.GetElapsedTime(started);
-            lock (_lock)
-            {
-                if (_items.Count > 0 || remaining <= TimeSpan.Zero)
-                {
-                    (empty, _items) = (_items, empty);
-                    return empty;
-                }
-            }
-
-            _signal.Wait(remaining);
+            (empty, _items) = (_items, empty);
+            return empty;
         }
     }
 
@@ -47,9 +32,7 @@ internal sealed class Inbox<T>(int capacity)
             }
 
             _items.Add(item);
+            return true;
         }
-
-        _signal.Set();
-        return true;
     }
 }

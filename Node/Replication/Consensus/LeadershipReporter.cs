@@ -3,7 +3,7 @@ using DistDb.Node.Telemetry;
 
 namespace DistDb.Node.Replication.Consensus;
 
-/// <summary>Logs and counts elections and leader changes. Used on the Raft loop's thread only.</summary>
+/// <summary>Logs and counts elections and leader changes. Used by the Raft loop only.</summary>
 internal sealed partial class LeadershipReporter(NodeInstruments instruments, ILogger logger)
 {
     private Leadership? _known;

@@ -8,7 +8,7 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication.Consensus;
 
 /// <summary>
-/// The thread that owns the Raft core and writes the log.
+/// Owns the Raft core and writes the log. Its passes run one at a time, on its own thread or on the thread that has an input.
 /// <para>Safety depends on the order of its steps. It processes all waiting inputs first, so that one disk sync covers all of them. Then,
 /// for each <see cref="Ready"/>:</para>
 /// <list type="number">
@@ -34,6 +34,7 @@ internal sealed class RaftLoop : IDisposable
     private readonly IRaftEvents _events;
     private readonly ReplicationOptions _options;
     private readonly Inbox<Input> _inbox;
+    private readonly SerialExecutor _executor;
     private readonly ReadIndexBatcher _reads;
     private readonly HeartbeatRepeater _keepAlive;
     private readonly List<TaskCompletionSource> _handOvers = [];
@@ -50,7 +51,11 @@ internal sealed class RaftLoop : IDisposable
 
     // The commit index when the view was last updated; lower than the index of a snapshot that was installed since.
     private LogIndex _viewedAt;
-    private volatile bool _stopping;
+    private List<Input> _inputs = [];
+
+    // The timestamp of the last tick, and the number of ticks after it at which the next pass is due.
+    private long _tickedAt;
+    private int _dueTicks = 1;
 
     /// <param name="core">The Raft algorithm.</param>
     /// <param name="storage">The log.</param>
@@ -74,6 +79,7 @@ internal sealed class RaftLoop : IDisposable
         _events = events;
         _options = options;
         _inbox = new(options.InboxMessagesMax);
+        _executor = new(RunPass);
         _throttle = new(options.TimeProvider);
         _keepAlive = new(
             (to, message) => transport.Send(to, new RaftPeerMessage(message)),
@@ -117,56 +123,75 @@ internal sealed class RaftLoop : IDisposable
         }
     }
 
-    /// <summary>Queues a peer's message. If the queue is full, the message is dropped, as it could be by a network.</summary>
-    public void Receive(Message message) => _inbox.TryPost(new PeerInput(message));
+    /// <summary>Handles or queues a peer's message. If the queue is full, the message is dropped, as it could be by a network.</summary>
+    public void Receive(Message message)
+    {
+        _inbox.TryPost(new PeerInput(message));
+
+        // The calling thread should not wait for the disk: it must read the next entries, so that they can share a sync.
+        if (message is AppendEntries { Entries.Count: 0 } or AppendEntriesAccepted or ReadIndexRequest or ReadIndexResponse)
+        {
+            _executor.Execute();
+        }
+        else
+        {
+            _executor.Signal();
+        }
+    }
 
     /// <summary>
-    /// Proposes a command at an index in a term. If that is no longer possible, <paramref name="refused"/> is called on this loop's thread.
+    /// Proposes a command at an index in a term. If that is no longer possible, <paramref name="refused"/> is called within this loop.
+    /// The calling thread may have to write the entry to the disk, and must hold no lock.
     /// </summary>
-    public void Propose(Term term, LogIndex index, ReadOnlyMemory<byte> data, Action refused) =>
+    public void Propose(Term term, LogIndex index, ReadOnlyMemory<byte> data, Action refused)
+    {
         _inbox.Post(new ProposeInput(term, index, data, null, null, refused));
+
+        // The second round counts the acknowledgements that arrived during the sync.
+        _executor.Execute(roundsMax: 2);
+    }
 
     /// <summary>Proposes a configuration. It is rejected if <paramref name="basis"/> is no longer the newest one.</summary>
     public void Propose(Term term, LogIndex index, Membership membership, Membership basis, Action refused) =>
-        _inbox.Post(new ProposeInput(term, index, default, membership, basis, refused));
+        Post(new ProposeInput(term, index, default, membership, basis, refused));
 
     /// <summary>Allows a node with a new log to vote; see <see cref="RaftNode.Release"/>.</summary>
-    public void Release() => _inbox.Post(new ReleaseInput());
+    public void Release() => Post(new ReleaseInput());
 
     /// <summary>
-    /// Writes the log file again if it was deleted; see <see cref="RaftStorage.RestoreFile"/>. Must not be called on this loop's thread.
+    /// Writes the log file again if it was deleted; see <see cref="RaftStorage.RestoreFile"/>. Must not be called within this loop.
     /// </summary>
     public Task RestoreFileAsync()
     {
         var done = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        _inbox.Post(new RestoreFileInput(done));
+        Post(new RestoreFileInput(done));
         return done.Task;
     }
 
     /// <summary>Stores the id of the log's cluster.</summary>
-    public void SetClusterId(Guid id) => _inbox.Post(new ClusterIdInput(id));
+    public void SetClusterId(Guid id) => Post(new ClusterIdInput(id));
 
     /// <summary>Allows the log to be truncated up to an index, because the database has stored its effects durably.</summary>
     public void AllowTrim(LogIndex durable) => Interlocked.Exchange(ref _trimTo, durable.Value);
 
     /// <summary>
-    /// Whether a snapshot can be installed; see <see cref="RaftNode.MayInstall"/>. Must not be called on this loop's thread.
+    /// Whether a snapshot can be installed; see <see cref="RaftNode.MayInstall"/>. Must not be called within this loop.
     /// </summary>
     public Task<bool> MayInstallAsync(ReceivedSnapshot snapshot)
     {
         var answer = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
-        _inbox.Post(new SnapshotCheckInput(snapshot, answer));
+        Post(new SnapshotCheckInput(snapshot, answer));
         return answer.Task;
     }
 
     /// <summary>
-    /// Replaces the log up to an installed snapshot's index. The change is on disk when the task completes. Must not be called on this
-    /// loop's thread.
+    /// Replaces the log up to an installed snapshot's index. The change is on disk when the task completes. Must not be called within this
+    /// loop.
     /// </summary>
     public Task InstallSnapshotAsync(ReceivedSnapshot snapshot)
     {
         var done = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        _inbox.Post(new SnapshotInput(snapshot, done));
+        Post(new SnapshotInput(snapshot, done));
         return done.Task;
     }
 
@@ -179,7 +204,7 @@ internal sealed class RaftLoop : IDisposable
         var registration = cancellationToken.Register(() => waiter.TrySetCanceled(cancellationToken));
         await using (registration.ConfigureAwait(false))
         {
-            _inbox.Post(new ReadInput(waiter));
+            Post(new ReadInput(waiter));
             return await waiter.Task.ConfigureAwait(false);
         }
     }
@@ -188,38 +213,8 @@ internal sealed class RaftLoop : IDisposable
     /// <exception cref="RaftStorageException">The disk failed.</exception>
     public void Run()
     {
-        var inputs = new List<Input>();
-        var clock = Stopwatch.StartNew();
-        var ticked = TimeSpan.Zero;
-        while (!_stopping)
-        {
-            // Ticks without any effect do not wake an idle node.
-            var due = Interlocked.Read(ref _trimTo) > 0 ? 1 : Math.Min(_core.TicksUntilDue, _options.Raft.HeartbeatTicks);
-            inputs.Clear();
-            inputs = _inbox.Drain(inputs, ticked + (due * _options.TickInterval) - clock.Elapsed);
-
-            var elapsed = (int)Math.Min((clock.Elapsed - ticked) / _options.TickInterval, int.MaxValue);
-            ticked += elapsed * _options.TickInterval;
-            var (quiet, loud) = CountTicks(elapsed, due);
-            Tick(quiet);
-            _core.IsLeaderDisconnected = _core is { Role: Role.Follower, Leader: { } leader } && !_transport.StateOf(leader).IsConnected;
-            foreach (var input in inputs)
-            {
-                Handle(input);
-            }
-
-            if (elapsed > 0)
-            {
-                ReceiveParts();
-                _core.IsHesitant = _preference.HasLowPriority;
-                Tick(loud);
-            }
-
-            ProcessAllReady();
-            PublishLeadership();
-            PublishView(isTick: elapsed > 0);
-            Trim();
-        }
+        _tickedAt = Stopwatch.GetTimestamp();
+        _executor.Run();
     }
 
     /// <summary>Splits the ticks since the loop went to sleep.</summary>
@@ -232,11 +227,7 @@ internal sealed class RaftLoop : IDisposable
         return (quiet, Math.Min(LateTicksMax, elapsed - quiet));
     }
 
-    public void Stop()
-    {
-        _stopping = true;
-        _inbox.Post(new WakeInput());
-    }
+    public void Stop() => _executor.Stop();
 
     public void Dispose() => _keepAlive.Dispose();
 
@@ -248,8 +239,47 @@ internal sealed class RaftLoop : IDisposable
     public Task TransferLeadershipAsync(bool onlyToVerified = false)
     {
         var done = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        _inbox.Post(new HandOverInput(onlyToVerified, done));
+        Post(new HandOverInput(onlyToVerified, done));
         return done.Task;
+    }
+
+    private void Post(Input input)
+    {
+        _inbox.Post(input);
+        _executor.Signal();
+    }
+
+    /// <summary>Processes the waiting inputs and the elapsed time. Returns the timestamp at which the next pass is due.</summary>
+    private long RunPass()
+    {
+        _inputs = _inbox.Drain(_inputs);
+        var tickLength = (long)(_options.TickInterval.TotalSeconds * Stopwatch.Frequency);
+        var elapsed = (int)Math.Min((Stopwatch.GetTimestamp() - _tickedAt) / tickLength, int.MaxValue);
+        _tickedAt += elapsed * tickLength;
+        var (quiet, loud) = CountTicks(elapsed, _dueTicks);
+        Tick(quiet);
+        _core.IsLeaderDisconnected = _core is { Role: Role.Follower, Leader: { } leader } && !_transport.StateOf(leader).IsConnected;
+        foreach (var input in _inputs)
+        {
+            Handle(input);
+        }
+
+        _inputs.Clear();
+        if (elapsed > 0)
+        {
+            ReceiveParts();
+            _core.IsHesitant = _preference.HasLowPriority;
+            Tick(loud);
+        }
+
+        ProcessAllReady();
+        PublishLeadership();
+        PublishView(isTick: elapsed > 0);
+        Trim();
+
+        // Ticks without any effect do not wake an idle node.
+        _dueTicks = Interlocked.Read(ref _trimTo) > 0 ? 1 : Math.Min(_core.TicksUntilDue, _options.Raft.HeartbeatTicks);
+        return _tickedAt + (_dueTicks * tickLength);
     }
 
     private void Tick(int count)
@@ -396,8 +426,6 @@ internal sealed class RaftLoop : IDisposable
                 _core.SnapshotInstalled(snapshot.Index);
                 Interlocked.Exchange(ref _commitIndex, LogIndex.Max(CommitIndex, snapshot.Index).Value);
                 installed.SetResult();
-                break;
-            case WakeInput:
                 break;
             default:
                 throw new UnreachableException(input.GetType().Name);
@@ -559,6 +587,4 @@ internal sealed class RaftLoop : IDisposable
     private sealed record SnapshotCheckInput(ReceivedSnapshot Snapshot, TaskCompletionSource<bool> Answer) : Input;
 
     private sealed record SnapshotInput(ReceivedSnapshot Snapshot, TaskCompletionSource Done) : Input;
-
-    private sealed record WakeInput : Input;
 }

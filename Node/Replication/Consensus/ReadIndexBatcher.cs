@@ -4,7 +4,7 @@ namespace DistDb.Node.Replication.Consensus;
 
 /// <summary>
 /// Confirms linearizable reads in rounds: while a majority confirms one round, new reads wait for the next. So one exchange serves any
-/// number of reads. A round without a response (the leader failed, a message was lost) is repeated. Used on the Raft loop's thread only.
+/// number of reads. A round without a response (the leader failed, a message was lost) is repeated. Used by the Raft loop only.
 /// </summary>
 internal sealed class ReadIndexBatcher(RaftNode core, int roundTicksMax)
 {

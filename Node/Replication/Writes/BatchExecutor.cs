@@ -226,7 +226,7 @@ internal sealed class BatchExecutor(
         }
     }
 
-    /// <summary>Called on the Raft loop's thread.</summary>
+    /// <summary>Called by the Raft loop.</summary>
     private void Refused(OpenBatch batch)
     {
         batch.IsRefused = true;

@@ -24,7 +24,7 @@ internal sealed class OpenBatch(LogIndex index, Term term)
     /// <summary>When it was proposed, as a <see cref="System.Diagnostics.Stopwatch"/> timestamp.</summary>
     public long ProposedAt { get; set; }
 
-    /// <summary>Whether the proposal was rejected, so that the log does not contain it. Set on the Raft loop's thread.</summary>
+    /// <summary>Whether the proposal was rejected, so that the log does not contain it. Set by the Raft loop.</summary>
     public bool IsRefused
     {
         get => Volatile.Read(ref _isRefused);

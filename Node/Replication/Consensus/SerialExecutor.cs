@@ -1,0 +1,122 @@
+using System.Diagnostics;
+using System.Runtime.ExceptionServices;
+
+namespace DistDb.Node.Replication.Consensus;
+
+/// <summary>
+/// Runs work on one thread at a time. If the executor is idle, a thread can run its work itself, which is cheaper than waking another one.
+/// The executor's own thread does the rest, and the work that becomes due over time (ADR 32). Thread safe.
+/// </summary>
+/// <param name="work">Does all waiting work. Returns the <see cref="Stopwatch"/> timestamp at which it must be called again.</param>
+internal sealed class SerialExecutor(Func<long> work)
+{
+    private readonly WakeSignal _signal = new();
+    private bool _hasWork;
+    private volatile bool _stopping;
+
+    // Held during the work; guards the following fields. A thread that releases it must check for new work afterwards.
+    private readonly Lock _turn = new();
+    private bool _isRunning;
+    private long _wakesAt;
+    private ExceptionDispatchInfo? _failure;
+
+    /// <summary>Reports new work, and leaves it to another thread.</summary>
+    public void Signal()
+    {
+        Interlocked.Exchange(ref _hasWork, true);
+        _signal.Set();
+    }
+
+    /// <summary>
+    /// Reports new work, and does it on this thread if the executor is idle. The caller must hold no lock. If the work fails,
+    /// <see cref="Run"/> throws the exception.
+    /// </summary>
+    /// <param name="roundsMax">How often this thread may do the work if more arrives in the meantime, from 1.</param>
+    public void Execute(int roundsMax = 1)
+    {
+        if (Interlocked.Exchange(ref _hasWork, true) || _turn.IsHeldByCurrentThread)
+        {
+            return;
+        }
+
+        for (var round = 0; Volatile.Read(ref _hasWork); round++)
+        {
+            if (round == roundsMax)
+            {
+                _signal.Set();
+                return;
+            }
+
+            if (!TryWork())
+            {
+                return;
+            }
+        }
+    }
+
+    /// <summary>Runs the executor's own thread until <see cref="Stop"/> or until the work fails. No work runs before or after.</summary>
+    public void Run()
+    {
+        while (true)
+        {
+            lock (_turn)
+            {
+                _isRunning = false;
+                _failure?.Throw();
+                if (_stopping)
+                {
+                    return;
+                }
+
+                _wakesAt = Work();
+                _isRunning = true;
+            }
+
+            if (!Volatile.Read(ref _hasWork) && Stopwatch.GetElapsedTime(Stopwatch.GetTimestamp(), _wakesAt) is { Ticks: > 0 } remaining)
+            {
+                _signal.Wait(remaining);
+            }
+        }
+    }
+
+    /// <summary>Ends <see cref="Run"/> after the current work.</summary>
+    public void Stop()
+    {
+        _stopping = true;
+        _signal.Set();
+    }
+
+    /// <summary>Returns false if another thread is working.</summary>
+    private bool TryWork()
+    {
+        if (!_turn.TryEnter())
+        {
+            return false;
+        }
+
+        try
+        {
+            if (_isRunning && Work() < _wakesAt)
+            {
+                _signal.Set();
+            }
+        }
+        catch (Exception e)
+        {
+            (_isRunning, _failure) = (false, ExceptionDispatchInfo.Capture(e));
+            _signal.Set();
+        }
+        finally
+        {
+            _turn.Exit();
+        }
+
+        return true;
+    }
+
+    private long Work()
+    {
+        Interlocked.Exchange(ref _hasWork, false);
+        return work();
+    }
+}
