@@ -13,22 +13,22 @@ namespace DistDb.Data;
 /// </summary>
 public sealed class DistDbTransaction : DbTransaction
 {
-    private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(100);
-
     /// <summary>Timeout for a rollback. If it expires, the node rolls back the idle transaction later.</summary>
     private static readonly TimeSpan _rollbackTimeout = TimeSpan.FromSeconds(2);
 
     private readonly Cluster _cluster;
     private readonly DistDbTransactionOptions _options;
+    private readonly string _database;
     private Uri _server;
     private string _path;
     private bool _isUsed;
+    private bool _mayHaveWritten;
     private DistDbConnection? _connection;
     private DistDbException? _loss;
 
     private DistDbTransaction(DistDbConnection connection, DistDbTransactionOptions options, (Uri Server, string Path) place)
     {
-        (_connection, _cluster, _options) = (connection, connection.Cluster, options);
+        (_connection, _cluster, _options, _database) = (connection, connection.Cluster, options, connection.Database);
         (_server, _path) = place;
     }
 
@@ -53,22 +53,21 @@ public sealed class DistDbTransaction : DbTransaction
     /// <inheritdoc cref="CommitAsync"/>
     public override void Commit() => CommitAsync(CancellationToken.None).GetAwaiter().GetResult();
 
-    /// <summary>Commits the transaction.</summary>
-    /// <exception cref="DistDbException">The commit failed, or its <see cref="DistDbException.Outcome"/> is unknown. The transaction has
-    /// ended in both cases.</exception>
+    /// <summary>
+    /// Commits the transaction. If its node fails or does not respond, the result is requested from any node, which can take the
+    /// connection's timeout again.
+    /// </summary>
+    /// <exception cref="DistDbException">The commit failed, or its <see cref="DistDbException.Outcome"/> is unknown because the cluster is
+    /// unavailable. The transaction has ended in both cases.</exception>
     public override async Task CommitAsync(CancellationToken cancellationToken = default)
     {
         ThrowIfOver();
         var timeout = DistDbConnection.ToTimeout(_connection!.DefaultTimeout);
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        if (timeout != Timeout.InfiniteTimeSpan)
-        {
-            limit.CancelAfter(timeout);
-        }
-
         try
         {
-            await SendCommitAsync(Step(RequestJson.Steps([], "commit"), timeout), limit.Token).ConfigureAwait(false);
+            await new TransactionCommit(_cluster, _server, _path, _database, _mayHaveWritten, timeout)
+                .RunAsync(cancellationToken)
+                .ConfigureAwait(false);
         }
         finally
         {
@@ -142,6 +141,7 @@ public sealed class DistDbTransaction : DbTransaction
     )
     {
         ThrowIfOver();
+        _mayHaveWritten |= _options.Mode != DistDbTransactionMode.ReadOnly && statements.Any(statement => !statement.IsKnownRead);
         var step = Step(RequestJson.Steps(statements), timeout);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         if (timeout != Timeout.InfiniteTimeSpan)
@@ -235,88 +235,6 @@ public sealed class DistDbTransaction : DbTransaction
             cancellation
         );
     }
-
-    private async Task SendCommitAsync(Ask commit, CancellationToken timeLimit)
-    {
-        var wasSent = false;
-        NodeFailure? last = null;
-        try
-        {
-            while (true)
-            {
-                try
-                {
-                    // COMMIT is idempotent: the node returns the same result again.
-                    var index = await _cluster.TryAsync(_server, commit, left: null, ReadIndexAsync, timeLimit).ConfigureAwait(false);
-
-                    // The connection's other commands may use another node, and must see the transaction there.
-                    _cluster.RecordIndex(index, isWrite: false);
-                    return;
-                }
-                catch (NodeFailure e)
-                {
-                    last = e;
-                }
-
-                if (last.TransactionState == "rolled_back")
-                {
-                    throw Cluster.Explain(commit, last, mayBeDone: false);
-                }
-
-                if (last is { Code: DistDbException.Unreachable, MayHaveBeenExecuted: false } or { Code: "no_such_transaction" })
-                {
-                    // The transaction's node is down or was restarted, so its outcome can no longer be determined.
-                    throw wasSent
-                        ? Unknown(last)
-                        : new DistDbException(
-                            $"{last.Message} The transaction was rolled back; run it again from the beginning.",
-                            "transaction_lost",
-                            isTransient: true,
-                            DistDbOutcome.NotDone,
-                            last
-                        )
-                        {
-                            Server = _server,
-                        };
-                }
-
-                if (!wasSent && !last.IsRetryable && last is not { TransactionState: "open", Code: "timeout" })
-                {
-                    throw Cluster.Explain(commit, last, last.MayHaveBeenExecuted);
-                }
-
-                wasSent |= last.MayHaveBeenExecuted;
-                await Task.Delay(_pause, timeLimit).ConfigureAwait(false);
-            }
-        }
-        catch (OperationCanceledException e)
-        {
-            throw Unknown(last ?? (Exception)e);
-        }
-    }
-
-    private static async Task<long> ReadIndexAsync(Uri server, HttpResponseMessage response, CancellationToken cancellation)
-    {
-        var reader = new AnswerReader(response, await response.Content.ReadAsStreamAsync(cancellation).ConfigureAwait(false));
-        await using (reader.ConfigureAwait(false))
-        {
-            await reader.ReadAllAsync(cancellation).ConfigureAwait(false);
-            return reader.Index;
-        }
-    }
-
-    private DistDbException Unknown(Exception inner) =>
-        new(
-            $"{(inner is NodeFailure failure ? failure.Message : "The server did not respond in time.")} The "
-                + "outcome is unknown: the transaction was committed or rolled back. Check before you run it again.",
-            "outcome_unknown",
-            isTransient: false,
-            DistDbOutcome.Unknown,
-            inner
-        )
-        {
-            Server = _server,
-        };
 
     private async Task UndoAsync(CancellationToken cancellation)
     {

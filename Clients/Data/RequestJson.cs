@@ -89,7 +89,7 @@ internal static class RequestJson
         });
 
     /// <summary>Writes <c>POST /transactions/{id}</c>.</summary>
-    public static ReadOnlyMemory<byte> Steps(IReadOnlyList<BoundStatement> statements, string? end = null) =>
+    public static ReadOnlyMemory<byte> Steps(IReadOnlyList<BoundStatement> statements, string? end = null, string? id = null) =>
         Write(json =>
         {
             if (statements.Count > 0)
@@ -100,6 +100,11 @@ internal static class RequestJson
             if (end is not null)
             {
                 json.WriteBoolean(end, true);
+            }
+
+            if (id is not null)
+            {
+                json.WriteString("id", id);
             }
         });
 

@@ -151,17 +151,7 @@ internal static class TransactionEndpoints
 
             if (
                 await proxy
-                    .TryForwardAsync(context, stream.Node, body, why =>
-                        FailAsync(
-                            context,
-                            schema,
-                            new(
-                                FailureCode.TransactionLost,
-                                $"{why} The transaction was rolled back, unless its commit was confirmed; run it again from the beginning."
-                            ),
-                            "rolled_back"
-                        )
-                    )
+                    .TryForwardAsync(context, stream.Node, body, why => FailWithoutOwnerAsync(context, schema, steps, why))
                     .ConfigureAwait(false)
             )
             {
@@ -276,7 +266,8 @@ internal static class TransactionEndpoints
             }
             else if (steps.EndsWithCommit)
             {
-                switch (await transaction.CommitAsync(node.RequestTimeout, context.RequestAborted).ConfigureAwait(false))
+                // Wait even if the client disconnects, because a repeated commit must get this result.
+                switch (await transaction.CommitAsync(steps.Id, node.RequestTimeout, CancellationToken.None).ConfigureAwait(false))
                 {
                     case WriteResult.Done { Index: var index }:
                         native.CommittedIndex = index.Value;
@@ -325,6 +316,15 @@ internal static class TransactionEndpoints
         }
 
         await context.Response.BodyWriter.FlushAsync(context.RequestAborted).ConfigureAwait(false);
+    }
+
+    /// <summary>Reports that the transaction's node cannot be reached. It may have executed a commit before it failed.</summary>
+    private static Task FailWithoutOwnerAsync(HttpContext context, SchemaGate schema, TransactionSteps steps, string why)
+    {
+        var (code, state, advice) = steps.EndsWithCommit
+            ? (FailureCode.OutcomeUnknown, "unknown", "was committed or rolled back; check before you run it again")
+            : (FailureCode.TransactionLost, "rolled_back", "was rolled back, unless you sent its commit; run it again from the beginning");
+        return FailAsync(context, schema, new(code, $"{why} The transaction {advice}."), state);
     }
 
     private static Task FailAsync(HttpContext context, SchemaGate schema, Failure failure, string state) =>

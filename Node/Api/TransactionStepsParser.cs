@@ -7,7 +7,8 @@ namespace DistDb.Node.Api;
 /// <param name="Statements">Statements to execute in order, up to the first that fails; may be empty.</param>
 /// <param name="EndsWithCommit">Whether to commit after them.</param>
 /// <param name="EndsWithRollback">Whether to roll back after them.</param>
-internal sealed record TransactionSteps(IReadOnlyList<Statement> Statements, bool EndsWithCommit, bool EndsWithRollback);
+/// <param name="Id">The commit's idempotency key, or null.</param>
+internal sealed record TransactionSteps(IReadOnlyList<Statement> Statements, bool EndsWithCommit, bool EndsWithRollback, string? Id);
 
 /// <summary>Parses the body of <c>POST /transactions/{id}</c>, as strictly as <see cref="QueryRequestParser"/>.</summary>
 internal static class TransactionStepsParser
@@ -26,6 +27,7 @@ internal static class TransactionStepsParser
             "an object such as {\"statements\":[{\"query\":\"SELECT 1\"}],\"commit\":true}"
         );
         IReadOnlyList<Statement>? statements = null;
+        string? id = null;
         bool? commit = null,
             rollback = null;
         while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
@@ -43,10 +45,13 @@ internal static class TransactionStepsParser
                 case "rollback" when rollback is null:
                     rollback = StrictJson.ReadFlag(ref reader, name);
                     break;
-                case "statements" or "commit" or "rollback":
+                case "id" when id is null:
+                    id = StrictJson.ReadOptionalText(ref reader, name);
+                    break;
+                case "statements" or "commit" or "rollback" or "id":
                     throw StrictJson.Bad($"The field \"{name}\" is given twice.");
                 default:
-                    throw StrictJson.Bad($"Unknown field \"{name}\". Known fields: statements, commit, rollback.");
+                    throw StrictJson.Bad($"Unknown field \"{name}\". Known fields: statements, commit, rollback, id.");
             }
         }
 
@@ -57,7 +62,11 @@ internal static class TransactionStepsParser
             (null, not true, not true) => throw StrictJson.Bad(
                 "The body must contain \"statements\", \"commit\": true or \"rollback\": true."
             ),
-            _ => new(statements ?? [], commit is true, rollback is true),
+            (_, not true, _) when id is not null => throw StrictJson.Bad("\"id\" is valid only with \"commit\": true."),
+            _ when id is { Length: 0 or > WriteCommand.IdempotencyKeyLengthMax } => throw StrictJson.Bad(
+                $"\"id\" must have 1 to {WriteCommand.IdempotencyKeyLengthMax} characters."
+            ),
+            _ => new(statements ?? [], commit is true, rollback is true, id),
         };
     }
 }

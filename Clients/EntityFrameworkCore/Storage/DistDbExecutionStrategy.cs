@@ -7,8 +7,8 @@ namespace DistDb.EntityFrameworkCore.Storage;
 
 /// <summary>
 /// Runs a transaction again if it was lost, for example because its node failed. Single commands need no retries here, because
-/// <see cref="DistDbConnection"/> sends them to the other nodes itself. If the outcome of a commit is unknown, the transaction is not
-/// repeated, so nothing is applied twice.
+/// <see cref="DistDbConnection"/> sends them to the other nodes itself. It also finds out the result of an interrupted commit. If no node
+/// can report it, the transaction is not repeated, so nothing is applied twice.
 /// </summary>
 /// <remarks>
 /// In a transaction that the application began, only the application can repeat the earlier commands. Therefore such a transaction is not

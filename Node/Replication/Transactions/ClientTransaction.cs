@@ -156,12 +156,17 @@ public sealed class ClientTransaction : IDisposable
         return await _owner.Reads.DescribeAsync(_options.Database, statement.Sql, cancellationToken).ConfigureAwait(false);
     }
 
+    /// <summary>Commits the transaction without an idempotency key.</summary>
+    public Task<WriteResult> CommitAsync(TimeSpan limit, CancellationToken cancellationToken) =>
+        CommitAsync(null, limit, cancellationToken);
+
     /// <summary>Commits the transaction as one log entry, or not at all.</summary>
+    /// <param name="key">Idempotency key, or null. The commit fails if another write has used it.</param>
     /// <param name="limit">Maximum time.</param>
     /// <param name="cancellationToken">Cancels the wait, not the commit.</param>
     /// <returns>If <see cref="IsOver"/> is false, the transaction was not committed and stays open, because it violates a deferred foreign
     /// key.</returns>
-    public async Task<WriteResult> CommitAsync(TimeSpan limit, CancellationToken cancellationToken)
+    public async Task<WriteResult> CommitAsync(string? key, TimeSpan limit, CancellationToken cancellationToken)
     {
         if (IsOver)
         {
@@ -179,6 +184,7 @@ public sealed class ClientTransaction : IDisposable
             Database = _options.Database,
             IsTransaction = true,
             Interactive = new(_id),
+            IdempotencyKey = key,
             Role = _options.Role,
             Client = _options.Client,
             Token = _options.Token?.Name,

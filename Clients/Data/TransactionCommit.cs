@@ -1,0 +1,168 @@
+namespace DistDb.Data;
+
+/// <summary>
+/// Commits a transaction, and finds out the result if there is no response. The commit has an idempotency key, which the cluster accepts
+/// for only one write. So if another write with this key is rejected, the transaction was committed; if it succeeds, the transaction can
+/// never be committed (ADR 20).
+/// </summary>
+/// <param name="cluster">The nodes.</param>
+/// <param name="server">The transaction's node.</param>
+/// <param name="path">The transaction's path.</param>
+/// <param name="database">The transaction's database.</param>
+/// <param name="mayHaveWritten">False if the transaction has only read.</param>
+/// <param name="timeout">Time limit for the commit, and for each request that determines its result.</param>
+internal sealed class TransactionCommit(Cluster cluster, Uri server, string path, string database, bool mayHaveWritten, TimeSpan timeout)
+{
+    private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(100);
+    private static readonly BoundStatement _noChange = new("SELECT 1", []);
+
+    private readonly string _id = Guid.NewGuid().ToString("N");
+
+    /// <exception cref="DistDbException">The transaction was not committed, or the outcome is unknown.</exception>
+    public async Task RunAsync(CancellationToken cancellation)
+    {
+        if (await SendAsync(cancellation).ConfigureAwait(false) is not { } failure)
+        {
+            return;
+        }
+
+        try
+        {
+            cancellation.ThrowIfCancellationRequested();
+            if (mayHaveWritten && await WasCommittedAsync(cancellation).ConfigureAwait(false))
+            {
+                return;
+            }
+        }
+        catch (Exception e) when (e is DistDbException or OperationCanceledException)
+        {
+            throw new DistDbException(
+                $"{Describe(failure)} The outcome is unknown: the transaction was committed or rolled back. Check before you run it again.",
+                "outcome_unknown",
+                isTransient: false,
+                DistDbOutcome.Unknown,
+                e
+            )
+            {
+                Server = server,
+                WriteId = _id,
+            };
+        }
+
+        throw Lost(failure);
+    }
+
+    /// <summary>Sends the commit to the transaction's node.</summary>
+    /// <returns>Null if the transaction was committed; otherwise the failure after which the result is unknown.</returns>
+    /// <exception cref="DistDbException">The transaction was not committed.</exception>
+    private async Task<Exception?> SendAsync(CancellationToken cancellation)
+    {
+        var commit = new Ask(path)
+        {
+            Body = _ => RequestJson.Steps([], "commit", _id),
+            MayWrite = true,
+            Timeout = timeout,
+        };
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        limit.CancelAfter(timeout);
+        var mayBeDone = false;
+        try
+        {
+            while (true)
+            {
+                try
+                {
+                    var index = await cluster.TryAsync(server, commit, left: null, ReadIndexAsync, limit.Token).ConfigureAwait(false);
+
+                    // The connection's other commands may use another node, and must see the transaction there.
+                    cluster.RecordIndex(index, isWrite: false);
+                    return null;
+                }
+                catch (NodeFailure e) when (mayBeDone || e.Code == "no_such_transaction")
+                {
+                    // A restarted node has also forgotten the transactions that it committed.
+                    return e;
+                }
+                catch (NodeFailure e) when (e.MayHaveBeenExecuted)
+                {
+                    // Try once more, because only the connection may have failed.
+                    mayBeDone = true;
+                }
+                catch (NodeFailure e) when (e.Code == DistDbException.Unreachable)
+                {
+                    throw Lost(e);
+                }
+                catch (NodeFailure e)
+                {
+                    if (e.TransactionState == "rolled_back" || !(e.IsRetryable || e is { TransactionState: "open", Code: "timeout" }))
+                    {
+                        throw Cluster.Explain(commit, e, mayBeDone: false);
+                    }
+                }
+
+                await Task.Delay(_pause, limit.Token).ConfigureAwait(false);
+            }
+        }
+        catch (OperationCanceledException e)
+        {
+            return e;
+        }
+    }
+
+    /// <summary>Sends a write without changes that has the commit's key, to any node.</summary>
+    private async Task<bool> WasCommittedAsync(CancellationToken cancellation)
+    {
+        var write = new Ask("/query")
+        {
+            Body = timeoutMs => RequestJson.Transaction([_noChange], database, _id, timeoutMs),
+            MayWrite = true,
+            Id = _id,
+            WaitsForTurn = true,
+            Timeout = timeout,
+        };
+        try
+        {
+            await cluster.AskAsync(write, ReadIndexAsync, cancellation).ConfigureAwait(false);
+            return false;
+        }
+        catch (DistDbException e) when (e.Code == "id_reused")
+        {
+            // Later reads must see the transaction. The index of a strong read is at least that of the commit.
+            var read = new Ask("/query")
+            {
+                Body = timeoutMs => RequestJson.Query(_noChange, database, id: null, DistDbConsistency.Strong, minIndex: 0, timeoutMs),
+                MayWrite = false,
+                Timeout = timeout,
+            };
+            cluster.RecordIndex(await cluster.AskAsync(read, ReadIndexAsync, cancellation).ConfigureAwait(false), isWrite: false);
+            return true;
+        }
+    }
+
+    private static async Task<long> ReadIndexAsync(Uri node, HttpResponseMessage response, CancellationToken cancellation)
+    {
+        var reader = new AnswerReader(response, await response.Content.ReadAsStreamAsync(cancellation).ConfigureAwait(false));
+        await using (reader.ConfigureAwait(false))
+        {
+            await reader.ReadAllAsync(cancellation).ConfigureAwait(false);
+            return reader.Index;
+        }
+    }
+
+    private string Describe(Exception failure) =>
+        failure is NodeFailure { Code: DistDbException.Unreachable }
+            ? failure.Message
+            : $"{server.GetLeftPart(UriPartial.Authority)} did not confirm the commit.";
+
+    private DistDbException Lost(Exception failure) =>
+        new(
+            $"{Describe(failure)} The transaction was rolled back; run it again from the beginning.",
+            "transaction_lost",
+            isTransient: true,
+            DistDbOutcome.NotDone,
+            failure
+        )
+        {
+            Server = server,
+        };
+}
