@@ -319,7 +319,7 @@ internal static partial class NodeHost
             )
         ));
         services.AddSingleton<IConnectionListenerFactory>(provider => provider.GetRequiredService<ClientConnections>());
-        services.AddSingleton<NodeInstruments>();
+        services.AddSingleton(_ => new NodeInstruments());
         services.AddSingleton<MetricStore>();
         services.AddSingleton<NodeGauges>();
         services.AddSingleton(provider => new RequestMetrics(

@@ -1,5 +1,7 @@
+using System.Diagnostics.Metrics;
 using DistDb.Data;
 using DistDb.Node;
+using DistDb.Node.Api;
 using DistDb.Node.Database;
 using DistDb.Node.Replication;
 using DistDb.Node.Telemetry;
@@ -21,15 +23,17 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable
 {
     private readonly IOptions<DistDbOptions> _options;
     private readonly ILoggerFactory _loggers;
+    private readonly IMeterFactory _meters;
     private WebApplication? _app;
     private Task _shutdown = Task.CompletedTask;
     private volatile HttpMessageInvoker? _invoker;
 
     /// <summary>Creates the node. It is started with the application.</summary>
-    public DistDbNode(IOptions<DistDbOptions> options, ILoggerFactory loggers)
+    public DistDbNode(IOptions<DistDbOptions> options, ILoggerFactory loggers, IMeterFactory meters)
     {
         _options = options;
         _loggers = loggers;
+        _meters = meters;
     }
 
     /// <summary>Whether the node can serve requests.</summary>
@@ -53,6 +57,7 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable
         _app = NodeHost.Build(settings, builder =>
         {
             builder.Services.AddSingleton<IHostLifetime, NodeLifetime>();
+            builder.Services.AddSingleton(_ => new NodeInstruments(_meters));
             builder.Services.AddSingleton(new LogLevels(settings.LogLevel));
             builder
                 .Logging.SetMinimumLevel(LogLevel.Trace)
@@ -69,6 +74,9 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable
         Cluster = _app.Services.GetRequiredService<ClusterNode>();
         NodeHost.RequireNoVote(settings, Cluster);
         await _app.StartAsync(cancellationToken).ConfigureAwait(false);
+
+        // The application's exporters need the gauges without a request to /metrics, which otherwise creates them.
+        _ = _app.Services.GetRequiredService<NodeGauges>();
 
         // Also closes the port if the node fails.
         _shutdown = _app.WaitForShutdownAsync(CancellationToken.None);

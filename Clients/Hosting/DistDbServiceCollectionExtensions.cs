@@ -21,6 +21,7 @@ public static class DistDbServiceCollectionExtensions
     public static IServiceCollection AddDistDb(this IServiceCollection services, Action<DistDbOptions>? configure = null)
     {
         services.Configure(configure ?? (_ => { }));
+        services.AddMetrics();
         services.TryAddSingleton<DistDbNode>();
         services.AddHostedService(provider => provider.GetRequiredService<DistDbNode>());
         services.TryAddSingleton(provider => provider.GetRequiredService<DistDbNode>().CreateDataSource("main"));

@@ -55,9 +55,10 @@ public sealed class NodeInstruments : IDisposable
     private readonly Histogram<double> _verificationDuration;
     private double _logSyncMs;
 
-    public NodeInstruments()
+    /// <param name="meters">Creates and owns the meter; null for a meter that ends with this object.</param>
+    public NodeInstruments(IMeterFactory? meters = null)
     {
-        Meter = new(MeterName);
+        Meter = meters?.Create(MeterName) ?? new(MeterName);
         _requests = Meter.CreateCounter<long>(
             "distdb.http.requests",
             "{request}",

@@ -1,3 +1,5 @@
+using System.Collections.Concurrent;
+using System.Diagnostics.Metrics;
 using DistDb.Data;
 using DistDb.Hosting;
 using DistDb.Tests.Support;
@@ -148,6 +150,34 @@ public sealed class EmbeddedNodeTests : IDisposable
             .ThrowAsync<DistDbException>("its data is no longer current")
             .WithMessage("*has failed*");
         app.Services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping.IsCancellationRequested.Should().BeFalse();
+    }
+
+    [Fact]
+    public async Task Metrics_belong_to_the_meter_factory_of_the_application()
+    {
+        using var app = await StartAsync(0, 1);
+        var factory = app.Services.GetRequiredService<IMeterFactory>();
+        var measured = new ConcurrentBag<string>();
+        using var listener = new MeterListener();
+        listener.InstrumentPublished = (instrument, _) =>
+        {
+            if (instrument.Meter.Scope == factory && instrument.Meter.Name == "DistDb")
+            {
+                listener.EnableMeasurementEvents(instrument);
+            }
+        };
+        listener.SetMeasurementEventCallback<long>((instrument, _, _, _) => measured.Add(instrument.Name));
+        listener.Start();
+
+        await using var connection = await OpenAsync(app);
+        await RunAsync(connection, "CREATE TABLE notes(id INTEGER PRIMARY KEY)");
+
+        // Exporters also collect while the application shuts down.
+        await app.StopAsync();
+        await app.Services.GetRequiredService<DistDbNode>().DisposeAsync();
+        listener.RecordObservableInstruments();
+
+        measured.Should().Contain(["distdb.log.appended.entries", "distdb.raft.term"]);
     }
 
     [Fact]
