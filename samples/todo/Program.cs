@@ -4,11 +4,12 @@ using Microsoft.EntityFrameworkCore;
 
 var id = int.Parse(args[0]);
 var builder = WebApplication.CreateBuilder();
-builder.WebHost.UseUrls($"http://localhost:{5000 + id}");
+var pages = Addresses(builder.Configuration.GetValue("TODO_PORT", 5000));
+builder.WebHost.UseUrls(pages[id]);
 builder.Services.AddDistDb(options =>
 {
     options.NodeId = id;
-    options.Nodes = ["http://localhost:7070", "http://localhost:7071", "http://localhost:7072"];
+    options.Nodes = Addresses(builder.Configuration.GetValue("TODO_NODE_PORT", 7070));
 });
 builder.Services.AddDbContext<Todos>(options => options.UseDistDb());
 
@@ -31,7 +32,7 @@ app.MapGet("/", async (Todos todos) =>
         <ul>{{string.Concat(rows)}}</ul>
         <form method="post" action="/add"><input name="text" aria-label="New item" required autofocus> <button>Add</button></form>
         <p>Served by node {{id}}. The same list:
-        <a href="http://localhost:5000">0</a> <a href="http://localhost:5001">1</a> <a href="http://localhost:5002">2</a></p>
+        <a href="{{pages[0]}}">0</a> <a href="{{pages[1]}}">1</a> <a href="{{pages[2]}}">2</a></p>
         """;
     return Results.Content(page, "text/html; charset=utf-8");
 });
@@ -47,6 +48,8 @@ app.MapPost("/done/{item:int}", async (Todos todos, int item) =>
     return Results.Redirect("/");
 });
 app.Run();
+
+static string[] Addresses(int firstPort) => [.. Enumerable.Range(firstPort, 3).Select(port => $"http://localhost:{port}")];
 
 sealed class Todos(DbContextOptions<Todos> options) : DbContext(options)
 {
