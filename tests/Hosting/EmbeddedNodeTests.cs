@@ -116,6 +116,24 @@ public sealed class EmbeddedNodeTests : IDisposable
     }
 
     [Fact]
+    public async Task The_cluster_does_not_depend_on_an_application_that_is_a_read_replica()
+    {
+        using var voter = await StartAsync(0, 1);
+        await using var connection = await OpenAsync(voter);
+        await RunAsync(connection, "CREATE TABLE notes(id INTEGER PRIMARY KEY)");
+        using (var replica = await StartAsync(1, 2, options: o => (o.Join, o.ReadReplica) = ([$"http://localhost:{_basePort}"], true)))
+        {
+            await using var there = await OpenAsync(replica);
+            await RunAsync(there, "INSERT INTO notes DEFAULT VALUES");
+            (await ReadAsync(there, "SELECT count(*) FROM notes")).Should().Be(1L);
+            await replica.StopAsync();
+        }
+
+        await RunAsync(connection, "INSERT INTO notes DEFAULT VALUES");
+        (await ReadAsync(connection, "SELECT count(*) FROM notes")).Should().Be(2L);
+    }
+
+    [Fact]
     public async Task Entity_Framework_uses_the_node_of_the_application()
     {
         using var app = await StartAsync(0, 1, services => services.AddDbContext<NotesContext>(options => options.UseDistDb()));
