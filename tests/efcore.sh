@@ -23,7 +23,10 @@ run() { # name command...
   shift
   "$@" dotnet test tests/EfCore -c Release --no-build --nologo --filter "$filter" --results-directory "$work" \
     --logger "trx;LogFileName=$name.trx" >"$work/$name.log" 2>&1 || true
-  [[ -s $work/$name.trx ]] || { tail -n 50 "$work/$name.log" >&2; exit 1; }
+  if [[ ! -s $work/$name.trx ]] || grep -q '^Test Run Aborted' "$work/$name.log"; then
+    tail -n 50 "$work/$name.log" >&2
+    exit 1
+  fi
   grep -o '<UnitTestResult [^>]*>' "$work/$name.trx" |
     sed -nE 's/.* testName="([^"]*)".* outcome="([^"]*)".*/\2 \1/p' | sort >"$work/$name"
   grep -q '^Passed' "$work/$name" || { echo "$name: no test passed." >&2; tail -n 50 "$work/$name.log" >&2; exit 1; }

@@ -7,7 +7,7 @@ using Xunit;
 
 namespace DistDb.EfCoreTests;
 
-public sealed class InterceptionFixture<TTest> : InterceptionTestBase.InterceptionFixtureBase
+public class InterceptionFixture<TTest> : InterceptionTestBase.InterceptionFixtureBase
 {
     protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
 
@@ -21,11 +21,11 @@ public sealed class InterceptionFixture<TTest> : InterceptionTestBase.Intercepti
     ) => base.InjectInterceptors(Store.AddProvider(serviceCollection), injectedInterceptors);
 }
 
-public sealed class CommandInterception(InterceptionFixture<CommandInterception> fixture)
+public class CommandInterception(InterceptionFixture<CommandInterception> fixture)
     : CommandInterceptionTestBase(fixture),
         IClassFixture<InterceptionFixture<CommandInterception>>;
 
-public sealed class ConnectionInterception(InterceptionFixture<ConnectionInterception> fixture)
+public class ConnectionInterception(InterceptionFixture<ConnectionInterception> fixture)
     : ConnectionInterceptionTestBase(fixture),
         IClassFixture<InterceptionFixture<ConnectionInterception>>
 {
@@ -35,15 +35,15 @@ public sealed class ConnectionInterception(InterceptionFixture<ConnectionInterce
         new(Store.Use(optionsBuilder, Store.Servers is null ? "Data Source=missing/folder.db" : "Database=without_servers").Options);
 }
 
-public sealed class QueryExpressionInterception(InterceptionFixture<QueryExpressionInterception> fixture)
+public class QueryExpressionInterception(InterceptionFixture<QueryExpressionInterception> fixture)
     : QueryExpressionInterceptionTestBase(fixture),
         IClassFixture<InterceptionFixture<QueryExpressionInterception>>;
 
-public sealed class SaveChangesInterception(InterceptionFixture<SaveChangesInterception> fixture)
+public class SaveChangesInterception(InterceptionFixture<SaveChangesInterception> fixture)
     : SaveChangesInterceptionTestBase(fixture),
         IClassFixture<InterceptionFixture<SaveChangesInterception>>;
 
-public sealed class TransactionInterception(InterceptionFixture<TransactionInterception> fixture)
+public class TransactionInterception(InterceptionFixture<TransactionInterception> fixture)
     : TransactionInterceptionTestBase(fixture),
         IClassFixture<InterceptionFixture<TransactionInterception>>
 {

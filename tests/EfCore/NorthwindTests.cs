@@ -117,3 +117,33 @@ public sealed class NorthwindUnmappedTypes(NorthwindFixture fixture) : SqlQueryT
 public sealed class NorthwindNoClientEval(NorthwindFixture fixture) : QueryNoClientEvalTestBase<NorthwindFixture>(fixture);
 
 public sealed class NorthwindWarnings(NorthwindFixture fixture) : WarningsTestBase<NorthwindFixture>(fixture);
+
+public sealed class MappingQuery(MappingQuery.Fixed fixture) : MappingQueryTestBase<MappingQuery.Fixed>(fixture)
+{
+    public sealed class Fixed : MappingQueryFixtureBase
+    {
+        protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
+
+        protected override string DatabaseSchema => null!;
+
+        protected override string StoreName => nameof(MappingQuery);
+
+        protected override Task SeedAsync(PoolableDbContext context)
+        {
+            context.AddRange(
+                NorthwindData.CreateCustomers().Select(c => new MappedCustomer { CustomerID = c.CustomerID, CompanyName2 = c.CompanyName })
+            );
+            context.AddRange(NorthwindData.CreateEmployees().Select(e => new MappedEmployee { EmployeeID = e.EmployeeID, City2 = e.City }));
+            context.AddRange(
+                NorthwindData.CreateOrders().Select(o => new MappedOrder { OrderID = o.OrderID, ShipVia2 = (ShipVia?)o.ShipVia })
+            );
+            return context.SaveChangesAsync();
+        }
+
+        protected override void OnModelCreating(ModelBuilder modelBuilder, DbContext context)
+        {
+            base.OnModelCreating(modelBuilder, context);
+            modelBuilder.Entity<MappedCustomer>().ToTable("Customers").Property(c => c.CompanyName2).HasColumnName("CompanyName");
+        }
+    }
+}

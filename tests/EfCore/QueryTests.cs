@@ -50,7 +50,7 @@ public sealed class NullSemantics(NullSemanticsFixture fixture) : NullSemanticsQ
         new(Store.Change(new(Fixture.CreateOptions()), options => options.WithUseRelationalNulls(useRelationalNulls)).Options);
 }
 
-public sealed class ManyToManyFixture : ManyToManyQueryRelationalFixture
+public class ManyToManyFixture : ManyToManyQueryRelationalFixture
 {
     protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
 }

@@ -1,6 +1,7 @@
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Diagnostics;
 using Microsoft.EntityFrameworkCore.Infrastructure;
+using Microsoft.EntityFrameworkCore.Metadata.Builders;
 using Microsoft.EntityFrameworkCore.Migrations;
 using Microsoft.EntityFrameworkCore.Storage;
 using Microsoft.EntityFrameworkCore.TestUtilities;
@@ -147,12 +148,12 @@ public sealed class MigrationsInfrastructure(MigrationsInfrastructure.Fixed fixt
     }
 }
 
-public sealed class GraphUpdates(GraphUpdates.Fixed fixture) : GraphUpdatesTestBase<GraphUpdates.Fixed>(fixture)
+public class GraphUpdates(GraphUpdates.Fixed fixture) : GraphUpdatesTestBase<GraphUpdates.Fixed>(fixture)
 {
     protected override void UseTransaction(DatabaseFacade facade, IDbContextTransaction transaction) =>
         facade.UseTransaction(transaction.GetDbTransaction());
 
-    public sealed class Fixed : GraphUpdatesFixtureBase
+    public class Fixed : GraphUpdatesFixtureBase
     {
         protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
 
@@ -162,11 +163,31 @@ public sealed class GraphUpdates(GraphUpdates.Fixed fixture) : GraphUpdatesTestB
         {
             base.OnModelCreating(modelBuilder, context);
             SqliteModel.GenerateOwnedKeys(modelBuilder);
+
+            // The tests expect these defaults in keys.
+            Default<SomethingOfCategoryA>("CategoryId", 1);
+            Default<SomethingOfCategoryB>("CategoryId", 2);
+            Default<CompositeKeyWith<int>>("PrimaryGroup", 1).HasSentinel(1);
+            Default<CompositeKeyWith<bool>>("PrimaryGroup", true);
+            Default<CompositeKeyWith<bool?>>("PrimaryGroup", true);
+            DefaultState<Cruiser>(new AccessState { AccessStateId = 1 });
+            DefaultState<CruiserWithSentinel>(new AccessStateWithSentinel { AccessStateWithSentinelId = 1 }).HasSentinel(667);
+
+            PropertyBuilder Default<T>(string property, object value)
+                where T : class => modelBuilder.Entity<T>().Property(property).HasDefaultValue(value);
+
+            PropertyBuilder DefaultState<T>(object state)
+                where T : class
+            {
+                modelBuilder.Entity(state.GetType()).HasData(state);
+                modelBuilder.Entity<T>().HasOne("UserState").WithMany("Users").HasForeignKey("IdUserState");
+                return Default<T>("IdUserState", 1);
+            }
         }
     }
 }
 
-public sealed class ProxyGraphUpdates(ProxyGraphUpdates.Fixed fixture) : ProxyGraphUpdatesTestBase<ProxyGraphUpdates.Fixed>(fixture)
+public class ProxyGraphUpdates(ProxyGraphUpdates.Fixed fixture) : ProxyGraphUpdatesTestBase<ProxyGraphUpdates.Fixed>(fixture)
 {
     protected override bool DoesLazyLoading => true;
 
@@ -175,7 +196,7 @@ public sealed class ProxyGraphUpdates(ProxyGraphUpdates.Fixed fixture) : ProxyGr
     protected override void UseTransaction(DatabaseFacade facade, IDbContextTransaction transaction) =>
         facade.UseTransaction(transaction.GetDbTransaction());
 
-    public sealed class Fixed : ProxyGraphUpdatesFixtureBase
+    public class Fixed : ProxyGraphUpdatesFixtureBase
     {
         protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
 
@@ -212,8 +233,7 @@ public sealed class ComplexCollectionJsonUpdate(ComplexCollectionJsonUpdate.Fixe
     }
 }
 
-public sealed class StoreValueGeneration(StoreValueGeneration.Fixed fixture)
-    : StoreValueGenerationTestBase<StoreValueGeneration.Fixed>(fixture)
+public class StoreValueGeneration(StoreValueGeneration.Fixed fixture) : StoreValueGenerationTestBase<StoreValueGeneration.Fixed>(fixture)
 {
     /// <summary>Only DistDb sends several rows in one command.</summary>
     protected override int ShouldExecuteInNumberOfCommands(
@@ -233,7 +253,7 @@ public sealed class StoreValueGeneration(StoreValueGeneration.Fixed fixture)
         secondOperationType is not null
         && (Store.Servers is null || (firstOperationType, secondOperationType) is not (EntityState.Added, EntityState.Added));
 
-    public sealed class Fixed : StoreValueGenerationFixtureBase
+    public class Fixed : StoreValueGenerationFixtureBase
     {
         protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
     }

@@ -55,12 +55,12 @@ public sealed class DataBinding(OptimisticConcurrency.Fixed fixture) : DataBindi
 
 public sealed class Serialization(OptimisticConcurrency.Fixed fixture) : SerializationTestBase<OptimisticConcurrency.Fixed>(fixture);
 
-public sealed class FieldMapping(FieldMapping.Fixed fixture) : FieldMappingTestBase<FieldMapping.Fixed>(fixture)
+public class FieldMapping(FieldMapping.Fixed fixture) : FieldMappingTestBase<FieldMapping.Fixed>(fixture)
 {
     protected override void UseTransaction(DatabaseFacade facade, IDbContextTransaction transaction) =>
         facade.UseTransaction(transaction.GetDbTransaction());
 
-    public sealed class Fixed : FieldMappingFixtureBase
+    public class Fixed : FieldMappingFixtureBase
     {
         protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
     }
@@ -100,7 +100,7 @@ public sealed class OverzealousInitialization(OverzealousInitialization.Fixed fi
     }
 }
 
-public sealed class Find(Find.Fixed fixture) : FindTestBase<Find.Fixed>(fixture)
+public class Find(Find.Fixed fixture) : FindTestBase<Find.Fixed>(fixture)
 {
     protected override TestFinder Finder { get; } = new FindViaSetFinder();
 
@@ -124,9 +124,9 @@ public sealed class LazyLoadProxy(LazyLoadProxy.Fixed fixture) : LazyLoadProxyRe
     }
 }
 
-public sealed class ManyToManyLoad(ManyToManyLoad.Fixed fixture) : ManyToManyLoadTestBase<ManyToManyLoad.Fixed>(fixture)
+public class ManyToManyLoad(ManyToManyLoad.Fixed fixture) : ManyToManyLoadTestBase<ManyToManyLoad.Fixed>(fixture)
 {
-    public sealed class Fixed : ManyToManyLoadFixtureBase
+    public class Fixed : ManyToManyLoadFixtureBase
     {
         protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
 
