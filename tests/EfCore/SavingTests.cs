@@ -30,7 +30,7 @@ public sealed class Transactions(Transactions.Fixed fixture) : TransactionTestBa
     protected override DbContext CreateContextWithConnectionString() =>
         new(
             Fixture
-                .AddOptions(Store.Use(new DbContextOptionsBuilder(), TestStore.ConnectionString))
+                .AddOptions(Store.IgnoreModelWarnings(Store.Use(new(), TestStore.ConnectionString)))
                 .UseInternalServiceProvider(Fixture.ServiceProvider)
                 .Options
         );

@@ -72,7 +72,11 @@ internal sealed class Store : RelationalTestStore
             : new DistDbConnection($"Servers={Servers};Database={name.ToLowerInvariant()}");
 
     public override DbContextOptionsBuilder AddProviderOptions(DbContextOptionsBuilder builder) =>
-        (UseConnectionString ? Use(builder, ConnectionString) : Use(builder, Connection)).ConfigureWarnings(warnings =>
+        IgnoreModelWarnings(UseConnectionString ? Use(builder, ConnectionString) : Use(builder, Connection));
+
+    /// <summary>Allows schemas and generated parts of keys, which the tests' models contain but SQLite does not support.</summary>
+    public static DbContextOptionsBuilder IgnoreModelWarnings(DbContextOptionsBuilder builder) =>
+        builder.ConfigureWarnings(warnings =>
             warnings.Ignore(SqliteEventId.CompositeKeyWithValueGeneration, SqliteEventId.SchemaConfiguredWarning)
         );
 
