@@ -58,8 +58,9 @@ if (($# == 0)); then
     done
     wait "$console" || { echo "tests/console.sh failed." >&2; status=1; }
     cat "$log.console"
+    tests/todo.sh || { echo "tests/todo.sh failed." >&2; status=1; }
   else
-    echo "Skipped tests/api.sh, clients.sh, objects.sh and console.sh, which require npm with Node.js 20 or newer."
+    echo "Skipped tests/api.sh, clients.sh, objects.sh, console.sh and todo.sh, which require npm with Node.js 20 or newer."
   fi
 fi
 

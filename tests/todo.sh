@@ -7,16 +7,15 @@ set -euo pipefail
 cd "$(dirname "$0")/console"
 
 command -v npm >/dev/null || { echo "tests/todo.sh requires npm with Node.js 20.19 or newer." >&2; exit 1; }
-need "${CHROMIUM:-chromium}=chromium"
+need_chromium
 dotnet build ../../samples/todo -c Release --nologo -v quiet
 PLAYWRIGHT_SKIP_BROWSER_DOWNLOAD=1 npm ci --silent --no-fund --no-audit
 npx tsc --project todo
 
-CHROMIUM=$(command -v "${CHROMIUM:-chromium}")
 TODO_PORT=$(free_port)
 TODO_NODE_PORT=$TODO_PORT
 while ((TODO_NODE_PORT > TODO_PORT - 3 && TODO_NODE_PORT < TODO_PORT + 3)); do
   TODO_NODE_PORT=$(free_port)
 done
-export CHROMIUM TODO_PORT TODO_NODE_PORT
+export TODO_PORT TODO_NODE_PORT
 npx playwright test --config todo "$@"
