@@ -16,6 +16,7 @@ internal static class Program
         {
             ["replay", ..] => Database.ReplayProcess.Replay(args.AsSpan(1)),
             ["compare-getters", var file, var connection] => Data.TimeZoneProcess.Compare(file, connection),
+            ["local-time"] => Database.LocalTimeTests.PrintHours(),
             ["simulate", .. var rest] => SimulateCommand.Run(rest),
             ["soak", .. var rest] => SoakCommand.Run(rest),
             ["overload", .. var rest] => OverloadCommand.Run(rest),

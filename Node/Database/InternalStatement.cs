@@ -72,7 +72,7 @@ internal sealed unsafe class InternalStatement(Connection connection, string sql
     /// <exception cref="StorageFailedException">It failed.</exception>
     public bool Step()
     {
-        var code = _sqlite.sqlite3_step(Handle);
+        var code = _sqlite.Step(Handle);
         if (code == Sqlite3.Row)
         {
             return true;

@@ -63,10 +63,7 @@ public sealed unsafe class SqliteLibrary
         _ = Api.sqlite3_config(ConfigPageCache, 0, 0, 0);
         _ = Api.sqlite3_soft_heap_limit64(HeapBytesSoftMax);
 
-        // "localtime" in SQL must mean the same on every node, so it is UTC. This replaces the function that SQLite calls for it.
-        const int TestControlLocalTime = 18;
-        const int UseOther = 2;
-        _ = Api.sqlite3_test_control(TestControlLocalTime, UseOther, &SplitTime);
+        UtcScope.Register(Api);
         Version = Sqlite3.Text(Api.sqlite3_libversion());
         CompileOptions = ReadCompileOptions();
         Fingerprint = ComputeFingerprint();
@@ -163,10 +160,6 @@ public sealed unsafe class SqliteLibrary
             return false;
         }
     }
-
-    /// <summary>Called by SQLite. Returns 0 for success.</summary>
-    [UnmanagedCallersOnly]
-    private static int SplitTime(nint time, nint parts) => LibC.SplitTime(time, parts) == 0 ? 1 : 0;
 
     private static nint Resolve(string name, Assembly assembly, DllImportSearchPath? searchPath) =>
         name == BundledName ? _bundled.Value._handle : 0;

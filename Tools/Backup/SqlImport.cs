@@ -1,5 +1,6 @@
 using System.Text;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Database.Native;
 using DistDb.Tools.Shell;
 using Microsoft.Data.Sqlite;
 using SQLitePCL;
@@ -65,6 +66,7 @@ internal static class SqlImport
 
     private static void Run(sqlite3 database, byte[] sql)
     {
+        using var utc = new UtcScope();
         var code = raw.sqlite3_prepare_v2(database, sql, out var statement);
         using (statement)
         {

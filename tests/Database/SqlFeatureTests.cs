@@ -1,5 +1,6 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Database.Native;
 using DistDb.Node.Database.Writes;
 using DistDb.Tests.Support;
 using Microsoft.Data.Sqlite;
@@ -103,6 +104,7 @@ public sealed class SqlFeatureTests : IDisposable
 
     private static List<string> InSqliteItself(SqlFeature feature)
     {
+        using var utc = new UtcScope();
         using var connection = PlainSqlite.Open(":memory:");
         PlainSqlite.Run(connection, "PRAGMA foreign_keys = ON");
         foreach (var step in feature.Steps)

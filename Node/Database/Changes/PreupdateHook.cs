@@ -57,7 +57,7 @@ internal static unsafe class PreupdateHook
     private static void Run(Sqlite3 sqlite, nint database, byte* sql)
     {
         Check(sqlite.Prepare(database, sql, -1, 0, out var statement, out _));
-        var code = sqlite.sqlite3_step(statement);
+        var code = sqlite.Step(statement);
         _ = sqlite.sqlite3_finalize(statement);
         Check(code == Sqlite3.Done ? Sqlite3.Ok : code);
     }

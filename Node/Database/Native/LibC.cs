@@ -13,6 +13,10 @@ internal static partial class LibC
     [LibraryImport("libc", EntryPoint = "gmtime_r")]
     public static partial nint SplitTime(nint time, nint parts);
 
+    /// <summary>Like <see cref="SplitTime"/>, but in the time zone of the process.</summary>
+    [LibraryImport("libc", EntryPoint = "localtime_r")]
+    public static partial nint SplitLocalTime(nint time, nint parts);
+
     [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     public static partial int Open(string path, int flags);
 

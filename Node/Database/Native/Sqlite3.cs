@@ -353,7 +353,7 @@ internal sealed unsafe class Sqlite3(nint library)
         byte**,
         int>)Export(library, nameof(sqlite3_prepare_v3));
 
-    public readonly delegate* unmanaged<nint, int> sqlite3_step = (delegate* unmanaged<nint, int>)Export(library, nameof(sqlite3_step));
+    private readonly delegate* unmanaged<nint, int> _step = (delegate* unmanaged<nint, int>)Export(library, "sqlite3_step");
 
     public readonly delegate* unmanaged<nint, int> sqlite3_reset = (delegate* unmanaged<nint, int>)Export(library, nameof(sqlite3_reset));
 
@@ -526,12 +526,21 @@ internal sealed unsafe class Sqlite3(nint library)
         }
     }
 
+    /// <summary>Executes a statement up to its next row; see <c>sqlite3_step</c>.</summary>
+    public int Step(nint statement)
+    {
+        using var utc = new UtcScope();
+        return _step(statement);
+    }
+
     /// <summary>Compiles a statement; see <c>sqlite3_prepare_v3</c>.</summary>
     public int Prepare(nint database, byte* sql, int bytes, uint flags, out nint statement, out byte* tail)
     {
         fixed (nint* prepared = &statement)
         fixed (byte** rest = &tail)
         {
+            // The query planner may evaluate constant expressions.
+            using var utc = new UtcScope();
             return sqlite3_prepare_v3(database, sql, bytes, flags, prepared, rest);
         }
     }

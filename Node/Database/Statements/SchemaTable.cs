@@ -137,7 +137,7 @@ internal static unsafe class SchemaTable
 
     private static int Step(Sqlite3.Cursor* cursor)
     {
-        var code = Target(cursor->Table->Library).sqlite3_step(cursor->Statement);
+        var code = Target(cursor->Table->Library).Step(cursor->Statement);
         cursor->IsAtEnd = code == Sqlite3.Row ? 0 : 1;
         return code is Sqlite3.Row or Sqlite3.Done ? Sqlite3.Ok : code;
     }

@@ -77,7 +77,7 @@ internal sealed unsafe class StatementRunner(Connection connection)
         try
         {
             int code;
-            while ((code = connection.Sqlite.sqlite3_step(statement.Handle)) == Sqlite3.Row)
+            while ((code = connection.Sqlite.Step(statement.Handle)) == Sqlite3.Row)
             {
                 rows ??= new(statement);
                 rows.Add();
@@ -115,7 +115,7 @@ internal sealed unsafe class StatementRunner(Connection connection)
         rows = null;
         RowCollector? collector = null;
         int code;
-        while ((code = connection.Sqlite.sqlite3_step(statement.Handle)) == Sqlite3.Row)
+        while ((code = connection.Sqlite.Step(statement.Handle)) == Sqlite3.Row)
         {
             if (collectRows)
             {
