@@ -77,6 +77,26 @@ public sealed class CommitFailureTests
     }
 
     [Fact]
+    public async Task Commit_fails_if_an_equal_transaction_has_used_its_id()
+    {
+        await using var cluster = await TestCluster.StartAsync(nodeCount: 1);
+        var node = cluster.Master;
+        await node.ExecAsync("CREATE TABLE t (a)");
+
+        foreach (var expected in (string[])["\"committed\"", "id_reused"])
+        {
+            var begun = await node.PostAsync("/transactions", "{}");
+            var commit = await node.PostAsync(
+                $"/transactions/{begun.Json.GetProperty("id").GetString()}",
+                """{"statements":[{"query":"INSERT INTO t VALUES (1)"}],"commit":true,"id":"twice"}"""
+            );
+            commit.Text.Should().Contain(expected);
+        }
+
+        (await node.StrongQueryAsync("SELECT count(*) FROM t")).Text.Should().Contain("[[1]]");
+    }
+
+    [Fact]
     public async Task Outcome_remains_unknown_if_no_node_responds()
     {
         await using var cluster = await TestCluster.StartAsync(nodeCount: 1);

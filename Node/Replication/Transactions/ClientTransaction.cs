@@ -161,7 +161,7 @@ public sealed class ClientTransaction : IDisposable
         CommitAsync(null, limit, cancellationToken);
 
     /// <summary>Commits the transaction as one log entry, or not at all.</summary>
-    /// <param name="key">Idempotency key, or null. The commit fails if another write has used it.</param>
+    /// <param name="key">Idempotency key, or null. The commit fails if another write has used it. Ignored if nothing was written.</param>
     /// <param name="limit">Maximum time.</param>
     /// <param name="cancellationToken">Cancels the wait, not the commit.</param>
     /// <returns>If <see cref="IsOver"/> is false, the transaction was not committed and stays open, because it violates a deferred foreign

@@ -468,6 +468,14 @@ internal sealed class BatchExecutor(
             // Other nodes get the results for their clients when they execute the entry.
             batch.Succeeded.Add((write, write.Command.Id.Node == self.Value ? succeeded : succeeded with { Results = [] }));
         }
+        else if (outcome is WriteOutcome.Remembered { Index: var index } && write.Command.Interactive is not null)
+        {
+            // Another transaction had the same statements. The results that this one's client has seen are not committed.
+            var detail =
+                $"The id \"{write.Command.IdempotencyKey}\" was used in entry {index}. This transaction was rolled back; "
+                + "use a new id for each commit.";
+            batch.Unlogged.Add((write, new WriteOutcome.Failed(new(FailureCode.IdReused, detail))));
+        }
         else
         {
             batch.Unlogged.Add((write, outcome));

@@ -421,11 +421,14 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, ReplicationO
     private static Failure Unknown(Pending pending) =>
         new(
             FailureCode.OutcomeUnknown,
-            pending.Command.IdempotencyKey is { } key
-                ? "The cluster did not confirm the write in time; it may or may not have been executed. Send it "
-                    + $"again with the same id, \"{key}\"; it will be executed only once."
-                : "The cluster did not confirm the write in time; it may or may not have been executed. Check the "
-                    + "data before sending it again. To retry writes safely, give them an \"id\"."
+            "The cluster did not confirm the write in time; it may or may not have been executed. "
+                + pending.Command switch
+                {
+                    { IdempotencyKey: null } => "Check the data before sending it again. To retry writes safely, give them an \"id\".",
+                    { Interactive: null, IdempotencyKey: var key } =>
+                        $"Send it again with the same id, \"{key}\"; it will be executed only once.",
+                    { IdempotencyKey: var key } => $"If another write with the id \"{key}\" fails with id_reused, it was executed.",
+                }
         );
 
     private sealed class Pending(WriteCommand command, long bytes, Deadline deadline, long resultBytesMax, ActivityContext trace)
