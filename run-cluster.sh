@@ -138,7 +138,7 @@ build() {
   echo "Building ..."
   DOTNET_NOLOGO=1 DOTNET_SYSTEM_GLOBALIZATION_INVARIANT=1 DOTNET_TieredPGO=0 DOTNET_TC_CallCountThreshold=300 \
     dotnet build "$root/DistDb.csproj" -c Release --artifacts-path "$root/artifacts/cluster" -p:RunAnalyzers=false \
-    -v minimal --nologo -tl:off | sed '/^$/,$d' || fail "the build failed."
+    -v minimal --nologo -tl:off | sed -u '/^$/,$d' || fail "the build failed."
   program=(dotnet "$root/artifacts/cluster/bin/DistDb/release/distdb.dll")
 }
 
