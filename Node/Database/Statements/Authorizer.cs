@@ -154,6 +154,12 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
             case AuthorizerAction.Delete:
                 return DecideRowWrite(action, first);
 
+            case AuthorizerAction.Function when IsReplacedInNewConstraint(second):
+                return Refuse(
+                    $"ALTER TABLE cannot add a constraint that calls {Text(second)}(): its result for the existing rows may differ "
+                        + "between replicas. Use a constraint that depends only on the row."
+                );
+
             case AuthorizerAction.Function:
                 return Is(second, "load_extension"u8) || Is(second, "fts3_tokenizer"u8)
                         ? Refuse($"{Text(second)}() is not available: it accesses the node's process.")
@@ -329,6 +335,15 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
     /// <summary>Whether this is the table with which <c>ALTER TABLE</c> checks the rows for a new constraint.</summary>
     private bool IsAlterTableCheck(ReadOnlySpan<byte> table) =>
         Is(table, "pragma_quick_check"u8) && _schemaSummary?.Operation == NameOf(AuthorizerAction.AlterTable);
+
+    /// <summary>
+    /// Whether <c>ALTER TABLE</c> calls a function that writers replace. To check the rows for a new constraint, SQLite uses its built-in
+    /// functions even if they were replaced (findings/sqlite-add-check-ignores-overrides.sh).
+    /// </summary>
+    private bool IsReplacedInNewConstraint(ReadOnlySpan<byte> function) =>
+        _preparing
+        && _schemaSummary?.Operation == NameOf(AuthorizerAction.AlterTable)
+        && (Is(function, "random"u8) || Is(function, "randomblob"u8) || OwnStateFunctions.Contains(Text(function)));
 
     private static string NameOf(AuthorizerAction action) =>
         action switch

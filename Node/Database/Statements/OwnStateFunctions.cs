@@ -10,16 +10,27 @@ namespace DistDb.Node.Database.Statements;
 /// </summary>
 internal static unsafe class OwnStateFunctions
 {
+    private static readonly Dictionary<string, int> _argumentCounts = new(StringComparer.OrdinalIgnoreCase)
+    {
+        ["total_changes"] = 0,
+        ["sqlite_version"] = 0,
+        ["sqlite_source_id"] = 0,
+        ["fts5_source_id"] = 0,
+        ["sqlite_compileoption_get"] = 1,
+        ["sqlite_compileoption_used"] = 1,
+        ["sqlite_offset"] = 1,
+    };
+
+    /// <summary>Whether a function is one of them.</summary>
+    public static bool Contains(string name) => _argumentCounts.ContainsKey(name);
+
     /// <summary>Registers the functions. The context is a handle to the <see cref="Connection"/>.</summary>
     public static void Register(Sqlite3 sqlite, nint database, nint connection)
     {
-        Register(sqlite, database, connection, "total_changes"u8, arguments: 0);
-        Register(sqlite, database, connection, "sqlite_version"u8, arguments: 0);
-        Register(sqlite, database, connection, "sqlite_source_id"u8, arguments: 0);
-        Register(sqlite, database, connection, "fts5_source_id"u8, arguments: 0);
-        Register(sqlite, database, connection, "sqlite_compileoption_get"u8, arguments: 1);
-        Register(sqlite, database, connection, "sqlite_compileoption_used"u8, arguments: 1);
-        Register(sqlite, database, connection, "sqlite_offset"u8, arguments: 1);
+        foreach (var (name, arguments) in _argumentCounts)
+        {
+            SqlFunction.Register(sqlite, database, Encoding.UTF8.GetBytes(name + "\0"), arguments, SqlFunction.Flags, connection, Refuse);
+        }
 
         // Since 3.47. Its result begins with random bytes that each connection chooses when it is opened.
         SqlFunction.Register(sqlite, database, "fts5_locale"u8, arguments: 2, SqlFunction.Flags, connection, RefuseLocale);
@@ -34,9 +45,6 @@ internal static unsafe class OwnStateFunctions
             SqlFunction.Register(sqlite, database, text, arguments, SqlFunction.Flags, connection, RefuseUnstable);
         }
     }
-
-    private static void Register(Sqlite3 sqlite, nint database, nint connection, ReadOnlySpan<byte> name, int arguments) =>
-        SqlFunction.Register(sqlite, database, name, arguments, SqlFunction.Flags, connection, Refuse);
 
     private static void Refuse(Sqlite3 sqlite, nint context, int count, nint* arguments)
     {
