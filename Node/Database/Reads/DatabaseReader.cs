@@ -43,6 +43,13 @@ internal sealed class DatabaseReader : IDisposable
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
     public ReadOutcome Begin(Statement statement, ReadLimits limits, TimeSpan left, CancellationToken cancellationToken)
     {
+        if (MayCheckIntegrity(statement.Sql))
+        {
+            // FTS5 would report damage because of its own outdated cache (findings/sqlite-fts5-check-reports-false-damage.sh).
+            _statements.Clear();
+            _connection.ForgetSchema();
+        }
+
         if (!_statements.TryGet(statement.Sql, out var prepared, out var failure))
         {
             return new ReadOutcome.Failed(failure);
@@ -174,6 +181,13 @@ internal sealed class DatabaseReader : IDisposable
         _statements.Dispose();
         _connection.Dispose();
     }
+
+    private static bool MayCheckIntegrity(string sql) =>
+        sql.Contains("pragma", StringComparison.OrdinalIgnoreCase)
+        && (
+            sql.Contains("integrity_check", StringComparison.OrdinalIgnoreCase)
+            || sql.Contains("quick_check", StringComparison.OrdinalIgnoreCase)
+        );
 
     private ReadOutcome BeginRead(PreparedStatement statement, StatementParameters parameters, ReadLimits limits)
     {
