@@ -225,6 +225,22 @@ public sealed class ImportedFileTests : IDisposable
         BackupFile.Describe(File).Should().BeNull();
     }
 
+    [Theory]
+    [InlineData("PRAGMA ignore_check_constraints = ON; CREATE TABLE t(a CHECK (a > 1)); INSERT INTO t VALUES (1)")]
+    [InlineData(
+        "CREATE TABLE t(a); CREATE UNIQUE INDEX i ON t(round(a, 2)); INSERT INTO t VALUES (1), (1.01); "
+            + "PRAGMA writable_schema = ON; UPDATE sqlite_master SET sql = replace(sql, '2', '1')"
+    )]
+    public void Violated_constraints_are_not_reported_as_damage(string sql)
+    {
+        Make(sql);
+
+        var failure = Prepare()!;
+
+        failure.Code.Should().Be(FailureCode.Constraint);
+        failure.Detail.Should().NotContainAny("damage", "internal");
+    }
+
     private Failure? Prepare() => ImportedFile.Prepare(File, foreignKeys: true, SqliteExtensions.None, default);
 
     private void Make(string sql)

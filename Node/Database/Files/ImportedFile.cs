@@ -159,9 +159,16 @@ internal static class ImportedFile
     }
 
     private static Failure? RefusalOfDamage(SqliteConnection connection, bool checksIndexEntries) =>
-        PlainSqlite.FindDamage(connection, ProblemsTold, checksIndexEntries) is { Count: > 0 } problems
-            ? Refuse(FailureCode.BadRequest, $"SQLite found damage in the file: {string.Join("; ", problems)}.")
-            : null;
+        PlainSqlite.FindDamage(connection, ProblemsTold, checksIndexEntries) switch
+        {
+            [] => null,
+            var problems when problems.All(p => p.StartsWith("CHECK constraint failed", StringComparison.Ordinal)) => Refuse(
+                FailureCode.Constraint,
+                $"Rows violate a constraint with SQLite {SqliteLibrary.Bundled.Version}: {string.Join("; ", problems.Distinct())}. "
+                    + "Other versions may compute other values; correct the rows or the constraint."
+            ),
+            var problems => Refuse(FailureCode.BadRequest, $"SQLite found damage in the file: {string.Join("; ", problems)}."),
+        };
 
     /// <summary>
     /// Recomputes indexes on expressions and stored generated columns, because the file may be from another version of SQLite with other
@@ -170,6 +177,7 @@ internal static class ImportedFile
     private static Failure? Recompute(string path, SqliteExtensions extensions)
     {
         using var connection = Connection.OpenWriter(path, foreignKeys: false, extensions: extensions);
+        connection.OwnSchema = [];
         connection.RunInternal("BEGIN");
         var (_, conflicts) = ComputedContent.Recompute(connection);
         if (conflicts.Count > 0)
