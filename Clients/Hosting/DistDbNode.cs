@@ -24,16 +24,20 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable
     private readonly IOptions<DistDbOptions> _options;
     private readonly ILoggerFactory _loggers;
     private readonly IMeterFactory _meters;
+    private readonly Lazy<Task> _start;
     private WebApplication? _app;
+    private volatile bool _isStopped;
+    private IHostApplicationLifetime? _lifetime;
     private Task _shutdown = Task.CompletedTask;
     private volatile HttpMessageInvoker? _invoker;
 
-    /// <summary>Creates the node. It is started with the application.</summary>
+    /// <summary>Creates the node. It is started with the application, or by an earlier request, such as a migration.</summary>
     public DistDbNode(IOptions<DistDbOptions> options, ILoggerFactory loggers, IMeterFactory meters)
     {
         _options = options;
         _loggers = loggers;
         _meters = meters;
+        _start = new(() => _isStopped ? Task.CompletedTask : StartOnceAsync());
     }
 
     /// <summary>Whether the node can serve requests.</summary>
@@ -46,11 +50,40 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable
 
     /// <summary>The node; null before its start, and from the moment when it stops or fails: its data is no longer current then.</summary>
     private ClusterNode? Running =>
-        _app is { Lifetime.ApplicationStopping.IsCancellationRequested: false } && Cluster is { HasFailed: false } node ? node : null;
+        _lifetime is { ApplicationStopping.IsCancellationRequested: false } && Cluster is { HasFailed: false } node ? node : null;
 
     /// <inheritdoc/>
     /// <exception cref="ArgumentException">An option is invalid.</exception>
-    public async Task StartAsync(CancellationToken cancellationToken)
+    public Task StartAsync(CancellationToken cancellationToken) => _start.Value.WaitAsync(cancellationToken);
+
+    /// <inheritdoc/>
+    public async Task StopAsync(CancellationToken cancellationToken)
+    {
+        _isStopped = true;
+
+        // The caller of a start receives its error.
+        await StartAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        _lifetime?.StopApplication();
+        await _shutdown.WaitAsync(cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync()
+    {
+        // A host that was never started does not stop its services.
+        await StopAsync(CancellationToken.None).ConfigureAwait(false);
+        if (_app is not null)
+        {
+            await _app.DisposeAsync().ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Creates a source of connections to one of the node's databases. They use no network.</summary>
+    /// <param name="database">The name of the database.</param>
+    public DistDbDataSource CreateDataSource(string database) =>
+        new(new() { Servers = $"http://{Sender.Host}", Database = database }, new Sender(this), new LocalNode(() => Running));
+
+    private async Task StartOnceAsync()
     {
         SqliteLibrary.Initialize();
         var settings = SettingsFactory.Create(_options.Value);
@@ -70,10 +103,11 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable
                 new TestServer(provider)
             ));
         });
+        _lifetime = _app.Lifetime;
         NodeHost.SetFilesAside(settings, _loggers.CreateLogger<DistDbNode>());
         Cluster = _app.Services.GetRequiredService<ClusterNode>();
         NodeHost.RequireNoVote(settings, Cluster);
-        await _app.StartAsync(cancellationToken).ConfigureAwait(false);
+        await _app.StartAsync().ConfigureAwait(false);
 
         // The application's exporters need the gauges without a request to /metrics, which otherwise creates them.
         _ = _app.Services.GetRequiredService<NodeGauges>();
@@ -82,27 +116,6 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable
         _shutdown = _app.WaitForShutdownAsync(CancellationToken.None);
         _invoker = new(((InProcessServer)_app.Services.GetRequiredService<IServer>()).CreateHandler());
     }
-
-    /// <inheritdoc/>
-    public Task StopAsync(CancellationToken cancellationToken)
-    {
-        _app?.Lifetime.StopApplication();
-        return _shutdown.WaitAsync(cancellationToken);
-    }
-
-    /// <inheritdoc/>
-    public async ValueTask DisposeAsync()
-    {
-        if (_app is not null)
-        {
-            await _app.DisposeAsync().ConfigureAwait(false);
-        }
-    }
-
-    /// <summary>Creates a source of connections to one of the node's databases. They use no network.</summary>
-    /// <param name="database">The name of the database.</param>
-    public DistDbDataSource CreateDataSource(string database) =>
-        new(new() { Servers = $"http://{Sender.Host}", Database = database }, new Sender(this), new LocalNode(() => Running));
 
     /// <summary>Sends requests to the node in this process without a network, and to others if the node names them.</summary>
     private sealed class Sender(DistDbNode node) : HttpMessageHandler
@@ -113,11 +126,17 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable
         private static readonly HttpMessageInvoker _network = new(new SocketsHttpHandler { UseProxy = false, UseCookies = false });
 
         protected override Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken) =>
-            request.RequestUri!.Host != Host ? _network.SendAsync(request, cancellationToken)
-            : node.Running is not null && node._invoker is { } local ? local.SendAsync(request, cancellationToken)
-            : throw new HttpRequestException(
-                HttpRequestError.ConnectionError,
-                node.HasFailed ? "the node in this application has failed; see the log" : "the node in this application is not running"
-            );
+            request.RequestUri!.Host == Host ? SendLocalAsync(request, cancellationToken) : _network.SendAsync(request, cancellationToken);
+
+        private async Task<HttpResponseMessage> SendLocalAsync(HttpRequestMessage request, CancellationToken cancellationToken)
+        {
+            await node.StartAsync(cancellationToken).ConfigureAwait(false);
+            return node.Running is not null && node._invoker is { } local
+                ? await local.SendAsync(request, cancellationToken).ConfigureAwait(false)
+                : throw new HttpRequestException(
+                    HttpRequestError.ConnectionError,
+                    node.HasFailed ? "the node in this application has failed; see the log" : "the node in this application is not running"
+                );
+        }
     }
 }

@@ -21,8 +21,13 @@ public static class DistDbServiceCollectionExtensions
     public static IServiceCollection AddDistDb(this IServiceCollection services, Action<DistDbOptions>? configure = null)
     {
         services.Configure(configure ?? (_ => { }));
+        if (services.Any(service => service.ServiceType == typeof(DistDbNode)))
+        {
+            return services;
+        }
+
         services.AddMetrics();
-        services.TryAddSingleton<DistDbNode>();
+        services.AddSingleton<DistDbNode>();
         services.AddHostedService(provider => provider.GetRequiredService<DistDbNode>());
         services.TryAddSingleton(provider => provider.GetRequiredService<DistDbNode>().CreateDataSource("main"));
         services.TryAddSingleton<DbDataSource>(provider => provider.GetRequiredService<DistDbDataSource>());

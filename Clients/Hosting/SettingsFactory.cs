@@ -17,6 +17,8 @@ internal static class SettingsFactory
     /// <exception cref="ArgumentException">An option is invalid.</exception>
     public static NodeSettings Create(DistDbOptions options)
     {
+        RequireTimeout(options.RequestTimeout, nameof(options.RequestTimeout));
+        RequireTimeout(options.TransactionTimeout, nameof(options.TransactionTimeout));
         IList<string> nodes = options.Nodes.Count > 0 ? options.Nodes : [DefaultAddress];
         if (nodes.Count > NodeLocation.NodeCountMax + 1)
         {
@@ -96,6 +98,14 @@ internal static class SettingsFactory
             LogFormat = LogFormat.Text,
             LogLevel = LogLevel.Trace,
         };
+    }
+
+    private static void RequireTimeout(TimeSpan timeout, string option)
+    {
+        if (timeout < TimeSpan.FromMilliseconds(1) || timeout > TimeSpan.FromDays(1))
+        {
+            throw new ArgumentException($"{option} is {timeout}; it must be from a millisecond to a day.");
+        }
     }
 
     private static Uri ParseAddress(string text, string option) =>

@@ -167,7 +167,7 @@ public sealed class ClusterNode : BackgroundService
     public StorageView Storage => _replica.Files.Measure(_replica.Log, _replica.Databases);
 
     /// <inheritdoc cref="NodeReadiness.IsReady"/>
-    public bool IsReady => _readiness.IsReady;
+    public bool IsReady => !HasFailed && _readiness.IsReady;
 
     /// <inheritdoc cref="NodeReadiness.IsUpToDate"/>
     internal bool IsUpToDate => _readiness.IsUpToDate;

@@ -203,6 +203,33 @@ public sealed class EmbeddedNodeTests : IDisposable
     {
         var start = () => StartAsync(1, 1);
         await start.Should().ThrowAsync<ArgumentException>().WithMessage("NodeId is 1, but Nodes contains 1 addresses.*");
+        start = () => StartAsync(0, 1, options: o => o.RequestTimeout = Timeout.InfiniteTimeSpan);
+        await start.Should().ThrowAsync<ArgumentException>().WithMessage("RequestTimeout is *");
+    }
+
+    [Fact]
+    public async Task The_database_can_be_used_before_the_application_starts()
+    {
+        using (var migrator = Build(0, 1, services => services.AddDbContext<NotesContext>(o => o.UseDistDb())))
+        {
+            using var scope = migrator.Services.CreateScope();
+            scope.ServiceProvider.GetRequiredService<NotesContext>().Database.EnsureCreated().Should().BeTrue();
+        }
+
+        using var app = Build(0, 1);
+        await using var connection = await OpenAsync(app);
+        await RunAsync(connection, "INSERT INTO notes(text) VALUES ('early')");
+        await app.StartAsync();
+
+        (await ReadAsync(connection, "SELECT text FROM notes")).Should().Be("early");
+    }
+
+    [Fact]
+    public async Task The_node_can_be_added_twice()
+    {
+        using var app = await StartAsync(0, 1, services => services.AddDistDb());
+
+        (await app.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync()).Entries.Keys.Should().Equal("distdb");
     }
 
     private static async Task<DistDbConnection> OpenAsync(IHost app) =>
@@ -229,6 +256,13 @@ public sealed class EmbeddedNodeTests : IDisposable
         Action<DistDbOptions>? options = null
     )
     {
+        var app = Build(id, count, services, options);
+        await app.StartAsync();
+        return app;
+    }
+
+    private IHost Build(int id, int count, Action<IServiceCollection>? services = null, Action<DistDbOptions>? options = null)
+    {
         var builder = Host.CreateEmptyApplicationBuilder(new());
         builder.Services.AddDistDb(o =>
         {
@@ -238,9 +272,7 @@ public sealed class EmbeddedNodeTests : IDisposable
             options?.Invoke(o);
         });
         services?.Invoke(builder.Services);
-        var app = builder.Build();
-        await app.StartAsync();
-        return app;
+        return builder.Build();
     }
 
     private sealed class NotesContext(DbContextOptions<NotesContext> options) : DbContext(options)
