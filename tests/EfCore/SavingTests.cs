@@ -157,7 +157,8 @@ public class GraphUpdates(GraphUpdates.Fixed fixture) : GraphUpdatesTestBase<Gra
     {
         protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
 
-        protected override string StoreName => nameof(GraphUpdates);
+        /// <summary>Subclasses create this fixture too, and each instance needs rows with its own key.</summary>
+        protected override string StoreName => $"{nameof(GraphUpdates)}{RootAK:N}";
 
         protected override void OnModelCreating(ModelBuilder modelBuilder, DbContext context)
         {
@@ -200,7 +201,8 @@ public class ProxyGraphUpdates(ProxyGraphUpdates.Fixed fixture) : ProxyGraphUpda
     {
         protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;
 
-        protected override string StoreName => nameof(ProxyGraphUpdates);
+        /// <summary>Subclasses create this fixture too, and each instance needs rows with its own key.</summary>
+        protected override string StoreName => $"{nameof(ProxyGraphUpdates)}{RootAK:N}";
 
         public override DbContextOptionsBuilder AddOptions(DbContextOptionsBuilder builder) =>
             base.AddOptions(builder).UseLazyLoadingProxies();
