@@ -1,3 +1,4 @@
+using DistDb.Node.Commands;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Writes;
@@ -210,17 +211,23 @@ public sealed class DiskFaultTests
     {
         await using var cluster = await StartWithUnreadTableAsync();
         using var fault = DiskFault.Arm(cluster.FolderOf(0).DatabasePath("main"), FaultyCall.Read, SqliteErrors.Corrupt);
+
+        // If a write were part of the copy that repairs node 0, that node could not know its outcome.
+        var sentAgain = cluster.Network.Hold(m => m.From == 0 && m.Message is ForwardedWrite);
         Task<WriteResult>[] writes =
         [
             cluster.WriteAsync(0, "during", "INSERT INTO w(token, k) SELECT ?, count(*) FROM w NOT INDEXED"),
             cluster.InsertAsync(0, "after"),
         ];
+        if (writes[1].IsCompleted)
+        {
+            // On a busy machine, the repair can begin before the second write arrives.
+            (await writes[1]).Should().BeOfType<WriteResult.NotDone>().Which.Failure.Code.Should().Be(FailureCode.Repairing);
+            writes = writes[..1];
+        }
 
         await cluster.UntilAsync(() => fault.Count > 0, "the damage is found");
         var isolated = cluster.Network.Drop(m => m.From == 0 || m.To == 0);
-
-        // If a write were part of the copy that repairs node 0, that node could not know its outcome.
-        var sentAgain = cluster.Network.Hold(m => m.From == 0 && m.Message is ForwardedWrite);
         await cluster.ElectAsync(1, 2);
         await InsertAsync(cluster, 1, "meanwhile", 1);
         var index = cluster[1].AppliedIndex;
