@@ -21,6 +21,7 @@ public sealed class ExtensionTests : IAsyncLifetime
         await using var cluster = await TestCluster.StartAsync(nodeCount: 1, "--extensions", _folder.FullName);
         (await cluster.Master.ExecAsync("CREATE TABLE t (a DEFAULT (steady()), b)")).Status.Should().Be(200);
         (await cluster[1].ExecAsync("INSERT INTO t (b) VALUES (steady() + 1)")).Status.Should().Be(200);
+        await cluster.ConvergeAsync();
         (await cluster.Master.QueryAsync("SELECT a, b, steady(), moody() FROM t")).Rows.Should().Be("[[42,43,42,42]]");
 
         (await cluster.Master.ExecAsync("CREATE TRIGGER tr AFTER UPDATE ON t BEGIN INSERT INTO t VALUES (moody(), 0); END"))
