@@ -101,9 +101,10 @@ internal static class BackupEndpoints
 
             var foreignKeys = wanted ?? BackupFile.Describe(path)?.ForeignKeys ?? true;
             var hasForeignKeys = node.Databases.Contains(name.Value) ? node.HasForeignKeys(name.Value) : foreignKeys;
+            List<string> warnings = [];
             if (
                 await Task.Run(
-                        () => ImportedFile.Prepare(path, hasForeignKeys, node.Extensions, context.RequestAborted),
+                        () => ImportedFile.Prepare(path, hasForeignKeys, node.Extensions, warnings, context.RequestAborted),
                         context.RequestAborted
                     )
                     .ConfigureAwait(false) is
@@ -137,7 +138,8 @@ internal static class BackupEndpoints
                             bytes,
                             index.Value,
                             node.Id.Value,
-                            Stopwatch.GetElapsedTime(started).TotalMilliseconds
+                            Stopwatch.GetElapsedTime(started).TotalMilliseconds,
+                            warnings
                         ),
                         ApiJsonContext.Default.RestoreAnswer
                     );
@@ -282,4 +284,12 @@ internal static class BackupEndpoints
 /// <param name="Index">The log index of the change.</param>
 /// <param name="Node">The node that responds.</param>
 /// <param name="ElapsedMs">The duration of the request in milliseconds.</param>
-public sealed record RestoreAnswer(string Database, long Bytes, long Index, int Node, double ElapsedMs);
+/// <param name="Warnings">Objects that need attention, such as views that do not compile; null in responses of older nodes.</param>
+public sealed record RestoreAnswer(
+    string Database,
+    long Bytes,
+    long Index,
+    int Node,
+    double ElapsedMs,
+    IReadOnlyList<string>? Warnings = null
+);

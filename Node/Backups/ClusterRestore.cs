@@ -98,14 +98,18 @@ internal sealed partial class ClusterRestore(
         var backups = Directory.GetFiles(folder, "*.db").Order(StringComparer.Ordinal).Select(Describe).ToList();
         foreach (var name in backups.Select(b => b.Database))
         {
+            List<string> warnings = [];
+
             // Foreign keys are not checked: the old cluster may have accepted violations during a migration.
             if (
-                ImportedFile.Prepare(DatabaseFile.PathIn(folder, name), foreignKeys: false, node.Extensions, cancellationToken) is
+                ImportedFile.Prepare(DatabaseFile.PathIn(folder, name), foreignKeys: false, node.Extensions, warnings, cancellationToken) is
                 { } refusal
             )
             {
                 return $"Database \"{name}\": {refusal.Detail}";
             }
+
+            warnings.ForEach(warning => LogWarning(name, warning));
         }
 
         if (await node.Transfers.LoadClusterAsync(backups, folder, cancellationToken).ConfigureAwait(false) is { } failure)
@@ -190,4 +194,7 @@ internal sealed partial class ClusterRestore(
 
     [LoggerMessage(EventId = 813, Level = LogLevel.Information, Message = "The cluster has started; --restore-from has no further effect.")]
     private partial void LogNotNew();
+
+    [LoggerMessage(EventId = 814, Level = LogLevel.Warning, Message = "Check the schema of the restored database {Database}. {Warning}")]
+    private partial void LogWarning(string database, string warning);
 }

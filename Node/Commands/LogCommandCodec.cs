@@ -39,6 +39,7 @@ namespace DistDb.Node.Commands;
 ///            11 set which nodes accept schema changes: SchemaPolicy: byte
 ///            12 save query: database: text, name: text, sql: text
 ///            13 delete saved query: database: text, name: text
+///            14 like 10, and rebuild full-text indexes
 /// optional   has value: bool, [text]
 /// statement  sql: text, form: byte (0 positional, 1 named), count, count x ([name: text] value)
 /// value      kind: byte (SqlValueKind), then signed | 8 bytes | text | bytes
@@ -69,10 +70,11 @@ public static class LogCommandCodec
     private const byte OperationRecordReads = 7;
     private const byte OperationCreateDatabaseWithoutForeignKeys = 8;
     private const byte OperationLoadDatabase = 9;
-    private const byte OperationUseSqlite = 10;
+    private const byte OperationUseSqliteWithoutFullText = 10;
     private const byte OperationSetSchemaPolicy = 11;
     private const byte OperationSaveQuery = 12;
     private const byte OperationDeleteQuery = 13;
+    private const byte OperationUseSqlite = 14;
     private const byte FormPositional = 0;
     private const byte FormNamed = 1;
 
@@ -343,7 +345,7 @@ public static class LogCommandCodec
                 WriteToken(writer, create);
                 break;
             case UseSqliteOperation use:
-                writer.WriteByte(OperationUseSqlite);
+                writer.WriteByte(use.RebuildsFullText ? OperationUseSqlite : OperationUseSqliteWithoutFullText);
                 writer.WriteText(use.Fingerprint);
                 writer.WriteText(use.Version);
                 break;
@@ -390,6 +392,7 @@ public static class LogCommandCodec
             OperationCreateToken => ReadToken(ref reader),
             OperationRevokeToken => new RevokeTokenOperation(reader.ReadText()),
             OperationRecordReads => ReadRecordedReads(ref reader),
+            OperationUseSqliteWithoutFullText => new UseSqliteOperation(reader.ReadText(), reader.ReadText(), RebuildsFullText: false),
             OperationUseSqlite => new UseSqliteOperation(reader.ReadText(), reader.ReadText()),
             OperationSaveQuery => new SaveQueryOperation(new(reader.ReadText(), reader.ReadText(), reader.ReadText())),
             OperationDeleteQuery => new DeleteQueryOperation(reader.ReadText(), reader.ReadText()),

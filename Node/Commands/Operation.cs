@@ -61,7 +61,11 @@ public sealed record LoadDatabaseOperation(string Name, string Staging, long Byt
 /// </summary>
 /// <param name="Fingerprint">The library's fingerprint.</param>
 /// <param name="Version">Its version, for messages.</param>
-public sealed record UseSqliteOperation(string Fingerprint, string Version) : Operation;
+/// <param name="RebuildsFullText">Whether full-text indexes are recomputed too; false in entries of older nodes.</param>
+public sealed record UseSqliteOperation(string Fingerprint, string Version, bool RebuildsFullText = true) : Operation
+{
+    public override int Protocol => RebuildsFullText ? ProtocolVersion.FullTextRebuild : base.Protocol;
+}
 
 /// <summary>Creates a token for clients. Only its hash is stored; its owner alone knows the token.</summary>
 /// <param name="Name">Its name, of 1 to 64 characters.</param>

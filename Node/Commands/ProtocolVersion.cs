@@ -12,9 +12,12 @@ public static class ProtocolVersion
     /// <summary>Added the messages with which read replicas fetch entries from another node.</summary>
     public const int Upstreams = 11;
 
+    /// <summary>Added the rebuild of full-text indexes to the entry that changes SQLite.</summary>
+    public const int FullTextRebuild = 12;
+
     /// <summary>The oldest version that this node can work with.</summary>
     public const int Oldest = 10;
 
     /// <summary>The version of this node.</summary>
-    public const int Current = 11;
+    public const int Current = 12;
 }

@@ -76,6 +76,60 @@ internal sealed class SqlTokens
         return taken;
     }
 
+    /// <summary>Skips all tokens up to and including this unquoted word; false if the text ends first.</summary>
+    public bool SkipPast(string word)
+    {
+        while (!AtEnd && !IsKeyword(word))
+        {
+            Advance();
+        }
+
+        return TakeKeyword(word);
+    }
+
+    /// <summary>Skips to the next opening parenthesis, and reads the comma-separated list in it.</summary>
+    /// <returns>The text of each item; empty if there is no list.</returns>
+    public List<string> TakeList()
+    {
+        while (!AtEnd && !TakeSymbol('('))
+        {
+            Advance();
+        }
+
+        List<string> items = [];
+        var start = CurrentRange.Start.Value;
+        for (var depth = 1; depth > 0 && !AtEnd; )
+        {
+            var end = PreviousEnd;
+            var symbol = Take() is (SqlTokenKind.Symbol, var text) ? text : null;
+            depth += symbol switch
+            {
+                "(" => 1,
+                ")" => -1,
+                _ => 0,
+            };
+            if (depth == 0 || (depth == 1 && symbol == ","))
+            {
+                items.Add(_sql[start..Math.Max(start, end)]);
+                start = CurrentRange.Start.Value;
+            }
+        }
+
+        return items;
+    }
+
+    /// <summary>Reads all remaining tokens, and returns their text without a trailing comment.</summary>
+    public string TakeRest()
+    {
+        var start = CurrentRange.Start.Value;
+        while (!AtEnd)
+        {
+            Advance();
+        }
+
+        return _sql[start..Math.Max(start, PreviousEnd)];
+    }
+
     private bool Advance()
     {
         PreviousEnd = CurrentRange.End.Value;

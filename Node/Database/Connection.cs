@@ -298,6 +298,46 @@ internal sealed unsafe class Connection : IDisposable
         statement.Run();
     }
 
+    /// <summary>Runs an internal query once, and returns its first column.</summary>
+    /// <exception cref="StorageFailedException">It failed.</exception>
+    public List<string> ReadTexts(string sql, params ReadOnlySpan<string> parameters)
+    {
+        using var query = CreateInternal(sql);
+        for (var i = 0; i < parameters.Length; i++)
+        {
+            query.Bind(i + 1, parameters[i]);
+        }
+
+        List<string> texts = [];
+        while (query.Step())
+        {
+            texts.Add(query.Text(0));
+        }
+
+        return texts;
+    }
+
+    /// <summary>Runs internal statements that the user's schema or data can make fail. If one does, all are undone.</summary>
+    /// <returns>SQLite's error message, or null.</returns>
+    /// <exception cref="StorageFailedException">The storage failed.</exception>
+    public string? Attempt(Action run)
+    {
+        string? error = null;
+        RunInternal("SAVEPOINT attempt");
+        try
+        {
+            run();
+        }
+        catch (StorageFailedException e) when (e.IsInternalError)
+        {
+            error = e.Reason;
+            RunInternal("ROLLBACK TO attempt");
+        }
+
+        RunInternal("RELEASE attempt");
+        return error;
+    }
+
     /// <summary>Copies committed pages from the write-ahead log into the database file, and syncs it.</summary>
     /// <returns>False if readers prevented a complete copy, or another program is doing the same.</returns>
     /// <exception cref="StorageFailedException">It failed.</exception>

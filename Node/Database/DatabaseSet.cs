@@ -3,6 +3,7 @@ using DistDb.Node.Commands;
 using DistDb.Node.Database.Changes;
 using DistDb.Node.Database.Comparison;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Database.Recomputing;
 using DistDb.Node.Database.Writes;
 
 namespace DistDb.Node.Database;
@@ -58,8 +59,8 @@ public sealed class DatabaseSet : IDisposable
     /// <inheritdoc cref="DatabaseOptions.Extensions"/>
     public SqliteExtensions Extensions => _databases.Options.Extensions;
 
-    /// <summary>Raised after a change of the library, with the unique indexes in which two rows now have the same value.</summary>
-    internal event Action<SqliteLibrary, IReadOnlyList<string>>? LibraryChanged;
+    /// <summary>Raised after a change of the library, with the problems that it caused.</summary>
+    internal event Action<SqliteLibrary, RecomputeReport>? LibraryChanged;
 
     /// <summary>Notifies clients that follow changes. Thread safe.</summary>
     internal ChangeNotifier ChangeNotifier { get; } = new();
@@ -539,15 +540,15 @@ public sealed class DatabaseSet : IDisposable
     private void ChangeLibrary(UseSqliteOperation operation, EntryContext entry, WriteCommand command, WriteBatch? batch)
     {
         var library = _sqlite.Find(operation, entry.Index);
-        IReadOnlyList<string> conflicts = [];
+        RecomputeReport report = new();
         RunWhileClosed(() =>
         {
             _snapshots.Close();
-            conflicts = _sqlite.Change(library, entry, command, batch);
+            report = _sqlite.Change(library, entry, command, batch);
             Open(entry.Index);
         });
         ChangeNotifier.NotifyAll();
-        LibraryChanged?.Invoke(library, conflicts);
+        LibraryChanged?.Invoke(library, report);
     }
 
     private void RunWhileClosed(Action action) =>

@@ -1,4 +1,5 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Database.Recomputing;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
 
@@ -59,11 +60,10 @@ internal sealed class SqliteSelector(DatabaseCache databases, DatabaseList list)
     /// <param name="entry">The entry.</param>
     /// <param name="command">Its operation.</param>
     /// <param name="batch">Its writes, for the query history; null if they are not recorded.</param>
-    /// <returns>The unique indexes in which two rows now have the same value.</returns>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public IReadOnlyList<string> Change(SqliteLibrary library, EntryContext entry, WriteCommand command, WriteBatch? batch)
+    public RecomputeReport Change(SqliteLibrary library, EntryContext entry, WriteCommand command, WriteBatch? batch)
     {
-        List<string> conflicts = [];
+        RecomputeReport report = new();
         databases.UseLibrary(library);
         foreach (var name in list.Names.Where(n => n != _mainName))
         {
@@ -77,7 +77,7 @@ internal sealed class SqliteSelector(DatabaseCache databases, DatabaseList list)
         }
 
         Recompute(_mainName, writer => writer.ReplayOverruling(new(command, default), ordinal: 0, collectRows: false));
-        return conflicts;
+        return report;
 
         void Recompute(string name, Action<DatabaseWriter> write)
         {
@@ -87,7 +87,7 @@ internal sealed class SqliteSelector(DatabaseCache databases, DatabaseList list)
             {
                 writer.Begin(entry);
                 write(writer);
-                conflicts.AddRange(writer.Recompute().Select(c => $"{c[..^1]}, in the database \"{name}\"."));
+                report.Add(name, writer.Recompute((UseSqliteOperation)command.Operation!));
                 writer.Commit();
             }
         }

@@ -1,5 +1,6 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
+using DistDb.Node.Database.Recomputing;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
@@ -66,13 +67,11 @@ internal sealed partial class SqliteUpgrade(
     }
 
     /// <summary>The cluster has changed to another SQLite.</summary>
-    public void Changed(SqliteLibrary library, IReadOnlyList<string> conflicts)
+    public void Changed(SqliteLibrary library, RecomputeReport report)
     {
         LogSqliteChanged(library.Version);
-        if (conflicts.Count > 0)
-        {
-            LogBrokenIndexes(library.Version, string.Join(' ', conflicts));
-        }
+        report.Violations.ForEach(violation => LogViolation(library.Version, violation));
+        report.Warnings.ForEach(warning => LogWarning(library.Version, warning));
     }
 
     private bool HasSqlite(NodeId peer, SqliteLibrary library) =>
@@ -84,10 +83,10 @@ internal sealed partial class SqliteUpgrade(
         var copies = Path.Combine(folder.TransferPath, Guid.NewGuid().ToString("n"));
         try
         {
-            var conflicts = await Task.Run(() => FindConflicts(library, copies)).ConfigureAwait(false);
-            if (conflicts.Count > 0)
+            var violations = await Task.Run(() => FindViolations(library, copies)).ConfigureAwait(false);
+            if (violations.Count > 0)
             {
-                LogSqliteConflicts(databases.Library.Version, library.Version, string.Join(' ', conflicts));
+                LogSqliteViolations(databases.Library.Version, library.Version, string.Join(' ', violations));
             }
             else if (
                 await writer
@@ -105,13 +104,13 @@ internal sealed partial class SqliteUpgrade(
         }
     }
 
-    private IReadOnlyList<string> FindConflicts(SqliteLibrary library, string copies)
+    private IReadOnlyList<string> FindViolations(SqliteLibrary library, string copies)
     {
         Directory.CreateDirectory(copies);
         try
         {
             using var content = databases.Pin();
-            return content?.FindConflicts(library, copies) ?? [];
+            return content?.FindViolations(library, databases.Extensions, copies) ?? [];
         }
         finally
         {
@@ -126,10 +125,10 @@ internal sealed partial class SqliteUpgrade(
         EventId = 461,
         Level = LogLevel.Warning,
         Message = "All nodes have SQLite {Newest}, but the cluster stays with {Version}, because some rows would violate a "
-            + "unique index: {Conflicts} "
-            + "Change or delete one of the rows, or drop the index; the change is tried again every minute."
+            + "constraint. {Violations} "
+            + "Change or delete the rows, or drop the constraint; the change is tried again every minute."
     )]
-    private partial void LogSqliteConflicts(string version, string newest, string conflicts);
+    private partial void LogSqliteViolations(string version, string newest, string violations);
 
     [LoggerMessage(
         EventId = 462,
@@ -141,9 +140,11 @@ internal sealed partial class SqliteUpgrade(
     [LoggerMessage(
         EventId = 463,
         Level = LogLevel.Error,
-        Message = "Some rows violate a unique index under the rules of SQLite {Version}: {Conflicts} Statements that use "
-            + "such an index can fail. "
-            + "Drop the index, change or delete one of the rows, and create the index again."
+        Message = "Rows that were written just before the change to SQLite {Version} violate a constraint. {Violation} "
+            + "Statements that use them can fail; see \"Upgrades and imports\" in docs/sqlite.md."
     )]
-    private partial void LogBrokenIndexes(string version, string conflicts);
+    private partial void LogViolation(string version, string violation);
+
+    [LoggerMessage(EventId = 464, Level = LogLevel.Warning, Message = "Check the schema after the change to SQLite {Version}. {Warning}")]
+    private partial void LogWarning(string version, string warning);
 }

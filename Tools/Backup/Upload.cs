@@ -51,6 +51,10 @@ internal sealed class Upload(ConnectionSettings settings, InvocationConfiguratio
                         )
                 )
                 .ConfigureAwait(false);
+            foreach (var warning in answer.Warnings ?? [])
+            {
+                await console.Error.WriteLineAsync($"Warning: {warning}").ConfigureAwait(false);
+            }
         }
         catch (NodeUnreachableException e)
         {

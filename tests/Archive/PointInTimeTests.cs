@@ -97,7 +97,10 @@ public sealed class PointInTimeTests : IDisposable
                     result.Index.Should().Be(point.Index);
                     Content(path).Should().Be(Content(point.Path), $"{name} at {point.Index} from {backup}");
                     BackupFile.Describe(path).Should().Be(BackupFile.Describe(point.Path));
-                    ImportedFile.Prepare(path, result.ForeignKeys, SqliteExtensions.None, default).Should().BeNull("it can be restored");
+                    ImportedFile
+                        .Prepare(path, result.ForeignKeys, SqliteExtensions.None, [], default)
+                        .Should()
+                        .BeNull("it can be restored");
                 }
             }
         }
@@ -395,7 +398,7 @@ public sealed class PointInTimeTests : IDisposable
             PlainSqlite.Run(connection, sql);
         }
 
-        ImportedFile.Prepare(path, foreignKeys: true, SqliteExtensions.None, default).Should().BeNull();
+        ImportedFile.Prepare(path, foreignKeys: true, SqliteExtensions.None, [], default).Should().BeNull();
         var content = File.ReadAllBytes(path);
         var staging = DatabaseName.StagingOf(Guid.NewGuid());
         Operate(new CreateDatabaseOperation(staging, false));

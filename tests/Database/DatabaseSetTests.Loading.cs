@@ -193,7 +193,7 @@ public sealed partial class DatabaseSetTests
 
         if (isChecked)
         {
-            ImportedFile.Prepare(path, foreignKeys: true, SqliteExtensions.None, default).Should().BeNull();
+            ImportedFile.Prepare(path, foreignKeys: true, SqliteExtensions.None, [], default).Should().BeNull();
         }
 
         var content = File.ReadAllBytes(path);

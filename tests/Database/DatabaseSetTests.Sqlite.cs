@@ -45,6 +45,35 @@ public sealed partial class DatabaseSetTests
         }
     }
 
+    [Theory]
+    [InlineData(true, "30000000000000004")]
+    [InlineData(false, "3")]
+    public async Task SQLite_version_change_rebuilds_full_text_indexes_only_if_its_entry_says_so(bool rebuilds, string word)
+    {
+        BeginWithInstalledSqlite();
+        Log("main", "CREATE VIRTUAL TABLE f USING fts5(a)");
+        Log("main", "INSERT INTO f VALUES (0.1 + 0.2)");
+
+        LogOperation(_useBundled with { RebuildsFullText = rebuilds });
+
+        (await ReadAsync("main", $"SELECT count(*) FROM f('{word}')")).Should().Be(1);
+    }
+
+    [Fact]
+    public async Task SQLite_version_change_reports_violations_and_keeps_the_rows()
+    {
+        BeginWithInstalledSqlite();
+        Log("main", "CREATE TABLE t(v, r AS (round(v, 2)) STORED UNIQUE ON CONFLICT REPLACE)");
+        Log("main", "INSERT INTO t VALUES (1.0), (1.005)");
+        List<string> violations = [];
+        _set.LibraryChanged += (_, report) => violations = report.Violations;
+
+        LogOperation(_useBundled);
+
+        violations.Should().Equal("Database \"main\": The table \"t\" has invalid rows (rowid = 2): UNIQUE constraint failed: t.r.");
+        (await ReadAsync("main", "SELECT count(*) FROM t")).Should().Be(2);
+    }
+
     [Fact]
     public void SQLite_version_change_is_rejected_during_a_restore()
     {

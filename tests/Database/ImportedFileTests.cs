@@ -241,7 +241,7 @@ public sealed class ImportedFileTests : IDisposable
         failure.Detail.Should().NotContainAny("damage", "internal");
     }
 
-    private Failure? Prepare() => ImportedFile.Prepare(File, foreignKeys: true, SqliteExtensions.None, default);
+    private Failure? Prepare() => ImportedFile.Prepare(File, foreignKeys: true, SqliteExtensions.None, [], default);
 
     private void Make(string sql)
     {

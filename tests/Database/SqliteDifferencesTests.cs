@@ -17,7 +17,8 @@ public sealed class SqliteDifferencesTests
     {
         get
         {
-            var lines = File.ReadLines(Repository.PathOf("docs/sqlite.md"));
+            var lines = File.ReadLines(Repository.PathOf("docs/sqlite.md"))
+                .TakeWhile(line => !line.StartsWith("## ", StringComparison.Ordinal));
             var table = lines.Where(line => line.StartsWith("| ", StringComparison.Ordinal)).Select(Cells).ToList();
             var data = new TheoryData<string, string, string>();
             foreach (var library in SqliteLibrary.All)

@@ -67,6 +67,6 @@ public sealed class ClusterPhaseTests : IDisposable
             PlainSqlite.Run(connection, "CREATE TABLE w(token TEXT NOT NULL, k INTEGER UNIQUE)");
         }
 
-        ImportedFile.Prepare(path, foreignKeys: true, SqliteExtensions.None, default).Should().BeNull();
+        ImportedFile.Prepare(path, foreignKeys: true, SqliteExtensions.None, [], default).Should().BeNull();
     }
 }

@@ -24,6 +24,9 @@ public sealed class SqliteUpgradeTests
                     "CREATE TABLE r(v REAL, t TEXT AS (CAST(v AS TEXT)) STORED)",
                     "CREATE INDEX r_text ON r(CAST(v AS TEXT))",
                     "INSERT INTO r(v) VALUES (0.1 + 0.2), (1.0 / 3)",
+                    "CREATE VIRTUAL TABLE f USING fts5(a)",
+                    "INSERT INTO f VALUES (0.1 + 0.2)",
+                    "CREATE VIEW old AS SELECT rowid FROM (SELECT 1)",
                 ]
         )
         {
@@ -58,11 +61,13 @@ public sealed class SqliteUpgradeTests
         {
             (await TextsAsync(cluster[node])).Should().Equal("0.30000000000000004", "0.33333333333333332");
             (await RowsAsync(cluster[node], "PRAGMA integrity_check")).Should().Equal("ok");
+            (await RowsAsync(cluster[node], "SELECT rowid FROM f('30000000000000004')")).Should().Equal("1");
             (await RowsAsync(cluster[node], "SELECT v FROM r INDEXED BY r_text WHERE CAST(v AS TEXT) = '0.30000000000000004'"))
                 .Should()
                 .HaveCount(1);
         }
 
+        cluster.Messages.Should().ContainMatch("*Database \"main\": The view \"old\" does not compile*");
         await cluster.CrashAsync(2);
         await cluster.StartAsync(2);
         await cluster.SettleAsync();
@@ -71,11 +76,11 @@ public sealed class SqliteUpgradeTests
     }
 
     [Fact]
-    public async Task SQLite_is_not_upgraded_if_rows_would_violate_a_unique_index()
+    public async Task SQLite_is_not_upgraded_if_rows_would_violate_a_constraint()
     {
         var upgraded = false;
         await using var cluster = await StartAsync(_ => upgraded ? Options : _old, size: 1);
-        await DoAsync(cluster, "CREATE TABLE p(v REAL)");
+        await DoAsync(cluster, "CREATE TABLE p(v REAL CHECK (v = 1 OR round(v, 2) > 1))");
         await DoAsync(cluster, "CREATE UNIQUE INDEX p_rounded ON p(round(v, 2))");
         await DoAsync(cluster, "INSERT INTO p VALUES (1.005), (1.0)");
 
@@ -83,10 +88,10 @@ public sealed class SqliteUpgradeTests
         await cluster.StopAsync(0);
         await cluster.StartAsync(0);
         await cluster.UntilAsync(
-            () => cluster.Messages.Any(m => m.Contains("would violate a unique index", StringComparison.Ordinal)),
+            () => cluster.Messages.Any(m => m.Contains("would violate a constraint", StringComparison.Ordinal)),
             "it says why"
         );
-        cluster.Messages.Should().Contain(m => m.Contains("p_rounded", StringComparison.Ordinal));
+        cluster.Messages.Should().ContainMatch("*(rowid = 1; rowid = 2)*p_rounded*(rowid = 1): CHECK constraint failed*");
         cluster[0].SqliteVersion.Should().Be(SqliteLibrary.Installed!.Version);
         await DoAsync(cluster, "DELETE FROM p WHERE v = 1.0");
     }

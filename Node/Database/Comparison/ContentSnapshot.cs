@@ -1,4 +1,5 @@
 using DistDb.Node.Database.Files;
+using DistDb.Node.Database.Recomputing;
 
 namespace DistDb.Node.Database.Comparison;
 
@@ -34,13 +35,22 @@ public sealed class ContentSnapshot(long index, long timeMs, IReadOnlyList<Datab
         }
     }
 
-    /// <summary>Finds rows that could not both be in a unique index if another SQLite computed its entries.</summary>
+    /// <summary>Finds rows that would violate a constraint with another SQLite.</summary>
     /// <param name="library">The other SQLite.</param>
-    /// <param name="folder">An existing folder for copies of the databases that have such indexes.</param>
-    /// <returns>Each as a sentence.</returns>
+    /// <param name="extensions">The extensions that the databases may use.</param>
+    /// <param name="folder">An existing folder for temporary copies of the databases.</param>
+    /// <returns>A sentence for each constraint.</returns>
     /// <inheritdoc cref="DatabaseSnapshot.CopyTo" path="/exception"/>
-    public IReadOnlyList<string> FindConflicts(SqliteLibrary library, string folder) =>
-        [.. Databases.SelectMany(d => d.FindConflicts(library, DatabaseFile.PathIn(folder, d.Name)))];
+    public IReadOnlyList<string> FindViolations(SqliteLibrary library, SqliteExtensions extensions, string folder)
+    {
+        RecomputeReport report = new();
+        foreach (var database in Databases)
+        {
+            report.Add(database.Name, database.RecomputeCopy(library, extensions, DatabaseFile.PathIn(folder, database.Name)));
+        }
+
+        return report.Violations;
+    }
 
     public void Dispose()
     {

@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Database.Recomputing;
 using DistDb.Node.Database.Statements;
 
 namespace DistDb.Node.Database.Comparison;
@@ -134,19 +135,26 @@ public sealed class DatabaseSnapshot : IDisposable
         }
     }
 
-    /// <inheritdoc cref="ContentSnapshot.FindConflicts"/>
-    /// <param name="copy">The file to write, if the database must be copied.</param>
-    internal IReadOnlyList<string> FindConflicts(SqliteLibrary library, string copy)
+    /// <summary>Recomputes a copy with another SQLite, if that could violate a constraint.</summary>
+    /// <param name="copy">The temporary file to write.</param>
+    internal RecomputeReport RecomputeCopy(SqliteLibrary library, SqliteExtensions extensions, string copy)
     {
-        if (!Run(() => ComputedContent.CanConflict(_connection), CancellationToken.None))
+        if (!Run(() => new ComputedContent(_connection).CanHaveViolations(), CancellationToken.None))
         {
-            return [];
+            return new();
         }
 
-        CopyTo(copy);
-        using var connection = Connection.OpenWriter(copy, library, foreignKeys: false);
-        connection.RunInternal("BEGIN");
-        return [.. ComputedContent.Recompute(connection).Conflicts.Select(c => $"{c[..^1]}, in the database \"{Name}\".")];
+        try
+        {
+            CopyTo(copy);
+            using var connection = Connection.OpenWriter(copy, library, foreignKeys: false, extensions: extensions);
+            connection.RunInternal("BEGIN");
+            return new ComputedContent(connection).Recompute(rebuildsFullText: false);
+        }
+        finally
+        {
+            DatabaseFile.Delete(copy);
+        }
     }
 
     public void Dispose()

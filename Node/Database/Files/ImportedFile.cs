@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using DistDb.Node.Commands;
+using DistDb.Node.Database.Recomputing;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
 using Microsoft.Data.Sqlite;
@@ -40,11 +41,18 @@ internal static class ImportedFile
     /// <param name="path">The file, which is changed.</param>
     /// <param name="foreignKeys">Whether the database will enforce foreign keys, so that the file must not violate them.</param>
     /// <param name="extensions">The extensions that the database may use.</param>
+    /// <param name="warnings">Receives the <see cref="RecomputeReport.Warnings"/>.</param>
     /// <param name="cancellationToken">Cancels between two steps; the longest is SQLite's integrity check.</param>
     /// <returns>Why the file is rejected, or null.</returns>
     /// <exception cref="IOException">The disk failed, or is full.</exception>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
-    public static Failure? Prepare(string path, bool foreignKeys, SqliteExtensions extensions, CancellationToken cancellationToken)
+    public static Failure? Prepare(
+        string path,
+        bool foreignKeys,
+        SqliteExtensions extensions,
+        List<string> warnings,
+        CancellationToken cancellationToken
+    )
     {
         if (RefusalOfHeader(path) is { } strange)
         {
@@ -58,7 +66,7 @@ internal static class ImportedFile
             {
                 PlainSqlite.Run(connection, "PRAGMA cell_size_check = ON");
 
-                // Another version of SQLite may have computed index entries differently.
+                // Another version of SQLite may have computed index entries differently. Recompute checks the constraints.
                 if (RefusalOfDamage(connection, checksIndexEntries: false) is { } damage)
                 {
                     return damage;
@@ -78,9 +86,9 @@ internal static class ImportedFile
                 }
             }
 
-            if (Recompute(path, extensions) is { } conflict)
+            if (Recompute(path, extensions, warnings) is { } violations)
             {
-                return conflict;
+                return violations;
             }
 
             cancellationToken.ThrowIfCancellationRequested();
@@ -149,6 +157,7 @@ internal static class ImportedFile
             // trusted_schema stays on, as in Connection, because SQLite 3.38 to 3.40 would reject JSON functions in the schema. It protects
             // against functions with side effects, and this connection has none.
             PlainSqlite.Run(connection, "PRAGMA locking_mode = EXCLUSIVE");
+            PlainSqlite.Run(connection, "PRAGMA ignore_check_constraints = ON");
             return connection;
         }
         catch
@@ -162,29 +171,25 @@ internal static class ImportedFile
         PlainSqlite.FindDamage(connection, ProblemsTold, checksIndexEntries) switch
         {
             [] => null,
-            var problems when problems.All(p => p.StartsWith("CHECK constraint failed", StringComparison.Ordinal)) => Refuse(
-                FailureCode.Constraint,
-                $"Rows violate a constraint with SQLite {SqliteLibrary.Bundled.Version}: {string.Join("; ", problems.Distinct())}. "
-                    + "Other versions may compute other values; correct the rows or the constraint."
+            var problems when problems.All(p => p.StartsWith("NULL value in ", StringComparison.Ordinal)) => RefuseViolations(
+                $"Rows violate NOT NULL: {string.Join("; ", problems.Distinct())}."
             ),
             var problems => Refuse(FailureCode.BadRequest, $"SQLite found damage in the file: {string.Join("; ", problems)}."),
         };
 
-    /// <summary>
-    /// Recomputes indexes on expressions and stored generated columns, because the file may be from another version of SQLite with other
-    /// results.
-    /// </summary>
-    private static Failure? Recompute(string path, SqliteExtensions extensions)
+    /// <summary>Recomputes stored values, because the file may be from another version of SQLite with other results.</summary>
+    private static Failure? Recompute(string path, SqliteExtensions extensions, List<string> warnings)
     {
         using var connection = Connection.OpenWriter(path, foreignKeys: false, extensions: extensions);
         connection.OwnSchema = [];
         connection.RunInternal("BEGIN");
-        var (_, conflicts) = ComputedContent.Recompute(connection);
-        if (conflicts.Count > 0)
+        var report = new ComputedContent(connection).Recompute();
+        if (report.Violations.Count > 0)
         {
-            return Refuse(FailureCode.Constraint, string.Join(' ', conflicts));
+            return RefuseViolations(string.Join(' ', report.Violations.Take(ProblemsTold)));
         }
 
+        warnings.AddRange(report.Warnings);
         connection.RunInternal("COMMIT");
         return null;
     }
@@ -285,7 +290,7 @@ internal static class ImportedFile
     }
 
     /// <summary>Executes definitions as one write.</summary>
-    private static Failure? RefusalOf(DatabaseWriter writer, List<SchemaObject> schema, int ordinal)
+    private static Failure? RefusalOf(DatabaseWriter writer, List<Definition> schema, int ordinal)
     {
         if (schema.Count == 0)
         {
@@ -322,7 +327,7 @@ internal static class ImportedFile
             : null;
 
     /// <summary>All user-defined objects, each after those that it depends on.</summary>
-    private static List<SchemaObject> Schema(SqliteConnection connection)
+    private static List<Definition> Schema(SqliteConnection connection)
     {
         using var command = connection.CreateCommand();
         command.CommandText = """
@@ -330,7 +335,7 @@ internal static class ImportedFile
             ORDER BY CASE type WHEN 'table' THEN 0 WHEN 'index' THEN 1 WHEN 'view' THEN 2 ELSE 3 END, rowid
             """;
         using var rows = command.ExecuteReader();
-        List<SchemaObject> schema = [];
+        List<Definition> schema = [];
         while (rows.Read())
         {
             schema.Add(
@@ -341,11 +346,18 @@ internal static class ImportedFile
         return schema;
     }
 
+    private static Failure RefuseViolations(string violations) =>
+        Refuse(
+            FailureCode.Constraint,
+            $"{violations} SQLite {SqliteLibrary.Bundled.Version} may compute other values than the version that wrote the file. "
+                + "Correct the rows or the constraint."
+        );
+
     private static Failure Refuse(FailureCode code, string reason) => new(code, $"{reason} Nothing was changed.");
 
     /// <param name="Type"><c>table</c>, <c>index</c>, <c>view</c> or <c>trigger</c>.</param>
     /// <param name="Name">Its name.</param>
     /// <param name="Sql">The statement that creates it.</param>
     /// <param name="IsVirtual">Whether it is a virtual table, which may create shadow tables.</param>
-    private sealed record SchemaObject(string Type, string Name, string Sql, bool IsVirtual);
+    private sealed record Definition(string Type, string Name, string Sql, bool IsVirtual);
 }

@@ -36,8 +36,8 @@ internal sealed class AlterTableCheck
         _connection = connection;
         _compiler = new(connection);
         (_table, _renamedColumn, _addedColumn) = Parse(sql);
-        _before = ReadSchema();
-        _brokenBefore = [.. FindBroken(_before).Select(b => b.Object.Rowid)];
+        _before = SchemaObject.ReadAll(_connection);
+        _brokenBefore = [.. _compiler.FindBroken(_before, HasTime).Select(b => b.Object.Rowid)];
         _withTextsBefore = FindQuotedTexts(_before, _brokenBefore);
     }
 
@@ -143,7 +143,7 @@ internal sealed class AlterTableCheck
 
     private Failure? Compare(Action reloadSchema)
     {
-        var after = ReadSchema();
+        var after = SchemaObject.ReadAll(_connection);
         var now = after.ToDictionary(o => o.Rowid);
 
         // SQLite also renames the shadow tables of a virtual table.
@@ -193,7 +193,7 @@ internal sealed class AlterTableCheck
             reloadSchema();
         }
 
-        if (FindBroken(after).FirstOrDefault(b => !_brokenBefore.Contains(b.Object.Rowid)) is ({ } broken, { } reason))
+        if (_compiler.FindBroken(after, HasTime).FirstOrDefault(b => !_brokenBefore.Contains(b.Object.Rowid)) is ({ } broken, { } reason))
         {
             return Broken(broken.Type == "view" ? broken : FindCulprit(broken, after), reason);
         }
@@ -324,49 +324,6 @@ internal sealed class AlterTableCheck
         return oldTokens.AtEnd && tokens.AtEnd ? restored.Append(current, copied, current.Length - copied).ToString() : null;
     }
 
-    private List<SchemaObject> ReadSchema()
-    {
-        using var list = _connection.CreateInternal(
-            "SELECT rowid, type, name, tbl_name, sql FROM main.sqlite_master WHERE sql IS NOT NULL AND "
-                + $"{SchemaListing.IsOfUser("tbl_name")}"
-        );
-        List<SchemaObject> objects = [];
-        while (list.Step())
-        {
-            objects.Add(new(list.Integer(0), list.Text(1), list.Text(2), list.Text(3), list.Text(4)));
-        }
-
-        return objects;
-    }
-
-    /// <summary>Finds views that cannot be read, and triggers with which their event fails.</summary>
-    private IEnumerable<(SchemaObject Object, string Reason)> FindBroken(List<SchemaObject> schema)
-    {
-        foreach (var view in schema.Where(o => o.Type == "view").TakeWhile(_ => HasTime()))
-        {
-            if (_compiler.FindReadError(view.Name) is { } reason)
-            {
-                yield return (view, reason);
-            }
-        }
-
-        foreach (
-            var triggers in schema
-                .Where(o => o.Type == "trigger")
-                .GroupBy(t => (t.Table, SchemaCompiler.EventOf(t.Sql)))
-                .TakeWhile(_ => HasTime())
-        )
-        {
-            if (_compiler.FindWriteError(triggers.Key.Table, triggers.Key.Item2) is { } reason)
-            {
-                foreach (var trigger in triggers)
-                {
-                    yield return (trigger, reason);
-                }
-            }
-        }
-    }
-
     /// <summary>SQLite cannot be interrupted while it compiles, so the statement's time limit is checked in between.</summary>
     private bool HasTime()
     {
@@ -380,7 +337,7 @@ internal sealed class AlterTableCheck
         _connection.AllowQuotedTexts(false);
         try
         {
-            return [.. FindBroken(schema).Select(b => b.Object.Rowid).Except(broken)];
+            return [.. _compiler.FindBroken(schema, HasTime).Select(b => b.Object.Rowid).Except(broken)];
         }
         finally
         {
@@ -407,6 +364,4 @@ internal sealed class AlterTableCheck
 
         return broken;
     }
-
-    private sealed record SchemaObject(long Rowid, string Type, string Name, string Table, string Sql);
 }

@@ -21,9 +21,34 @@ internal sealed class SchemaCompiler(Connection connection)
                 {
                     "INSERT" => $"INSERT INTO {name} DEFAULT VALUES",
                     "DELETE" => $"DELETE FROM {name}",
-                    _ => $"UPDATE {name} SET {string.Join(", ", ColumnsOf(table).Select(c => $"{c} = {c}"))}",
+                    _ => $"UPDATE {name} SET {AssignAll(table)}",
                 }
             );
+    }
+
+    /// <summary>Finds views that cannot be read, and triggers with which their event fails.</summary>
+    /// <param name="schema">The objects to check.</param>
+    /// <param name="hasTime">Called before each statement is compiled; false ends the search.</param>
+    public IEnumerable<(SchemaObject Object, string Reason)> FindBroken(List<SchemaObject> schema, Func<bool> hasTime)
+    {
+        foreach (var view in schema.Where(o => o.Type == "view").TakeWhile(_ => hasTime()))
+        {
+            if (FindReadError(view.Name) is { } reason)
+            {
+                yield return (view, reason);
+            }
+        }
+
+        foreach (var triggers in schema.Where(o => o.Type == "trigger").GroupBy(t => (t.Table, EventOf(t.Sql))).TakeWhile(_ => hasTime()))
+        {
+            if (FindWriteError(triggers.Key.Table, triggers.Key.Item2) is { } reason)
+            {
+                foreach (var trigger in triggers)
+                {
+                    yield return (trigger, reason);
+                }
+            }
+        }
     }
 
     /// <summary>The event of a trigger: INSERT, UPDATE or DELETE.</summary>
@@ -31,11 +56,7 @@ internal sealed class SchemaCompiler(Connection connection)
     public static string EventOf(string sql)
     {
         var tokens = new SqlTokens(sql);
-        while (!tokens.TakeKeyword("TRIGGER"))
-        {
-            tokens.Take();
-        }
-
+        tokens.SkipPast("TRIGGER");
         if (tokens.TakeKeyword("IF"))
         {
             tokens.Take();
@@ -57,16 +78,10 @@ internal sealed class SchemaCompiler(Connection connection)
         return tokens.Current.Text.ToUpperInvariant();
     }
 
-    private List<string> ColumnsOf(string table)
-    {
-        using var list = connection.CreateInternal("SELECT name FROM pragma_table_xinfo(?1) WHERE hidden = 0");
-        list.Bind(1, table);
-        List<string> columns = [];
-        while (list.Step())
-        {
-            columns.Add(SqlName.Quote(list.Text(0)));
-        }
+    /// <summary>The assignments of an UPDATE that sets each column to itself, except for hidden and generated ones.</summary>
+    public string AssignAll(string table) => string.Join(", ", ColumnsOf(table).Select(c => $"{c} = {c}"));
 
-        return columns;
-    }
+    /// <summary>The quoted names of a table's columns, except for hidden and generated ones.</summary>
+    public IEnumerable<string> ColumnsOf(string table) =>
+        connection.ReadTexts("SELECT name FROM pragma_table_xinfo(?1) WHERE hidden = 0", table).Select(SqlName.Quote);
 }

@@ -55,9 +55,6 @@ internal static class SqliteErrors
     public static bool BlamesStatement(int code) =>
         code == CorruptVirtualTable || (code & 0xff) is Error or Internal or TooBig or Constraint or Mismatch;
 
-    /// <summary>Whether a row violates a constraint (SQLITE_CONSTRAINT).</summary>
-    public static bool IsConstraint(int code) => (code & 0xff) == Constraint;
-
     /// <summary>Creates the error for the statement that just failed.</summary>
     /// <exception cref="StorageFailedException">The storage failed.</exception>
     public static Failure ToFailure(Connection connection, int code)

@@ -1,6 +1,7 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Changes;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Database.Recomputing;
 using DistDb.Node.Database.Statements;
 
 namespace DistDb.Node.Database.Writes;
@@ -284,19 +285,19 @@ public sealed class DatabaseWriter : IDisposable
     /// <summary>
     /// Recomputes stored values of expressions, as part of the open entry, because another SQLite executes entries from now on.
     /// </summary>
-    /// <returns>The unique indexes in which two rows now have the same value, each as a sentence.</returns>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    internal IReadOnlyList<string> Recompute()
+    internal RecomputeReport Recompute(UseSqliteOperation operation)
     {
         RequireEntry();
-        var (hasChangedRows, conflicts) = ComputedContent.Recompute(_connection);
-        if (hasChangedRows)
+        var content = new ComputedContent(_connection);
+        var report = content.Recompute(operation.RebuildsFullText);
+        if (content.HasStoredColumns())
         {
             // These changes were not captured.
             ReplaceChanges();
         }
 
-        return conflicts;
+        return report;
     }
 
     /// <summary>Stores the cluster's members, as part of the open entry, so that copies of the file contain them.</summary>

@@ -134,3 +134,18 @@ test('creates a database from a SQLite file, and asks before replacing one', asy
   expect((await cluster.send({ command: 'query', database: 'stock', query: 'SELECT name FROM items' })).rows).toEqual([[5]])
   await cluster.send({ command: 'drop_db', database: 'stock' })
 })
+
+test('warns about a view of an imported file that does not compile', async ({ page, cluster }) => {
+  await cluster.send({ command: 'create_db', database: 'legacy' })
+  await cluster.send({ command: 'exec', database: 'legacy', query: 'CREATE VIEW numbered AS SELECT rowid FROM (SELECT 1)' })
+  const buffer = await (await page.request.get(`${cluster.url(0)}/backup/legacy`)).body()
+  await cluster.send({ command: 'drop_db', database: 'legacy' })
+  await open(page, cluster.url(0), 'master/databases')
+  const chooser = page.waitForEvent('filechooser')
+  await page.getByRole('button', { name: /^(Create from file|Import)$/ }).click()
+  await (await chooser).setFiles({ name: 'legacy.db', mimeType: '', buffer })
+  await page.getByRole('dialog').getByRole('button', { name: 'Create database' }).click()
+  await expect(page.getByText('The view "numbered" does not compile')).toBeVisible()
+  await expect(page.getByText('Database "legacy" imported')).toBeVisible()
+  await cluster.send({ command: 'drop_db', database: 'legacy' })
+})

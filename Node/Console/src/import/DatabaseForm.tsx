@@ -1,4 +1,5 @@
 import { Autocomplete, Text, TextInput } from '@mantine/core'
+import { notifications } from '@mantine/notifications'
 import { useState } from 'react'
 import { FileError, UnreachableError } from '../api/errors'
 import { formatBytes } from '../format'
@@ -33,7 +34,9 @@ export function DatabaseForm({ kind, ...props }: ImportFormProps & { kind: 'sqli
   const restore = async (path: string, onProgress: (bytes: number) => void, signal: AbortSignal) => {
     try {
       const options = { method: 'POST', base: master, file, onProgress, signal, isLong: true } as const
-      return (await connection.request<{ index: number }>(path, options)).index
+      const { index, warnings } = await connection.request<{ index: number; warnings?: string[] }>(path, options)
+      warnings?.forEach(message => notifications.show({ color: 'yellow', message, autoClose: false }))
+      return index
     } catch (error) {
       throw error instanceof UnreachableError
         ? new FileError(

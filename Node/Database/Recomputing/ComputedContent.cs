@@ -1,0 +1,119 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Database.Statements;
+
+namespace DistDb.Node.Database.Recomputing;
+
+/// <summary>
+/// Values that SQLite computes from rows and stores: entries of indexes on expressions and generated columns, partial indexes, stored
+/// generated columns, and full-text indexes. Another version can compute other values, for example more digits of a number as text. An
+/// index would then miss rows.
+/// </summary>
+/// <param name="connection">The database.</param>
+internal sealed class ComputedContent(Connection connection)
+{
+    private const string FindIndexes = """
+        SELECT i.name FROM pragma_index_list(?1) AS i
+        WHERE i.partial OR EXISTS (
+            SELECT 1 FROM pragma_index_xinfo(i.name) AS c LEFT JOIN pragma_table_xinfo(?1) AS g ON g.cid = c.cid
+            WHERE c.cid = -2 OR g.hidden IN (2, 3))
+        """;
+
+    private const string FindGeneratedColumns = "SELECT name FROM pragma_table_xinfo(?1) WHERE hidden IN (2, 3)";
+    private const string FindStoredColumns = "SELECT name FROM pragma_table_xinfo(?1) WHERE hidden = 3";
+
+    private readonly List<SchemaObject> _schema = SchemaObject.ReadAll(connection);
+    private readonly SchemaCompiler _compiler = new(connection);
+
+    private IEnumerable<SchemaObject> Tables => _schema.Where(o => o is { Type: "table", IsVirtual: false });
+
+    /// <summary>Whether <see cref="Recompute"/> could find violations.</summary>
+    /// <exception cref="StorageFailedException">The file cannot be read.</exception>
+    public bool CanHaveViolations() =>
+        Tables.Any(t => Has(t, FindIndexes) || Has(t, FindGeneratedColumns) || ViolationFinder.ChecksOf(t).Any());
+
+    /// <summary>Whether <see cref="Recompute"/> can change rows.</summary>
+    /// <exception cref="StorageFailedException">The file cannot be read.</exception>
+    public bool HasStoredColumns() => Tables.Any(t => Has(t, FindStoredColumns));
+
+    /// <summary>
+    /// Recomputes everything in the writer's open transaction, and checks constraints, views and triggers. An index or table that cannot
+    /// be recomputed keeps its old values.
+    /// </summary>
+    /// <param name="rebuildsFullText">See <see cref="UseSqliteOperation.RebuildsFullText"/>.</param>
+    /// <exception cref="StorageFailedException">The storage failed.</exception>
+    public RecomputeReport Recompute(bool rebuildsFullText = true)
+    {
+        RecomputeReport report = new();
+        var foreignKeys = connection.EnforcesForeignKeys;
+        connection.EnforcesForeignKeys = false;
+        connection.EnableTriggers(false);
+        connection.RunInternal("PRAGMA ignore_check_constraints = ON");
+        try
+        {
+            report.Violations.AddRange(Tables.SelectMany(RecomputeTable));
+
+            // After the tables, because these indexes may contain generated columns.
+            if (rebuildsFullText)
+            {
+                report.Warnings.AddRange(FullTextIndexes.Rebuild(connection, _schema));
+            }
+        }
+        finally
+        {
+            connection.RunInternal("PRAGMA ignore_check_constraints = OFF");
+            connection.EnableTriggers(true);
+            connection.EnforcesForeignKeys = foreignKeys;
+        }
+
+        report.Warnings.AddRange(FindBrokenObjects());
+        return report;
+    }
+
+    /// <summary>Returns the table's violations.</summary>
+    private List<string> RecomputeTable(SchemaObject table)
+    {
+        var finder = new ViolationFinder(connection, table);
+        List<string> violations = [];
+
+        // The indexes come first, because an update computes a row's old index entries to find them.
+        foreach (var index in connection.ReadTexts(FindIndexes, table.Name))
+        {
+            if (connection.Attempt(() => Reindex(index)) is { } error)
+            {
+                violations.Add(finder.DescribeIndexFailure(index, _schema.Find(o => o.Type == "index" && o.Name == index)?.Sql, error));
+            }
+        }
+
+        if (violations.Count == 0 && Has(table, FindStoredColumns))
+        {
+            // OR ABORT overrides the table's conflict clauses, which could delete or skip rows.
+            var update = $"UPDATE OR ABORT main.{SqlName.Quote(table.Name)} SET {_compiler.AssignAll(table.Name)}";
+            var error = connection.Attempt(() =>
+            {
+                // An update recomputes all generated columns, but only the indexes that depend on an assigned column.
+                connection.RunInternal(update);
+                Reindex(table.Name);
+            });
+            if (error is not null)
+            {
+                violations.Add(finder.DescribeUpdateFailure(update, error));
+            }
+        }
+
+        return [.. violations, .. finder.CheckRows()];
+    }
+
+    /// <summary>The triggers for one event are compiled together, so the one with the error is not known.</summary>
+    private IEnumerable<string> FindBrokenObjects() =>
+        _compiler
+            .FindBroken(_schema, hasTime: () => true)
+            .GroupBy(b => (b.Object.Type, b.Object.Table, b.Reason), b => SqlName.Quote(b.Object.Name))
+            .Select(names =>
+                $"The {names.Key.Type} {string.Join(" or ", names)} does not compile ({names.Key.Reason}). "
+                + "Statements that use it fail until you correct or drop it."
+            );
+
+    private void Reindex(string name) => connection.RunInternal($"REINDEX main.{SqlName.Quote(name)}");
+
+    private bool Has(SchemaObject table, string query) => connection.ReadTexts(query, table.Name).Count > 0;
+}

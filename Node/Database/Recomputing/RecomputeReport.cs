@@ -1,0 +1,20 @@
+namespace DistDb.Node.Database.Recomputing;
+
+/// <summary>The problems that <see cref="ComputedContent"/> found, each as one or two sentences.</summary>
+internal sealed class RecomputeReport
+{
+    /// <summary>Rows that violate a constraint, or for which an expression fails. They prevent an import or a change of SQLite.</summary>
+    public List<string> Violations { get; } = [];
+
+    /// <summary>Objects that need the user's attention, such as views that do not compile. They prevent nothing.</summary>
+    public List<string> Warnings { get; } = [];
+
+    /// <summary>Adds the problems of one database, with its name.</summary>
+    public void Add(string database, RecomputeReport report)
+    {
+        Violations.AddRange(report.Violations.Select(Label));
+        Warnings.AddRange(report.Warnings.Select(Label));
+
+        string Label(string problem) => $"Database \"{database}\": {problem}";
+    }
+}

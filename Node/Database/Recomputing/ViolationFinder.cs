@@ -1,0 +1,144 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Database.Statements;
+
+namespace DistDb.Node.Database.Recomputing;
+
+/// <summary>Finds the rows of a table that violate a constraint. SQLite's errors name only the constraint.</summary>
+/// <param name="connection">A writer with an open transaction.</param>
+/// <param name="table">An ordinary table.</param>
+internal sealed class ViolationFinder(Connection connection, SchemaObject table)
+{
+    private const int RowsMax = 5;
+    private const int KeyLengthMax = 200;
+
+    /// <summary>The table without its indexes, which may have old entries. NOT INDEXED has no effect on tables WITHOUT ROWID.</summary>
+    private string Source =>
+        field ??= connection.ReadTexts("SELECT name FROM pragma_index_list(?1) WHERE origin = 'pk'", table.Name) is [var primaryKey]
+            ? $"main.{SqlName.Quote(table.Name)} INDEXED BY {SqlName.Quote(primaryKey)}"
+            : $"main.{SqlName.Quote(table.Name)} NOT INDEXED";
+
+    /// <summary>An expression that returns the condition for a row, such as <c>"id" = 3</c>.</summary>
+    private string Key =>
+        field ??= connection.ReadTexts(
+            """
+            SELECT ifnull(
+                group_concat(printf('%Q || quote(%s)', quoted || ' = ', quoted), ' || '' AND '' || '),
+                '''rowid = '' || _rowid_')
+            FROM (SELECT printf('"%w"', name) AS quoted FROM pragma_table_info(?1) WHERE pk > 0 ORDER BY pk)
+            """,
+            table.Name
+        )[0];
+
+    /// <summary>The expressions of a table's CHECK constraints.</summary>
+    public static IEnumerable<string> ChecksOf(SchemaObject table)
+    {
+        var tokens = new SqlTokens(table.Sql);
+        while (tokens.SkipPast("CHECK"))
+        {
+            yield return tokens.TakeList()[0];
+        }
+    }
+
+    /// <summary>Describes each violated CHECK constraint, and each violated NOT NULL of a virtual generated column.</summary>
+    public IEnumerable<string> CheckRows()
+    {
+        // SQLite would optimize IS NULL away for these columns.
+        var notNull = connection
+            .ReadTexts("SELECT name FROM pragma_table_xinfo(?1) WHERE hidden = 2 AND \"notnull\"", table.Name)
+            .Select(c => ($"NOT NULL constraint failed: {c}", $"typeof({SqlName.Quote(c)}) = 'null'"));
+        foreach (var (problem, condition) in ChecksOf(table).Select(c => ($"CHECK constraint failed: {c}", $"NOT ({c})")).Concat(notNull))
+        {
+            var (rows, error) = Select($"SELECT {Key} FROM {Source} WHERE {condition}");
+            if (rows.Count > 0 || error is not null)
+            {
+                yield return Describe(error is null ? problem : $"{problem}: {error}", rows);
+            }
+        }
+    }
+
+    /// <summary>Describes a failed REINDEX, with the rows that have the same entry.</summary>
+    /// <param name="index">The index.</param>
+    /// <param name="sql">The statement that created it; null if it belongs to a constraint.</param>
+    /// <param name="error">SQLite's message.</param>
+    public string DescribeIndexFailure(string index, string? sql, string error)
+    {
+        var tokens = new SqlTokens(sql ?? "");
+        var items = tokens.TakeList();
+        var filter = tokens.TakeKeyword("WHERE") ? tokens.TakeRest() : "1";
+        List<string> terms = [];
+        using (var columns = connection.CreateInternal("SELECT name, coll FROM pragma_index_xinfo(?1) WHERE key").Bind(1, index))
+        {
+            while (columns.Step())
+            {
+                var term = columns.IsNull(0) ? WithoutOrder(items[terms.Count]) : SqlName.Quote(columns.Text(0));
+                terms.Add($"({term}) COLLATE {SqlName.Quote(columns.Text(1))}");
+            }
+        }
+
+        // If an expression of the index failed, this query fails too, and no rows are listed.
+        var (rows, _) = Select(
+            $"""
+            SELECT k FROM (
+                SELECT {Key} AS k, count(*) OVER (PARTITION BY {string.Join(", ", terms)}) AS n FROM {Source}
+                WHERE ({filter}) AND {string.Join(" AND ", terms.Select(t => $"{t} IS NOT NULL"))})
+            WHERE n > 1
+            """
+        );
+        return Describe(error, rows);
+    }
+
+    /// <summary>Describes a failed update of all rows. Repeats it row by row to find those for which it fails, and undoes that.</summary>
+    /// <param name="update">The statement, without WHERE.</param>
+    /// <param name="error">SQLite's message.</param>
+    public string DescribeUpdateFailure(string update, string error)
+    {
+        List<string> rows = [];
+        connection.RunInternal("SAVEPOINT search");
+        using (var keys = connection.CreateInternal($"SELECT {Key} FROM {Source}"))
+        {
+            while (rows.Count <= RowsMax && keys.Step())
+            {
+                var key = keys.Text(0);
+                try
+                {
+                    connection.RunInternal($"{update} WHERE {key}");
+                }
+                catch (StorageFailedException e) when (e.IsInternalError)
+                {
+                    rows.Add(key);
+                }
+            }
+        }
+
+        connection.RunInternal("ROLLBACK TO search");
+        connection.RunInternal("RELEASE search");
+        return Describe(error, rows);
+    }
+
+    /// <summary>Removes ASC or DESC from the end of an indexed expression.</summary>
+    private static string WithoutOrder(string item)
+    {
+        var tokens = new SqlTokens(item);
+        var end = 0;
+        for (; !tokens.AtEnd; tokens.Take())
+        {
+            end = tokens.IsKeyword("ASC") || tokens.IsKeyword("DESC") ? tokens.PreviousEnd : item.Length;
+        }
+
+        return item[..end];
+    }
+
+    private (List<string> Rows, string? Error) Select(string query)
+    {
+        List<string> rows = [];
+        var error = connection.Attempt(() => rows = connection.ReadTexts($"{query} LIMIT {RowsMax + 1}"));
+        return (rows, error);
+    }
+
+    private string Describe(string problem, List<string> rows)
+    {
+        var keys = string.Join("; ", rows.Take(RowsMax).Select(k => k.Length > KeyLengthMax ? $"{k[..KeyLengthMax]}..." : k));
+        var which = rows.Count == 0 ? "" : $" ({keys}{(rows.Count > RowsMax ? "; and more" : "")})";
+        return $"The table {SqlName.Quote(table.Name)} has invalid rows{which}: {problem}.";
+    }
+}
