@@ -33,6 +33,7 @@ public sealed class ComputedContentTests : IDisposable
     [InlineData("CREATE VIRTUAL TABLE f USING fts3", "INSERT INTO f VALUES (0.1 + 0.2)")]
     [InlineData("CREATE VIRTUAL TABLE f USING fts4(a, content)", "INSERT INTO f VALUES ('x', 0.1 + 0.2)")]
     [InlineData("CREATE VIRTUAL TABLE f USING \"FTS5\"(a, b, columnsize=0)", "INSERT INTO f VALUES ('x', 0.1 + 0.2)")]
+    [InlineData("CREATE VIRTUAL TABLE f USING fts4(content=t)", Fill)]
     [InlineData("CREATE VIRTUAL TABLE f USING fts4(v, content=t)", Fill)]
     [InlineData("CREATE VIRTUAL TABLE f USING fts5(v, content = 'T', content_rowid=id)", Fill)]
     [InlineData("CREATE VIRTUAL TABLE f USING fts5(s, content=[t])", Fill)]
@@ -44,22 +45,27 @@ public sealed class ComputedContentTests : IDisposable
 
         Query("SELECT rowid FROM f WHERE f MATCH '30000000000000004'").Should().Equal("1");
         Query("SELECT rowid FROM f WHERE f MATCH '3'").Should().BeEmpty();
-        _warnings.Should().BeEmpty();
+        _warnings.Should().HaveCount(fill == Fill ? 1 : 0, "the rebuild of an external index is reported");
+
+        _warnings.Clear();
+        Import().Should().BeNull();
+        _warnings.Should().BeEmpty("the index is up to date");
     }
 
     [Theory]
-    [InlineData("v, content=t", "*contains only some rows*")]
-    [InlineData("v, content=t, columnsize=0", "*f_docsize*")]
+    [InlineData("v, content=t", "*does not have the same rows*")]
+    [InlineData("v, content=t, columnsize=0", "*does not record which rows*")]
     [InlineData("v, content=w", "*not an ordinary table*")]
     [InlineData("v, content=missing", "*not an ordinary table*")]
     [InlineData("v, content=''", "")]
     [InlineData("words, content=t", "")]
+    [InlineData("words, v UNINDEXED, content=t", "")]
     public void Full_text_indexes_that_the_application_fills_are_unchanged(string arguments, string warning)
     {
         Import(
                 "CREATE TABLE t(v, words)",
                 "CREATE VIEW w AS SELECT rowid, v FROM t",
-                "INSERT INTO t VALUES (0.5, 'a'), (1.5, 'b')",
+                "INSERT INTO t VALUES (0.1 + 0.2, 'a'), (1.5, 9.5)",
                 $"CREATE VIRTUAL TABLE f USING fts5({arguments})",
                 $"INSERT INTO f(rowid, {arguments.Split(',')[0]}) VALUES (1, 'own')"
             )
@@ -129,6 +135,26 @@ public sealed class ComputedContentTests : IDisposable
         failure!.Detail.Should().Match($"*{expected}*");
         failure.Code.Should().Be(FailureCode.Constraint);
     }
+
+    [Theory]
+    [InlineData("at <= CURRENT_TIMESTAMP")]
+    [InlineData("at > CURRENT_DATE")]
+    [InlineData("random() = 1")]
+    public void Constraints_that_are_not_deterministic_are_not_checked_again(string check) =>
+        Import("PRAGMA ignore_check_constraints = ON", $"CREATE TABLE t(at CHECK ({check}))", "INSERT INTO t VALUES ('1960'), ('9000')")
+            .Should()
+            .BeNull();
+
+    [Fact]
+    public void Rows_that_lose_their_parent_are_named() =>
+        Import(
+            "CREATE TABLE p(v, s AS (v || '') STORED UNIQUE)",
+            "CREATE TABLE c(s REFERENCES p(s))",
+            "INSERT INTO p VALUES (0.1), (0.1 + 0.2)",
+            "INSERT INTO c SELECT s FROM p"
+        )!
+            .Detail.Should()
+            .StartWith("The table \"c\" has invalid rows (rowid = 2 refers to \"p\"): FOREIGN KEY");
 
     private Failure? Import(params string[] statements)
     {

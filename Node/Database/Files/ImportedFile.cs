@@ -243,7 +243,17 @@ internal static class ImportedFile
             {
                 // SQLite reads the schema again after each write, so there are only two writes.
                 var schema = Schema(connection);
-                var tables = schema.Where(o => o.IsVirtual).ToList();
+                var virtualTables = schema.Where(o => o.IsVirtual).ToList();
+
+                // An FTS4 table can take its columns from an ordinary one. Tables that may be shadow tables wait for the second write.
+                List<Definition> tables =
+                [
+                    .. schema.Where(o =>
+                        o is { Type: "table", IsVirtual: false }
+                        && !virtualTables.Exists(v => o.Name.StartsWith(v.Name + "_", StringComparison.OrdinalIgnoreCase))
+                    ),
+                    .. virtualTables,
+                ];
                 writer.Begin(new(1, 0, 0));
                 if (RefusalOf(writer, tables, 0) is { } refusal)
                 {
@@ -308,7 +318,7 @@ internal static class ImportedFile
             ? Refuse(
                 FailureCode.BadRequest,
                 $"The {schema[failure.StatementIndex ?? 0].Type} "
-                    + $"{SqlName.Quote(schema[failure.StatementIndex ?? 0].Name)} is not supported: {failure.Detail}"
+                    + $"{SqlName.Quote(schema[failure.StatementIndex ?? 0].Name)} is not supported: {failure.Detail.TrimEnd('.')}."
             )
             : null;
     }

@@ -11,6 +11,9 @@ namespace DistDb.Node.Database.Recomputing;
 /// <param name="connection">The database.</param>
 internal sealed class ComputedContent(Connection connection)
 {
+    /// <summary>Selects the generated columns of a table.</summary>
+    public const string FindGeneratedColumns = "SELECT name FROM pragma_table_xinfo(?1) WHERE hidden IN (2, 3)";
+
     private const string FindIndexes = """
         SELECT i.name FROM pragma_index_list(?1) AS i
         WHERE i.partial OR EXISTS (
@@ -18,7 +21,6 @@ internal sealed class ComputedContent(Connection connection)
             WHERE c.cid = -2 OR g.hidden IN (2, 3))
         """;
 
-    private const string FindGeneratedColumns = "SELECT name FROM pragma_table_xinfo(?1) WHERE hidden IN (2, 3)";
     private const string FindStoredColumns = "SELECT name FROM pragma_table_xinfo(?1) WHERE hidden = 3";
 
     private readonly List<SchemaObject> _schema = SchemaObject.ReadAll(connection);
@@ -50,12 +52,16 @@ internal sealed class ComputedContent(Connection connection)
         connection.RunInternal("PRAGMA ignore_check_constraints = ON");
         try
         {
+            // Foreign keys can refer to generated columns. Earlier violations are allowed, because migrations can turn the checks off.
+            var children = Tables.Any(t => Has(t, FindGeneratedColumns)) ? Tables.Select(t => new ViolationFinder(connection, t)) : [];
+            var orphans = children.Select(finder => (Finder: finder, Before: finder.FindOrphans())).ToList();
             report.Violations.AddRange(Tables.SelectMany(RecomputeTable));
+            report.Violations.AddRange(orphans.Select(o => o.Finder.DescribeNewOrphans(o.Before)).OfType<string>());
 
             // After the tables, because these indexes may contain generated columns.
             if (rebuildsFullText)
             {
-                report.Warnings.AddRange(FullTextIndexes.Rebuild(connection, _schema));
+                report.Warnings.AddRange(_schema.Select(o => FullTextIndex.Find(connection, o)?.Refresh()).OfType<string>());
             }
         }
         finally

@@ -24,7 +24,7 @@ internal sealed class ViolationFinder(Connection connection, SchemaObject table)
             SELECT ifnull(
                 group_concat(printf('%Q || quote(%s)', quoted || ' = ', quoted), ' || '' AND '' || '),
                 '''rowid = '' || _rowid_')
-            FROM (SELECT printf('"%w"', name) AS quoted FROM pragma_table_info(?1) WHERE pk > 0 ORDER BY pk)
+            FROM (SELECT printf('"%w"', name) AS quoted FROM pragma_table_xinfo(?1) WHERE pk > 0 ORDER BY pk)
             """,
             table.Name
         )[0];
@@ -46,7 +46,12 @@ internal sealed class ViolationFinder(Connection connection, SchemaObject table)
         var notNull = connection
             .ReadTexts("SELECT name FROM pragma_table_xinfo(?1) WHERE hidden = 2 AND \"notnull\"", table.Name)
             .Select(c => ($"NOT NULL constraint failed: {c}", $"typeof({SqlName.Quote(c)}) = 'null'"));
-        foreach (var (problem, condition) in ChecksOf(table).Select(c => ($"CHECK constraint failed: {c}", $"NOT ({c})")).Concat(notNull))
+        foreach (
+            var (problem, condition) in ChecksOf(table)
+                .Where(IsDeterministic)
+                .Select(c => ($"CHECK constraint failed: {c}", $"NOT ({c})"))
+                .Concat(notNull)
+        )
         {
             var (rows, error) = Select($"SELECT {Key} FROM {Source} WHERE {condition}");
             if (rows.Count > 0 || error is not null)
@@ -114,6 +119,32 @@ internal sealed class ViolationFinder(Connection connection, SchemaObject table)
         connection.RunInternal("RELEASE search");
         return Describe(error, rows);
     }
+
+    /// <summary>The rows without a parent row, one for each foreign key. A foreign key that SQLite cannot check has none.</summary>
+    public List<string> FindOrphans()
+    {
+        List<string> rows = [];
+        _ = connection.Attempt(() =>
+            rows = connection.ReadTexts(
+                "SELECT printf('%s refers to \"%w\"', ifnull('rowid = ' || rowid, 'a row'), parent) FROM pragma_foreign_key_check(?1)",
+                table.Name
+            )
+        );
+        return rows;
+    }
+
+    /// <summary>Describes the rows that have lost their parent row; null if there are none.</summary>
+    /// <param name="before">An earlier result of <see cref="FindOrphans"/>.</param>
+    public string? DescribeNewOrphans(List<string> before) =>
+        FindOrphans() is var after && after.Count > before.Count
+            ? Describe("FOREIGN KEY constraint failed", [.. after.Except(before)])
+            : null;
+
+    /// <summary>A constraint with the current time, for example, only has to hold when a row is written. Indexes reject these.</summary>
+    private bool IsDeterministic(string condition) =>
+        connection
+            .FindCompileError($"CREATE INDEX main._distdb_probe ON {SqlName.Quote(table.Name)}(0) WHERE ({condition})")
+            ?.StartsWith("non-deterministic", StringComparison.Ordinal) != true;
 
     /// <summary>Removes ASC or DESC from the end of an indexed expression.</summary>
     private static string WithoutOrder(string item)
