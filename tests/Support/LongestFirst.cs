@@ -5,16 +5,21 @@ using Xunit.Abstractions;
 namespace DistDb.Tests.Support;
 
 /// <summary>
-/// Runs the tests with real processes first. They take the longest, and at the end there would be no other tests to run in parallel.
+/// Runs the longest tests first, because at the end there would be no others to run in parallel.
 /// </summary>
 public sealed class LongestFirst : ITestCollectionOrderer
 {
     private static readonly string[] _first =
     [
+        nameof(Database.RandomSchemaTests),
+        nameof(Simulation.SimulationTests),
         "DistDb.Tests.Soak.",
         nameof(Api.ApiTests),
         "DistDb.Tests.Cluster.",
         "DistDb.Tests.Overload.",
+        "DistDb.Tests.Tools.",
+        "DistDb.Tests.Archive.",
+        "DistDb.Tests.Replication.",
     ];
 
     public IEnumerable<ITestCollection> OrderTestCollections(IEnumerable<ITestCollection> testCollections) =>
