@@ -12,7 +12,7 @@ namespace DistDb.Node.Archive;
 /// <code>
 /// piece      format = 1, cluster_id TEXT, node, first_index, last_index,
 ///            first_time_ms, last_time_ms (NULL if no entry has a time), sqlite TEXT
-/// entries    idx INTEGER PRIMARY KEY, term, kind, checksum, data BLOB (as in raft.db),
+/// entries    idx INTEGER PRIMARY KEY, term, kind, checksum, data BLOB,
 ///            overruled (NULL, or a digest of the effect that a majority observed)
 /// </code>
 /// </summary>
@@ -96,7 +96,7 @@ internal sealed class ArchiveSegmentWriter : IDisposable
         _insert.Parameters[0].Value = entry.Index.Value;
         _insert.Parameters[1].Value = entry.Term.Value;
         _insert.Parameters[2].Value = (long)entry.Kind;
-        _insert.Parameters[3].Value = Checksum.OfEntry(entry.Index.Value, entry.Term.Value, (long)entry.Kind, entry.Data.Span);
+        _insert.Parameters[3].Value = Checksum.OfEntry(entry);
         _insert.Parameters[4].Value = entry.Data.ToArray();
         _insert.Parameters[5].Value = overruled is { } observation ? unchecked((long)observation) : DBNull.Value;
         _insert.ExecuteNonQuery();

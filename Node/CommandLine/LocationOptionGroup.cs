@@ -35,8 +35,6 @@ internal sealed class LocationOptionGroup
         "Address at which others reach this node, such as http://10.0.0.1:8080. If it changes, the cluster follows."
     );
 
-    private readonly Option<string> _data = SettingOption.Create("--data", "data", "Data folder.");
-
     private readonly Option<string> _peers = SettingOption.Create(
         "--peers",
         "",
@@ -50,7 +48,9 @@ internal sealed class LocationOptionGroup
         "DNS server that resolves the name of all nodes, such as 127.0.0.1:8600. Default: the operating system's."
     );
 
-    public IEnumerable<Option> All => [_host, _basePort, _port, _advertise, _data, _peers, _dnsServer];
+    public Option<string> Data { get; } = SettingOption.Create("--data", "data", "Data folder.");
+
+    public IEnumerable<Option> All => [_host, _basePort, _port, _advertise, Data, _peers, _dnsServer];
 
     /// <summary>Reads the data folder and the nodes' addresses.</summary>
     /// <param name="parsed">The command line.</param>
@@ -86,7 +86,7 @@ internal sealed class LocationOptionGroup
         }
 
         var addresses = new Dictionary<NodeId, Uri>();
-        var location = new NodeLocation(id, nodeCount, host, port, parsed.GetValue(_data)!, addresses, given)
+        var location = new NodeLocation(id, nodeCount, host, port, parsed.GetValue(Data)!, addresses, given)
         {
             Seeds = seeds,
             DnsServer = ReadDnsServer(parsed),

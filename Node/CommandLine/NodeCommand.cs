@@ -14,6 +14,7 @@ internal static class NodeCommand
         yield return CreateMaster();
         yield return CreateNode();
         yield return RecoverCommand.Create(IdArgument("Id of the node"), CountArgument());
+        yield return DowngradeCommand.Create(IdArgument("Id of the node"));
     }
 
     private static Command CreateMaster()

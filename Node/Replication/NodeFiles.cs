@@ -33,7 +33,7 @@ internal sealed partial class NodeFiles : IDisposable
     public StorageView Measure(RaftStorage log, DatabaseSet databases) =>
         new(
             log.EntryBytes,
-            SizeOf(_folder.RaftLogPath) + SizeOf(_folder.RaftLogPath + WalSuffix),
+            SizeOf(_folder.RaftLogPath),
             databases.Names.Sum(d => SizeOf(DatabaseFile.PathIn(databases.Folder, d) + WalSuffix)),
             databases.OpenCount
         );

@@ -50,7 +50,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
         {
             // Files
             Files = new(folder, logger);
-            Log = RaftStorage.Open(folder.RaftLogPath, Id, new() { Instruments = instruments });
+            Log = RaftStorage.Open(folder.RaftLogPath, Id, options.Storage with { Instruments = instruments });
             Directory = new(Id, cluster, transport, Log.Membership ?? cluster.InitialMembership);
             var isUnchanged = CleanShutdownMarker.TakeNote(folder.DatabasesPath, folder.CleanShutdownMarkerPath);
             isUnchanged &= !SnapshotInstallation.Recover(folder, Log);

@@ -2,6 +2,7 @@ using DistDb.Node.Archive;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Raft;
+using DistDb.Node.Storage;
 
 namespace DistDb.Node.Replication;
 
@@ -58,6 +59,9 @@ public sealed record ReplicationOptions
 
     /// <summary>Maximum bytes of these entries. Default 64 MiB.</summary>
     public long LogTailBytesMax { get; init; } = 64 << 20;
+
+    /// <summary>Settings of the log on disk.</summary>
+    public RaftStorageOptions Storage { get; init; } = new();
 
     /// <summary>Where to archive the log; null for no archive. Default null.</summary>
     public LogArchiveOptions? Archive { get; init; }

@@ -1,16 +1,19 @@
 using System.Buffers.Binary;
 using System.Numerics;
 using System.Text;
+using DistDb.Node.Raft;
 
 namespace DistDb.Node.Storage;
 
 /// <summary>
-/// CRC-32C of the content of a row in <c>raft.db</c>, stored in the row itself, because SQLite does not detect bits that have changed on
-/// disk. Numbers are hashed as eight bytes, little endian; text and bytes are preceded by their length.
+/// CRC-32C of log entries, and of the other rows of a <see cref="SqliteLog"/>. SQLite does not detect bits that have changed on disk.
+/// Numbers are hashed as eight bytes, little endian; text and bytes are preceded by their length.
 /// </summary>
 internal static class Checksum
 {
     private const uint Start = uint.MaxValue;
+
+    public static long OfEntry(Entry entry) => OfEntry(entry.Index.Value, entry.Term.Value, (long)entry.Kind, entry.Data.Span);
 
     public static long OfEntry(long index, long term, long kind, ReadOnlySpan<byte> data) =>
         Add(Add(Add(Add(Start, index), term), kind), data);

@@ -3,8 +3,7 @@ using Microsoft.Data.Sqlite;
 namespace DistDb.Node.Storage;
 
 /// <summary>
-/// The tables of <c>raft.db</c>. Any difference from the original schema is treated as damage. Otherwise a table whose name was changed by
-/// a single bit could be considered missing, and created again without its rows.
+/// The tables of a <see cref="SqliteLog"/>. Any difference from the original schema is treated as damage.
 /// </summary>
 internal static class RaftLogSchema
 {

@@ -2,7 +2,7 @@ using DistDb.Node.Telemetry;
 
 namespace DistDb.Node.Storage;
 
-/// <summary>Limits of <see cref="RaftStorage"/>.</summary>
+/// <summary>Settings of <see cref="RaftStorage"/>.</summary>
 public sealed record RaftStorageOptions
 {
     /// <summary>
@@ -13,4 +13,7 @@ public sealed record RaftStorageOptions
 
     /// <summary>Receives metrics about appended entries and disk syncs. Default: none.</summary>
     public NodeInstruments? Instruments { get; init; }
+
+    /// <summary>Opens the file. Tests replace this to simulate faults.</summary>
+    internal Func<string, DiskFile> OpenFile { get; init; } = path => new(path);
 }

@@ -34,7 +34,9 @@ public sealed partial class LayeringTests
         ["Node/CommandLine"] = Parts,
         ["Node/Raft"] = [],
         ["Node/Commands"] = [],
-        ["Node/Storage"] = ["Node/Raft", "Node/Telemetry"],
+
+        // From Database only the helpers for files.
+        ["Node/Storage"] = ["Node/Raft", "Node/Database", "Node/Telemetry"],
         ["Node/Telemetry"] = [],
         ["Node/Tls"] = [],
         ["Node/Transport"] = ["Node/Raft", "Node/Commands", "Node/Telemetry", "Node/Tls"],

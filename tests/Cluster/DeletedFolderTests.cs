@@ -50,7 +50,7 @@ public sealed class DeletedFolderTests
 
         // Keep the lock file while the node recreates its log.
         File.Delete(log);
-        await cluster.WaitUntilAsync("the node has written its log again", () => File.Exists(log) && File.Exists(log + "-wal"));
+        await cluster.WaitUntilAsync("the node has written its log again", () => File.Exists(log));
         foreach (var file in Directory.GetFiles(node.Folder, "*", SearchOption.AllDirectories).Where(f => f != nodeLock))
         {
             File.Delete(file);
@@ -59,9 +59,7 @@ public sealed class DeletedFolderTests
         File.Delete(nodeLock);
         await cluster.WaitUntilAsync("the node has a lock again", () => File.Exists(nodeLock));
         (await leader.ExecOnceAsync("write", "INSERT INTO t VALUES ('new')")).Status.Should().Be(200);
-        await cluster.WaitUntilAsync("the node has its files again", () =>
-            File.Exists(log) && File.Exists(log + "-wal") && File.Exists(node.DatabasePath)
-        );
+        await cluster.WaitUntilAsync("the node has its files again", () => File.Exists(log) && File.Exists(node.DatabasePath));
         await cluster.WaitUntilReadyAsync();
         await cluster.ConvergeAsync();
 

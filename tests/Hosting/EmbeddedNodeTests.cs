@@ -152,7 +152,7 @@ public sealed class EmbeddedNodeTests : IDisposable
         using var app = await StartAsync(0, 1);
         await using var connection = await OpenAsync(app);
         await RunAsync(connection, "CREATE TABLE notes(id INTEGER PRIMARY KEY)");
-        using var fault = DiskFault.Arm(Path.Combine(_folder.FullName, "node-0", "raft.db"), FaultyCall.Sync, suffix: "-wal");
+        using var fault = DiskFault.Arm(Path.Combine(_folder.FullName, "node-0", "databases", "main.db"), FaultyCall.Write, suffix: "-wal");
         await using var write = connection.CreateCommand();
         write.CommandText = "INSERT INTO notes DEFAULT VALUES";
         write.CommandTimeout = 2;

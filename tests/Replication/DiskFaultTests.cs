@@ -9,7 +9,7 @@ using DistDb.Tests.Support;
 namespace DistDb.Tests.Replication;
 
 /// <summary>
-/// Disk failures in each type of call that SQLite makes. The node stops with a clear error and without a retry, the others continue, and
+/// Disk failures in each type of call to a file. The node stops with a clear error and without a retry, the others continue, and
 /// the node catches up after a restart. No acknowledged write is lost, even if the disk loses unsynced data.
 /// </summary>
 public sealed class DiskFaultTests
@@ -27,14 +27,14 @@ public sealed class DiskFaultTests
     /// <param name="passes">Number of successful calls before the failure.</param>
     /// <param name="losesUnsynced">Whether unsynced data is lost, like in a power failure.</param>
     [Theory]
-    [InlineData(0, Log, "-wal", FaultyCall.Sync, null, 0, false)]
-    [InlineData(0, Log, "-wal", FaultyCall.Sync, null, 0, true)]
-    [InlineData(2, Log, "-wal", FaultyCall.Sync, null, 0, false)]
-    [InlineData(2, Log, "-wal", FaultyCall.Sync, null, 3, true)]
-    [InlineData(0, Log, "-wal", FaultyCall.Write, null, 0, true)]
-    [InlineData(2, Log, "-wal", FaultyCall.Write, null, 7, false)]
-    [InlineData(0, Log, "-wal", FaultyCall.Write, DiskFault.Full, 4, false)]
-    [InlineData(2, Log, "-wal", FaultyCall.Write, DiskFault.Full, 0, true)]
+    [InlineData(0, Log, "", FaultyCall.Sync, null, 0, false)]
+    [InlineData(0, Log, "", FaultyCall.Sync, null, 0, true)]
+    [InlineData(2, Log, "", FaultyCall.Sync, null, 0, false)]
+    [InlineData(2, Log, "", FaultyCall.Sync, null, 3, true)]
+    [InlineData(0, Log, "", FaultyCall.Write, null, 0, true)]
+    [InlineData(2, Log, "", FaultyCall.Write, null, 7, false)]
+    [InlineData(0, Log, "", FaultyCall.Write, DiskFault.Full, 4, false)]
+    [InlineData(2, Log, "", FaultyCall.Write, DiskFault.Full, 0, true)]
     [InlineData(0, Database, "-wal", FaultyCall.Write, null, 2, false)]
     [InlineData(2, Database, "-wal", FaultyCall.Write, null, 2, true)]
     [InlineData(0, Database, "-wal", FaultyCall.Write, DiskFault.Full, 1, true)]
@@ -253,7 +253,7 @@ public sealed class DiskFaultTests
         using (DiskFault.Arm(path, FaultyCall.Read, passes: 2))
         {
             cluster
-                .Invoking(_ => RaftStorage.Open(path, new(2), new()))
+                .Invoking(_ => RaftStorage.Open(path, new(2), FaultyFile.Options))
                 .Should()
                 .Throw<RaftStorageException>()
                 .WithMessage($"*{path}*Nothing was changed*Check*disk*start the node again*");

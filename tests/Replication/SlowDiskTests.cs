@@ -25,7 +25,7 @@ public sealed class SlowDiskTests
     {
         await using var cluster = await TestCluster.StartAsync(_ => _options);
         var term = cluster[0].Term;
-        using (var hold = DiskFault.Hold(cluster.FolderOf(0).RaftLogPath, FaultyCall.Write, "-wal"))
+        using (var hold = DiskFault.Hold(cluster.FolderOf(0).RaftLogPath, FaultyCall.Write))
         {
             _ = cluster.InsertAsync(0, _large);
             await cluster.UntilAsync(() => hold.HeldCount > 0, "the disk is busy");
@@ -45,8 +45,8 @@ public sealed class SlowDiskTests
     {
         await using var cluster = await TestCluster.StartAsync(_ => _options);
         var term = cluster[0].Term;
-        using (var one = DiskFault.Hold(cluster.FolderOf(1).RaftLogPath, FaultyCall.Write, "-wal"))
-        using (var other = DiskFault.Hold(cluster.FolderOf(2).RaftLogPath, FaultyCall.Write, "-wal"))
+        using (var one = DiskFault.Hold(cluster.FolderOf(1).RaftLogPath, FaultyCall.Write))
+        using (var other = DiskFault.Hold(cluster.FolderOf(2).RaftLogPath, FaultyCall.Write))
         {
             _ = cluster.InsertAsync(0, _large);
             await cluster.UntilAsync(() => one.HeldCount > 0 && other.HeldCount > 0, "both disks are busy");
@@ -64,7 +64,7 @@ public sealed class SlowDiskTests
     public async Task A_leader_with_a_hanging_disk_is_replaced()
     {
         await using var cluster = await TestCluster.StartAsync(_ => _options);
-        using (var hold = DiskFault.Hold(cluster.FolderOf(0).RaftLogPath, FaultyCall.Write, "-wal"))
+        using (var hold = DiskFault.Hold(cluster.FolderOf(0).RaftLogPath, FaultyCall.Write))
         {
             _ = cluster.InsertAsync(0, "little");
             await cluster.UntilAsync(() => hold.HeldCount > 0, "the disk hangs");

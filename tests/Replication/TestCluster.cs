@@ -40,6 +40,7 @@ internal sealed class TestCluster : IAsyncDisposable
         new()
         {
             Raft = new() { ElectionTimeoutTicksMin = 600, ElectionTimeoutTicksMax = 1000 },
+            Storage = FaultyFile.Options,
             RequestTimeout = TimeSpan.FromSeconds(60),
             ResendInterval = TimeSpan.FromMilliseconds(100),
 

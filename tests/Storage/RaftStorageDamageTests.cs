@@ -1,4 +1,3 @@
-using DistDb.Node.Database;
 using DistDb.Node.Raft;
 using DistDb.Node.Storage;
 
@@ -14,20 +13,20 @@ public sealed class RaftStorageDamageTests : IDisposable
 
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("distdb-damage-");
     private readonly byte[] _whole;
+    private readonly byte[] _crashed;
     private readonly string _expected;
 
     public RaftStorageDamageTests()
     {
-        SqliteLibrary.Initialize();
         using (var storage = Open())
         {
             Fill(storage);
+            _crashed = File.ReadAllBytes(FilePath);
         }
 
-        File.Exists(FilePath + "-wal").Should().BeFalse("all is in the file");
         _whole = File.ReadAllBytes(FilePath);
         using var again = Open();
-        _expected = Describe(again);
+        _expected = again.Describe();
     }
 
     public enum Damage
@@ -39,6 +38,9 @@ public sealed class RaftStorageDamageTests : IDisposable
 
     private string FilePath => Path.Combine(_folder.FullName, "raft.db");
 
+    /// <summary>The pages before the preallocated space.</summary>
+    private int UsedPages => (_whole.AsSpan().LastIndexOfAnyExcept((byte)0) / PageBytes) + 1;
+
     public void Dispose() => _folder.Delete(recursive: true);
 
     [Theory]
@@ -49,7 +51,7 @@ public sealed class RaftStorageDamageTests : IDisposable
     {
         var random = new Random(11);
         var refusals = 0;
-        for (var page = 0; page < _whole.Length / PageBytes; page++)
+        for (var page = 0; page < UsedPages; page++)
         {
             var bytes = (byte[])_whole.Clone();
             var place = bytes.AsSpan(page * PageBytes, PageBytes);
@@ -69,7 +71,7 @@ public sealed class RaftStorageDamageTests : IDisposable
             refusals += IsRefused(bytes, $"page {page}") ? 1 : 0;
         }
 
-        refusals.Should().BeGreaterThan(_whole.Length / PageBytes * 3 / 4, "hardly any page holds nothing");
+        refusals.Should().BeGreaterThan(UsedPages * 3 / 4, "hardly any page holds nothing");
     }
 
     [Fact]
@@ -80,8 +82,8 @@ public sealed class RaftStorageDamageTests : IDisposable
         var refusals = 0;
         for (var round = 0; round < 1500; round++)
         {
-            // Cover every page, and frequently its header, on which the rest of the page depends.
-            var page = round % (_whole.Length / PageBytes);
+            // Cover every page, and frequently its start, where headers and the labels of segments are.
+            var page = round % (UsedPages);
             var place = (page * PageBytes) + random.Next(random.Next(2) == 0 ? 200 : PageBytes);
             var bit = (byte)(1 << random.Next(8));
             bytes[place] ^= bit;
@@ -93,22 +95,33 @@ public sealed class RaftStorageDamageTests : IDisposable
     }
 
     [Fact]
-    public void Flipped_bits_in_the_first_page_never_return_wrong_data()
+    public void A_flipped_bit_in_one_copy_of_the_header_loses_nothing()
     {
         var bytes = (byte[])_whole.Clone();
-        foreach (var place in Enumerable.Range(0, 120).Concat(Enumerable.Range(PageBytes - 700, 700)))
+        foreach (var place in Enumerable.Range(0, 64).Concat(Enumerable.Range(PageBytes, 64)))
         {
             var bit = (byte)(1 << (place % 8));
             bytes[place] ^= bit;
-            IsRefused(bytes, $"byte {place}, bit {bit}");
+            IsRefused(bytes, $"byte {place}, bit {bit}").Should().BeFalse();
             bytes[place] ^= bit;
+        }
+    }
+
+    [Fact]
+    public void Damage_before_the_last_record_is_not_mistaken_for_a_torn_write()
+    {
+        for (var page = 0; page < UsedPages - 1; page++)
+        {
+            var bytes = (byte[])_crashed.Clone();
+            bytes.AsSpan(page * PageBytes, PageBytes).Clear();
+            IsRefused(bytes, $"page {page}");
         }
     }
 
     [Fact]
     public void Truncated_log_files_are_rejected()
     {
-        for (var pages = 1; pages < _whole.Length / PageBytes; pages++)
+        for (var pages = 1; pages < UsedPages; pages++)
         {
             IsRefused(_whole[..(pages * PageBytes)], $"{pages} pages").Should().BeTrue($"only {pages} pages are left");
         }
@@ -126,7 +139,7 @@ public sealed class RaftStorageDamageTests : IDisposable
             for (var i = 0; i < 10; i++)
             {
                 // Some entries fit into a page, others need several.
-                var data = new byte[index % 25 == 0 ? 9000 : random.Next(300)];
+                var data = new byte[index % 25 == 0 ? 24_000 : random.Next(300)];
                 random.NextBytes(data);
                 entries.Add(new(new(++index), new(1 + (index / 100)), EntryKind.Command, data));
             }
@@ -143,38 +156,19 @@ public sealed class RaftStorageDamageTests : IDisposable
 
     private bool IsRefused(byte[] bytes, string what)
     {
-        // Simulate a process that was killed without closing the file.
-        File.Delete(FilePath + "-wal");
-        File.Delete(FilePath + "-shm");
         File.WriteAllBytes(FilePath, bytes);
         try
         {
             using var storage = Open();
-            Describe(storage).Should().Be(_expected, what);
+            storage.Describe().Should().Be(_expected, what);
             return false;
         }
         catch (RaftStorageException e)
         {
             e.Message.Should().Contain(FilePath).And.Contain("Nothing was changed");
-            File.ReadAllBytes(FilePath).Should().Equal(bytes, $"{what} is as it was found");
+            File.ReadAllBytes(FilePath).SequenceEqual(bytes).Should().BeTrue($"{what} is as it was found");
             return true;
         }
-    }
-
-    private static string Describe(RaftStorage storage)
-    {
-        var lines = new List<string>
-        {
-            $"{storage.LogId} {storage.ClusterId} {storage.IsHeldBack} {storage.HardState}",
-            $"{storage.BaseIndex} {storage.TermAt(storage.BaseIndex)} {storage.BaseMembership} {storage.LastIndex}",
-            string.Join(' ', storage.ReadConfigurations().Select(e => e.Index)),
-        };
-        lines.AddRange(
-            storage
-                .Read(storage.BaseIndex.Next, storage.LastIndex, int.MaxValue)
-                .Select(e => $"{e.Index}@{e.Term} {e.Kind} {Convert.ToBase64String(e.Data.Span)}")
-        );
-        return string.Join('\n', lines);
     }
 
     private RaftStorage Open() => RaftStorage.Open(FilePath, new(1), new() { CachedBytesMax = 0 });

@@ -1,8 +1,8 @@
+using System.IO.Hashing;
 using DistDb.Node.Database;
 using DistDb.Node.Raft;
 using DistDb.Node.Storage;
 using DistDb.Tests.Support;
-using Microsoft.Data.Sqlite;
 
 namespace DistDb.Tests.Storage;
 
@@ -51,19 +51,13 @@ public sealed class RaftStorageTests : IDisposable
         _storage.LastIndex.Value.Should().Be(3);
     }
 
-    [Theory]
-    [InlineData("*")]
-    [InlineData("*.db")]
-    [InlineData("*-wal")]
-    public void Deleted_log_files_are_restored_completely(string deleted)
+    [Fact]
+    public void Deleted_log_files_are_restored_completely()
     {
         _storage.Append(new(new(3), new NodeId(2)), [Entry(1, 1, "a"), Entry(2, 3, "b")]);
         var logId = _storage.LogId;
         _storage.IsFileDeleted.Should().BeFalse();
-        foreach (var file in _folder.GetFiles(deleted))
-        {
-            file.Delete();
-        }
+        File.Delete(FilePath);
 
         _storage.IsFileDeleted.Should().BeTrue();
         _storage.RestoreFile();
@@ -75,26 +69,6 @@ public sealed class RaftStorageTests : IDisposable
         Reopen();
         (_storage.LogId, _storage.HardState).Should().Be((logId, new HardState(new(3), new NodeId(2))));
         Read(1, 3).Should().Equal("1@1 Command a", "2@3 Command b", "3@3 Command c");
-    }
-
-    // The log exceeds SQLite's page cache, so it must be read from the file again.
-    [Fact]
-    public void Read_errors_during_compaction_are_reported()
-    {
-        for (var i = 1; i <= 10; i++)
-        {
-            _storage.Append(null, [new(new(i), new(1), EntryKind.Command, new byte[1 << 20])]);
-        }
-
-        Reopen();
-        using var fault = DiskFault.Arm(FilePath, FaultyCall.Read);
-
-        _storage
-            .Invoking(s => s.Trim(new(5), tailEntriesMax: 100, tailBytesMax: 1 << 20))
-            .Should()
-            .Throw<RaftStorageException>()
-            .WithMessage($"Reading the Raft log {FilePath} failed*Check the disk*");
-        fault.Count.Should().Be(1);
     }
 
     [Fact]
@@ -163,40 +137,7 @@ public sealed class RaftStorageTests : IDisposable
     }
 
     [Fact]
-    public void Unsupported_log_formats_are_rejected()
-    {
-        _storage.Dispose();
-        Tamper("UPDATE meta SET value = '3' WHERE key = 'format'");
-        this.Invoking(_ => Open()).Should().Throw<RaftStorageException>().WithMessage("*has format 3*reads format 2*");
-        Tamper("UPDATE meta SET value = '2' WHERE key = 'format'");
-        _storage = Open();
-    }
-
-    [Theory]
-    [InlineData("DELETE FROM entries WHERE idx = 2")]
-    [InlineData("DELETE FROM entries WHERE idx = 1")]
-    public void Missing_entries_are_reported_as_damage(string damage)
-    {
-        _storage.Append(null, [Entry(1, 1, "a"), Entry(2, 1, "b"), Entry(3, 1, "c")]);
-        _storage.Dispose();
-        Tamper(damage);
-        this.Invoking(_ => Open()).Should().Throw<RaftStorageException>().WithMessage("*damaged*");
-        Tamper("DELETE FROM entries");
-        _storage = Open();
-    }
-
-    [Fact]
-    public void Entries_deleted_at_runtime_are_detected()
-    {
-        _storage.Append(null, [Entry(1, 1, "a"), Entry(2, 1, "b"), Entry(3, 1, "c")]);
-        Reopen();
-        Tamper("DELETE FROM entries WHERE idx = 2");
-        _storage.Invoking(s => s.Read(new(1), new(3), 1000)).Should().Throw<RaftStorageException>().WithMessage("*entry 2 is missing*");
-        _storage.Invoking(s => s.TermAt(new(2))).Should().Throw<RaftStorageException>().WithMessage("*entry 2 is missing*");
-    }
-
-    [Fact]
-    public void Files_that_are_not_databases_are_rejected_and_not_changed()
+    public void Files_that_are_not_logs_are_rejected_and_not_changed()
     {
         _storage.Dispose();
         foreach (var file in _folder.GetFiles())
@@ -210,7 +151,7 @@ public sealed class RaftStorageTests : IDisposable
         this.Invoking(_ => Open())
             .Should()
             .Throw<RaftStorageException>()
-            .WithMessage("*damaged*not a database*Nothing was changed*--rebuild*");
+            .WithMessage("*damaged*no valid header*Nothing was changed*--rebuild*");
         File.ReadAllBytes(FilePath).Should().Equal(bytes);
         File.Delete(FilePath);
         _storage = Open();
@@ -220,7 +161,7 @@ public sealed class RaftStorageTests : IDisposable
     public void Failed_appends_change_nothing()
     {
         _storage.Append(new(new(1), null), [Entry(1, 1, "a")]);
-        Tamper("CREATE TRIGGER refuse BEFORE INSERT ON entries BEGIN SELECT RAISE(ABORT, 'no'); END");
+        using var fault = DiskFault.Arm(FilePath, FaultyCall.Write, passes: 1);
         _storage
             .Invoking(s => s.Append(new(new(2), null), [Entry(2, 2, "b")]))
             .Should()
@@ -228,9 +169,8 @@ public sealed class RaftStorageTests : IDisposable
             .WithMessage("*raft.db*");
         _storage.LastIndex.Value.Should().Be(1);
         _storage.HardState.Term.Value.Should().Be(1);
-        _storage.Dispose();
-        Tamper("DROP TRIGGER refuse");
-        _storage = Open();
+        _storage.Invoking(s => s.Release()).Should().Throw<RaftStorageException>().WithMessage("*An earlier write has failed*");
+        Reopen();
         _storage.LastIndex.Value.Should().Be(1);
         _storage.HardState.Term.Value.Should().Be(1);
     }
@@ -340,71 +280,58 @@ public sealed class RaftStorageTests : IDisposable
     }
 
     [Fact]
-    public void A_missing_first_entry_is_reported_as_damage()
+    public void Read_errors_are_reported()
     {
         Fill(10, 1, 10);
-        _storage.Trim(new(6), 0, 0);
-        _storage.Dispose();
-        Tamper("DELETE FROM entries WHERE idx = 7");
-        this.Invoking(_ => Open()).Should().Throw<RaftStorageException>().WithMessage("*damaged*begins after entry 6*");
-        Tamper("DELETE FROM entries");
-        _storage = Open();
+        Reopen();
+        using var fault = DiskFault.Arm(FilePath, FaultyCall.Read);
+
+        this.Invoking(_ => Read(1, 5))
+            .Should()
+            .Throw<RaftStorageException>()
+            .WithMessage($"Reading the Raft log {FilePath} failed*Check the disk*");
     }
 
     [Theory]
-    [InlineData("UPDATE entries SET data = 'x' WHERE idx = 2", "entry")]
-    [InlineData("UPDATE entries SET term = 2 WHERE idx = 3", "entry")]
-    [InlineData("UPDATE entries SET kind = 1 WHERE idx = 1", "entry")]
-    [InlineData("UPDATE entries SET term = 'many' WHERE idx = 1", "entry")]
-    [InlineData("UPDATE base SET idx = 1", "start position")]
-    [InlineData("DELETE FROM base", "start position")]
-    [InlineData("UPDATE hard_state SET term = 9", "term and vote")]
-    [InlineData("UPDATE hard_state SET voted_for = NULL", "term and vote")]
-    [InlineData("DELETE FROM hard_state", "term and vote")]
-    [InlineData("UPDATE meta SET value = '77' WHERE key = 'log_id'", "log id")]
-    [InlineData("DELETE FROM meta WHERE key = 'held_back'", "held back")]
-    [InlineData("ALTER TABLE entries RENAME TO entriez", "tables")]
-    [InlineData("DROP TABLE entries", "tables")]
-    public void Modified_log_files_are_reported_as_damaged(string damage, string what)
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Entries_corrupted_or_cut_off_at_runtime_are_detected(bool isCutOff)
     {
-        _storage.Append(new(new(1), new NodeId(2)), [Entry(1, 1, "a"), Entry(2, 1, "b"), Entry(3, 1, "c")]);
-        _storage.Dispose();
-        Tamper(damage);
-        this.Invoking(_ => Open())
-            .Should()
-            .Throw<RaftStorageException>()
-            .WithMessage($"*{FilePath}*damaged*{what}*Nothing was changed*--rebuild*");
-        foreach (var file in _folder.GetFiles())
-        {
-            file.Delete();
-        }
+        Fill(3, 1, 10);
+        Reopen();
+        var bytes = File.ReadAllBytes(FilePath);
+        var second = bytes.AsSpan().IndexOf("0000000002"u8);
+        bytes[second]++;
+        File.WriteAllBytes(FilePath, isCutOff ? bytes[..second] : bytes);
 
-        _storage = Open();
+        this.Invoking(_ => Read(1, 3)).Should().Throw<RaftStorageException>().WithMessage("*entry 2 is corrupted*");
     }
 
     [Fact]
-    public void Entries_corrupted_at_runtime_are_detected()
+    public void Newer_formats_are_rejected()
     {
         _storage.Dispose();
-        _storage = Open(cachedBytesMax: 0);
-        _storage.Append(null, [Entry(1, 1, "a"), Entry(2, 1, "b"), Entry(3, 1, "c")]);
-        Tamper("UPDATE entries SET data = x'62' || x'00' WHERE idx = 2");
-        _storage.Invoking(s => s.Read(new(1), new(3), 1000)).Should().Throw<RaftStorageException>().WithMessage("*entry 2 is corrupted*");
-        _storage.Invoking(s => s.TermAt(new(2))).Should().Throw<RaftStorageException>();
+        var bytes = File.ReadAllBytes(FilePath);
+        bytes[16] = 4;
+        BitConverter.GetBytes(XxHash3.HashToUInt64(bytes.AsSpan(0, 56))).CopyTo(bytes, 56);
+        File.WriteAllBytes(FilePath, bytes);
+
+        this.Invoking(_ => Open()).Should().Throw<RaftStorageException>().WithMessage("*has format 4*reads format 3*");
     }
 
     [Fact]
-    public void An_empty_database_file_is_opened_as_a_new_log()
+    public void The_space_of_compacted_entries_is_reused()
     {
-        _storage.Dispose();
-        foreach (var file in _folder.GetFiles())
+        var data = new string('x', 100_000);
+        for (var i = 1; i <= 100; i++)
         {
-            file.Delete();
+            _storage.Append(null, [Entry(i, 1, data)]);
+            _storage.Trim(new(i), tailEntriesMax: 3, long.MaxValue);
         }
 
-        Tamper("PRAGMA journal_mode = WAL");
-        _storage = Open();
-        _storage.LastIndex.Should().Be(LogIndex.Zero);
+        new FileInfo(FilePath).Length.Should().BeLessThan(1_100_000);
+        Reopen();
+        Read(98, 98).Should().Equal($"98@1 Command {data}");
     }
 
     [Fact]
@@ -513,12 +440,9 @@ public sealed class RaftStorageTests : IDisposable
         _storage.Append(new(new(4), new NodeId(2)), [Entry(1, 1, "a"), Entry(2, 4, "b")]);
         _storage.SetClusterId(Guid.NewGuid());
         var (id, log) = (Guid.NewGuid(), _storage.LogId);
-        Tamper("CREATE TRIGGER refuse BEFORE UPDATE ON meta BEGIN SELECT RAISE(ABORT, 'no'); END");
-        Tamper("CREATE TRIGGER refuse_insert BEFORE INSERT ON meta BEGIN SELECT RAISE(ABORT, 'no'); END");
+        using var fault = DiskFault.Arm(FilePath, FaultyCall.Write, passes: 1);
         _storage.Invoking(s => s.AppendAsNewCluster(id, new(new(5), null), [Configuration(3, 3)])).Should().Throw<RaftStorageException>();
         _storage.Dispose();
-        Tamper("DROP TRIGGER refuse");
-        Tamper("DROP TRIGGER refuse_insert");
         _storage = Open();
         _storage.LastIndex.Value.Should().Be(2, "nothing of it happened");
         _storage.HardState.Term.Value.Should().Be(4);
@@ -564,7 +488,7 @@ public sealed class RaftStorageTests : IDisposable
     }
 
     private RaftStorage Open(int node = 1, long cachedBytesMax = 1 << 20) =>
-        RaftStorage.Open(FilePath, new(node), new() { CachedBytesMax = cachedBytesMax });
+        RaftStorage.Open(FilePath, new(node), FaultyFile.Options with { CachedBytesMax = cachedBytesMax });
 
     private void Reopen()
     {
@@ -573,13 +497,4 @@ public sealed class RaftStorageTests : IDisposable
     }
 
     private IEnumerable<string> Read(long from, long to) => _storage.Read(new(from), new(to), int.MaxValue).Select(Text);
-
-    private void Tamper(string sql)
-    {
-        using var connection = new SqliteConnection($"Data Source={FilePath};Pooling=False");
-        connection.Open();
-        using var command = connection.CreateCommand();
-        command.CommandText = sql;
-        command.ExecuteNonQuery();
-    }
 }

@@ -3,7 +3,7 @@ using System.Runtime.InteropServices;
 namespace DistDb.Node.Database.Native;
 
 /// <summary>
-/// Functions of the C library: calendar dates for SQLite's <c>localtime</c> modifier, syncing of folders, and the limit of open files.
+/// Functions of the C library: calendar dates for SQLite's <c>localtime</c> modifier, syncing of files, and the limit of open files.
 /// </summary>
 internal static partial class LibC
 {
@@ -22,6 +22,9 @@ internal static partial class LibC
 
     [LibraryImport("libc", EntryPoint = "fsync", SetLastError = true)]
     public static partial int Sync(int file);
+
+    [LibraryImport("libc", EntryPoint = "fdatasync", SetLastError = true)]
+    public static partial int SyncData(SafeHandle file);
 
     [LibraryImport("libc", EntryPoint = "close")]
     public static partial int Close(int file);

@@ -315,7 +315,7 @@ internal sealed class RaftLoop : IDisposable
         _partsReceived = (leader, count);
     }
 
-    /// <summary>Truncates the log a little at each tick, after everything else.</summary>
+    /// <summary>Truncates the log at each tick, after everything else.</summary>
     private void Trim()
     {
         var to = Interlocked.Read(ref _trimTo);

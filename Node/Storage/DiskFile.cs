@@ -1,0 +1,62 @@
+using System.Runtime.InteropServices;
+using DistDb.Node.Database.Native;
+using Microsoft.Win32.SafeHandles;
+
+namespace DistDb.Node.Storage;
+
+/// <summary>An open file. Errors are <see cref="IOException"/>s. Tests override the methods to simulate faults.</summary>
+/// <param name="path">An existing file.</param>
+internal class DiskFile(string path) : IDisposable
+{
+    private readonly SafeFileHandle _handle = File.OpenHandle(
+        path,
+        FileMode.Open,
+        FileAccess.ReadWrite,
+        FileShare.ReadWrite | FileShare.Delete
+    );
+
+    /// <summary>The size in bytes.</summary>
+    public long Length => RandomAccess.GetLength(_handle);
+
+    /// <summary>Fills the buffer; false if the file ends first.</summary>
+    public virtual bool TryRead(long offset, Span<byte> buffer)
+    {
+        while (!buffer.IsEmpty && RandomAccess.Read(_handle, buffer, offset) is > 0 and var count)
+        {
+            offset += count;
+            buffer = buffer[count..];
+        }
+
+        return buffer.IsEmpty;
+    }
+
+    /// <summary>Writes the bytes. Until <see cref="Sync"/> returns, a power failure can undo this for any of their sectors.</summary>
+    public virtual void Write(long offset, ReadOnlySpan<byte> bytes)
+    {
+        try
+        {
+            RandomAccess.Write(_handle, bytes, offset);
+        }
+        catch (ArgumentOutOfRangeException e)
+        {
+            // This is how .NET reports EFBIG.
+            throw new IOException("The file has reached its maximum size.", e);
+        }
+    }
+
+    /// <summary>Waits until all writes are on disk.</summary>
+    public virtual void Sync()
+    {
+        // FlushToDisk is fsync, which also waits for the modification time to be written.
+        if (!OperatingSystem.IsLinux())
+        {
+            RandomAccess.FlushToDisk(_handle);
+        }
+        else if (LibC.SyncData(_handle) != 0)
+        {
+            throw new IOException(Marshal.GetLastPInvokeErrorMessage());
+        }
+    }
+
+    public void Dispose() => _handle.Dispose();
+}

@@ -1,0 +1,28 @@
+using System.Security.Cryptography;
+using DistDb.Node.Raft;
+
+namespace DistDb.Node.Storage;
+
+/// <summary>Everything that a Raft log stores besides its entries.</summary>
+/// <param name="Node">The node that owns the log.</param>
+/// <param name="LogId">See <see cref="RaftStorage.LogId"/>.</param>
+/// <param name="ClusterId">Null if it is not known yet.</param>
+/// <param name="IsHeldBack">See <see cref="RaftStorage.IsHeldBack"/>.</param>
+/// <param name="HardState">Term and vote.</param>
+/// <param name="BaseIndex">The last compacted entry; 0 for none.</param>
+/// <param name="BaseTerm">Its term.</param>
+/// <param name="BaseMembership">The newest configuration up to that entry, or null.</param>
+internal sealed record LogState(
+    NodeId Node,
+    ulong LogId,
+    Guid? ClusterId = null,
+    bool IsHeldBack = true,
+    HardState HardState = default,
+    LogIndex BaseIndex = default,
+    Term BaseTerm = default,
+    Membership? BaseMembership = null
+)
+{
+    /// <summary>The state of a new, empty log.</summary>
+    public static LogState Create(NodeId node) => new(node, BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8)) | 1);
+}
