@@ -16,7 +16,7 @@ internal static class DowngradeCommand
             """
             Convert the log of a stopped node for the previous version of DistDb
 
-            Then start the node with that version. This version would convert the log back.
+            Run it as the owner of the node's files. Then start that version; this one would convert the log back.
             """
         )
         {
@@ -42,7 +42,7 @@ internal static class DowngradeCommand
             var folder = new NodeFolder(dataFolder, node);
             using var held = NodeLock.Acquire(folder.Path);
             RaftStorage.Downgrade(folder.RaftLogPath, node);
-            console.Output.WriteLine($"Converted {folder.RaftLogPath}. Now start node {node} with the previous version.");
+            console.Output.WriteLine($"{folder.RaftLogPath} has the previous format. Now start node {node} with the previous version.");
             return 0;
         }
         catch (Exception e) when (e is NodeLockedException or RaftStorageException or IOException or UnauthorizedAccessException)

@@ -3,7 +3,7 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Storage;
 
 /// <summary>
-/// One atomic change of the Raft log. Numbers are little endian; the sizes are in bytes.
+/// One atomic change of the Raft log. Numbers are little endian; the sizes are in bytes. A field after a false "has" is omitted.
 /// <code>
 /// record: clears entries (1), has state (1), state, entries up to the end
 /// state:  node (4), log id (8), has cluster (1), cluster id (16), held back (1), term (8), has vote (1), vote (4),

@@ -9,7 +9,7 @@ namespace DistDb.Node.Storage;
 /// The Raft log, term and vote on disk (<c>raft.db</c>). Each change is one <see cref="LogRecord"/> in a <see cref="LogFile"/>, so it is
 /// atomic and needs one sync (docs/adr/0033). Caches the newest entries, which nearly every read needs. All checksums are verified when the
 /// file is opened, and an entry's again whenever it is read from disk.
-/// <para>Only one thread at a time (the Raft loop) may write. Entries can be read on any thread.</para>
+/// <para>Only one thread at a time (the Raft loop) may write. Committed entries can be read on any thread.</para>
 /// </summary>
 public sealed class RaftStorage : ILogStore, IDisposable
 {
@@ -30,6 +30,7 @@ public sealed class RaftStorage : ILogStore, IDisposable
         _path = path;
         _options = options;
         _cache = new(options.CachedBytesMax);
+        File.Delete(DraftPath);
         if (!File.Exists(path))
         {
             Replace(draft => Create(draft, LogState.Create(node), []));
@@ -42,6 +43,11 @@ public sealed class RaftStorage : ILogStore, IDisposable
                     CheckOwner(state, node);
                     Create(draft, state, entries);
                 }));
+        }
+        else
+        {
+            // The previous process may have stopped between a rename and this sync.
+            SyncFolder();
         }
 
         (_file, _contents) = Load(node);
@@ -95,6 +101,8 @@ public sealed class RaftStorage : ILogStore, IDisposable
     /// <summary>Whether the file was deleted. Its data is then lost when it is closed. Thread safe.</summary>
     public bool IsFileDeleted => !File.Exists(_path);
 
+    private string DraftPath => _path + ".draft";
+
     private LogState State
     {
         get
@@ -139,8 +147,14 @@ public sealed class RaftStorage : ILogStore, IDisposable
     /// <param name="path">An existing file.</param>
     /// <param name="node">The node to which the log must belong.</param>
     /// <exception cref="RaftStorageException">The file cannot be read or written, or belongs to another node.</exception>
+    /// <exception cref="IOException">The file cannot be opened.</exception>
     public static void Downgrade(string path, NodeId node)
     {
+        if (SqliteLog.HasFormat(path))
+        {
+            return;
+        }
+
         using var log = Open(path, node, new());
         try
         {
@@ -251,14 +265,17 @@ public sealed class RaftStorage : ILogStore, IDisposable
                 }
             }
         }
+        catch (IOException e) when (e is FileNotFoundException or DirectoryNotFoundException)
+        {
+            // Deleted again. The old file is still open, and the caller retries.
+        }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or InvalidDataException)
         {
-            var isDeletedAgain =
-                e is FileNotFoundException or DirectoryNotFoundException || !Directory.Exists(Path.GetDirectoryName(_path));
-            if (!isDeletedAgain)
-            {
-                throw WriteFailed(e);
-            }
+            throw new RaftStorageException(
+                $"The Raft log {_path} was deleted, and cannot be written again: {e.Message.TrimEnd('.')}. Check the disk, then start "
+                    + "this node once with --rebuild to copy all data from the other nodes.",
+                e
+            );
         }
     }
 
@@ -310,23 +327,23 @@ public sealed class RaftStorage : ILogStore, IDisposable
     /// <param name="write">Writes and syncs the new content at the given path.</param>
     private void Replace(Action<string> write)
     {
-        var draft = _path + ".draft";
-        File.Delete(draft);
         try
         {
-            write(draft);
+            write(DraftPath);
 
             // These remain if only the main file of a log in the previous format was deleted.
             File.Delete(_path + "-wal");
             File.Delete(_path + "-shm");
-            File.Move(draft, _path, overwrite: true);
-            FolderSync.Flush(Path.GetDirectoryName(_path)!);
+            File.Move(DraftPath, _path, overwrite: true);
+            SyncFolder();
         }
         finally
         {
-            File.Delete(draft);
+            File.Delete(DraftPath);
         }
     }
+
+    private void SyncFolder() => FolderSync.Flush(Path.GetDirectoryName(_path)!);
 
     private (LogFile File, LogContents Contents) Load(NodeId node)
     {

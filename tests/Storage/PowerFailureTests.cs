@@ -57,7 +57,9 @@ public sealed class PowerFailureTests : IDisposable
             var survivor = _images.Count > 0 && _random.Next(5) == 0 ? _images[_random.Next(_images.Count)] : null;
             if (survivor is not null)
             {
+                _images.Clear();
                 log.Dispose();
+                _images.ForEach(image => Recover(image).Should().Be(after, $"the stop after step {step} was interrupted"));
                 File.WriteAllBytes(FilePath, _synced = survivor);
             }
 
@@ -149,7 +151,7 @@ public sealed class PowerFailureTests : IDisposable
     private void OnSync()
     {
         // Like Linux, which marks the pages of a failed sync as clean.
-        _synced = ImageWith(File.ReadAllBytes(FilePath), _failsSync ? [] : _dirty);
+        _synced = ImageWith(File.ReadAllBytes(FilePath), _dirty.Where(_ => !_failsSync || _random.Next(2) == 0));
         _dirty.Clear();
         if (_failsSync)
         {

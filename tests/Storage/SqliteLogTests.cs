@@ -84,6 +84,14 @@ public sealed class SqliteLogTests : IDisposable
     }
 
     [Fact]
+    public void A_second_downgrade_does_not_write()
+    {
+        File.SetLastWriteTimeUtc(FilePath, DateTime.UnixEpoch);
+        RaftStorage.Downgrade(FilePath, new(1));
+        File.GetLastWriteTimeUtc(FilePath).Should().Be(DateTime.UnixEpoch);
+    }
+
+    [Fact]
     public void Older_formats_are_rejected()
     {
         Tamper("UPDATE meta SET value = '1' WHERE key = 'format'");

@@ -37,6 +37,11 @@ internal static class FolderSync
         }
     }
 
-    private static IOException Failed(string folder) =>
-        new($"The folder {folder} could not be synced: {Marshal.GetLastPInvokeErrorMessage()}.");
+    private static IOException Failed(string folder)
+    {
+        const int NotFound = 2;
+        var error = Marshal.GetLastPInvokeError();
+        var message = $"The folder {folder} could not be synced: {Marshal.GetPInvokeErrorMessage(error)}.";
+        return error == NotFound ? new DirectoryNotFoundException(message) : new IOException(message);
+    }
 }
