@@ -6,7 +6,7 @@ set -euo pipefail
 cd "$(dirname "$0")/console"
 
 command -v npm >/dev/null || { echo "tests/console.sh requires npm with Node.js 20.19 or newer." >&2; exit 1; }
-[ -n "${NATIVE_DISTDB:-}" ] || [ -e ../../bin/Release/net10.0/distdb.dll ] || dotnet build ../../DistDb.csproj -c Release --nologo -v quiet
+[ -n "${NATIVE_DISTDB:-}" ] || dotnet build ../../DistDb.csproj -c Release --nologo -v quiet
 need_chromium
 
 npm run check --silent --prefix ../../Node/Console

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Builds the project, runs all tests, and checks the formatting. Requires the .NET SDK 10, and reports other missing programs.
 # Usage: tests/run.sh [--quick | arguments of dotnet test]
-#   --quick  only unit tests and a few tests with a cluster; does not require npm
+#   --quick  only unit tests and a few tests with a cluster; does not build the web console and the benchmarks
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . tests/need.sh
@@ -21,7 +21,9 @@ fi
 
 # These processes are too short for recompiling frequently used code.
 export DOTNET_TieredPGO=0 DOTNET_TC_CallCountThreshold=300
-dotnet build tests/DistDb.slnx -c Release --nologo -v quiet
+build=(tests/DistDb.slnx)
+[[ ${1:-} != --quick ]] || build=(tests/DistDb.Tests.csproj -p:BuildConsole=false)
+dotnet build "${build[@]}" -c Release --nologo -v quiet
 
 # The tests start hundreds of nodes for a few seconds each. Native nodes start much faster, but take minutes to build. So only a complete
 # run builds them; other runs use them if they are up to date.
