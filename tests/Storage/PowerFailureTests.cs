@@ -27,10 +27,10 @@ public sealed class PowerFailureTests : IDisposable
     public void Dispose() => _folder.Delete(recursive: true);
 
     [Theory]
-    [InlineData(1)]
-    [InlineData(2)]
-    [InlineData(3)]
-    public void A_power_failure_at_any_write_loses_at_most_the_unfinished_change(int seed)
+    [InlineData(1, 0.1)]
+    [InlineData(2, 0.5)]
+    [InlineData(3, 0.9)]
+    public void A_power_failure_at_any_write_loses_at_most_the_unfinished_change(int seed, double failedSyncRate)
     {
         _random = new(seed);
         RaftStorage.Open(FilePath, new(1), new()).Dispose();
@@ -39,7 +39,7 @@ public sealed class PowerFailureTests : IDisposable
         for (var step = 0; step < 80; step++)
         {
             var before = log.Describe();
-            _failsSync = _random.Next(8) == 0;
+            _failsSync = _random.NextDouble() < failedSyncRate;
             if (Record.Exception(() => Change(log)) is { } error)
             {
                 // The node restarts, and finds the change in the operating system's cache.
