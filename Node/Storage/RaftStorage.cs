@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Database.Native;
 using DistDb.Node.Raft;
 using Microsoft.Data.Sqlite;
 
@@ -37,12 +38,7 @@ public sealed class RaftStorage : ILogStore, IDisposable
         }
         else if (SqliteLog.HasFormat(path))
         {
-            Replace(draft => SqliteLog.Export(path, (state, entries) =>
-                {
-                    state ??= LogState.Create(node);
-                    CheckOwner(state, node);
-                    Create(draft, state, entries);
-                }));
+            Replace(draft => Upgrade(draft, node));
         }
         else
         {
@@ -117,7 +113,7 @@ public sealed class RaftStorage : ILogStore, IDisposable
     /// <summary>Opens or creates a node's log. A log in the previous format is converted.</summary>
     /// <param name="path">The file.</param>
     /// <param name="node">The node to which the log must belong.</param>
-    /// <param name="options">Limits.</param>
+    /// <param name="options">Settings.</param>
     /// <exception cref="RaftStorageException">The file cannot be opened, is damaged, or belongs to another node.</exception>
     public static RaftStorage Open(string path, NodeId node, RaftStorageOptions options)
     {
@@ -323,6 +319,13 @@ public sealed class RaftStorage : ILogStore, IDisposable
     private static void Create(string path, LogState state, IEnumerable<Entry> entries) =>
         LogFile.Create(path, entries.Select(e => new LogRecord(null, [e])).Prepend(new(state, [])).Select(r => r.Encode()));
 
+    private void Upgrade(string draft, NodeId node) => SqliteLog.Export(_path, (state, entries) =>
+        {
+            state ??= LogState.Create(node);
+            CheckOwner(state, node);
+            Create(draft, state, entries);
+        });
+
     /// <summary>Replaces the file atomically.</summary>
     /// <param name="write">Writes and syncs the new content at the given path.</param>
     private void Replace(Action<string> write)
@@ -330,6 +333,11 @@ public sealed class RaftStorage : ILogStore, IDisposable
         try
         {
             write(DraftPath);
+            if (OperatingSystem.IsLinux() && Environment.IsPrivilegedProcess)
+            {
+                // After a conversion with sudo, the service must still be able to open its log. A new log has no earlier owner.
+                _ = LibC.TryCopyOwner(_path, DraftPath);
+            }
 
             // These remain if only the main file of a log in the previous format was deleted.
             File.Delete(_path + "-wal");

@@ -4,8 +4,8 @@ using DistDb.Node.Storage;
 namespace DistDb.Tests.Storage;
 
 /// <summary>
-/// Cuts the power after every write to the log's file. Any of the unsynced sectors may have reached the disk. The log must then be as before
-/// or after the interrupted change, and contain every change that had returned.
+/// Cuts the power after every write to the log's file. Any of the unsynced sectors may have reached the disk. The log must then be as
+/// before or after the interrupted change, and contain every change that had returned.
 /// </summary>
 public sealed class PowerFailureTests : IDisposable
 {

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using DistDb.Node.Raft;
 using DistDb.Node.Storage;
 using Microsoft.Data.Sqlite;
@@ -89,6 +90,26 @@ public sealed class SqliteLogTests : IDisposable
         File.SetLastWriteTimeUtc(FilePath, DateTime.UnixEpoch);
         RaftStorage.Downgrade(FilePath, new(1));
         File.GetLastWriteTimeUtc(FilePath).Should().Be(DateTime.UnixEpoch);
+    }
+
+    [Fact]
+    public void A_conversion_keeps_the_owner()
+    {
+        if (Environment.IsPrivilegedProcess)
+        {
+            Run("chown", "1234:5678");
+        }
+
+        var owner = Run("stat", "--format=%u:%g");
+        Open().Dispose();
+        RaftStorage.Downgrade(FilePath, new(1));
+        Run("stat", "--format=%u:%g").Should().Be(owner);
+
+        string Run(string program, string argument)
+        {
+            using var process = Process.Start(new ProcessStartInfo(program, [argument, FilePath]) { RedirectStandardOutput = true })!;
+            return process.StandardOutput.ReadToEnd();
+        }
     }
 
     [Fact]

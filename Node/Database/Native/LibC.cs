@@ -3,7 +3,7 @@ using System.Runtime.InteropServices;
 namespace DistDb.Node.Database.Native;
 
 /// <summary>
-/// Functions of the C library: calendar dates for SQLite's <c>localtime</c> modifier, syncing of files, and the limit of open files.
+/// Functions of the C library: calendar dates for SQLite's <c>localtime</c> modifier, syncs and owners of files, and their limit.
 /// </summary>
 internal static partial class LibC
 {
@@ -37,6 +37,24 @@ internal static partial class LibC
         Span<ulong> limits = [0, 0];
         return GetLimit(resource, limits) == 0 ? (long)Math.Min(limits[0], long.MaxValue) : null;
     }
+
+    /// <summary>Gives a file the owner and group of another one. Requires Linux and root.</summary>
+    /// <returns>False if the other file does not exist, or the owner cannot be changed.</returns>
+    public static bool TryCopyOwner(string from, string to)
+    {
+        const int CurrentFolder = -100;
+        const uint OwnerAndGroup = 0x18;
+
+        // Unlike struct stat, struct statx is the same on all processors.
+        Span<uint> status = stackalloc uint[64];
+        return GetStatus(CurrentFolder, from, 0, OwnerAndGroup, status) == 0 && ChangeOwner(to, owner: status[5], group: status[6]) == 0;
+    }
+
+    [LibraryImport("libc", EntryPoint = "statx", StringMarshalling = StringMarshalling.Utf8)]
+    private static partial int GetStatus(int folder, string path, int flags, uint fields, Span<uint> status);
+
+    [LibraryImport("libc", EntryPoint = "lchown", StringMarshalling = StringMarshalling.Utf8)]
+    private static partial int ChangeOwner(string path, uint owner, uint group);
 
     [LibraryImport("libc", EntryPoint = "getrlimit")]
     private static partial int GetLimit(int resource, Span<ulong> limits);
