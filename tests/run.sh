@@ -35,7 +35,7 @@ if [[ ${1:-} == --quick ]]; then
   quick='(FullyQualifiedName~Tests.Database.&FullyQualifiedName!~RandomSchema&FullyQualifiedName!~DatabaseSetTests)'
   for name in Architecture Commands Raft Storage.RaftStorageTests Telemetry Tls Transport \
     Replication.ForwardingTests Cluster.StructuredTests Cluster.UpgradeTests; do
-    quick+="|FullyQualifiedName~Tests.$name"
+    quick+="|FullyQualifiedName~DistDb.Tests.$name"
   done
   arguments=(--filter "$quick" "${@:2}")
 fi
