@@ -186,9 +186,8 @@ public sealed class RaftStorage : ILogStore, IDisposable
     /// <param name="durable">Entries after this one are never deleted.</param>
     /// <param name="tailEntriesMax">The number of entries to keep.</param>
     /// <param name="tailBytesMax">The size of the entries' data to keep, in bytes.</param>
-    /// <returns>Whether there may be more to delete once the log has grown.</returns>
     /// <exception cref="RaftStorageException">The disk failed.</exception>
-    public bool Trim(LogIndex durable, long tailEntriesMax, long tailBytesMax)
+    public void Trim(LogIndex durable, long tailEntriesMax, long tailBytesMax)
     {
         var (to, last, bytes) = (BaseIndex, LastIndex, EntryBytes);
         while (to < LogIndex.Min(durable, last) && (last - to > tailEntriesMax || bytes > tailBytesMax))
@@ -197,13 +196,10 @@ public sealed class RaftStorage : ILogStore, IDisposable
             bytes -= _contents.Locate(to).Length;
         }
 
-        if (to == BaseIndex)
+        if (to > BaseIndex)
         {
-            return false;
+            Rebase(to, TermAt(to), keepsTail: true, MembershipAt(to));
         }
-
-        Rebase(to, TermAt(to), keepsTail: true, MembershipAt(to));
-        return to < durable;
     }
 
     /// <summary>

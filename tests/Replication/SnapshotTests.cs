@@ -24,6 +24,19 @@ public sealed class SnapshotTests
     }
 
     [Fact]
+    public async Task Compaction_needs_only_one_sync_for_each_checkpoint()
+    {
+        await using var cluster = await TestCluster.StartAsync(_ => _shortLogs, size: 1);
+        await InsertAsync(cluster, 0, "before", 30);
+        var (syncs, index) = (cluster[0].Counters.LogSyncs, cluster[0].LastLogIndex);
+
+        await InsertAsync(cluster, 0, "x", 200);
+
+        var entries = cluster[0].LastLogIndex - index;
+        (cluster[0].Counters.LogSyncs - syncs).Should().BeInRange(entries, entries + (entries / _shortLogs.CheckpointEntries) + 2);
+    }
+
+    [Fact]
     public async Task A_node_that_needs_compacted_entries_catches_up_with_a_snapshot()
     {
         await using var cluster = await TestCluster.StartAsync(_ => _shortLogs);

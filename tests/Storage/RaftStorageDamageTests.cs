@@ -151,7 +151,7 @@ public sealed class RaftStorageDamageTests : IDisposable
             null,
             [new(new(++index), new(4), EntryKind.Configuration, MembershipCodec.Encode(Membership.OfVoters([new(0), new(1)])))]
         );
-        while (storage.Trim(new(40), 250, long.MaxValue)) { }
+        storage.Trim(new(40), 250, long.MaxValue);
     }
 
     private bool IsRefused(byte[] bytes, string what)

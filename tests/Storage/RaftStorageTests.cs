@@ -179,13 +179,13 @@ public sealed class RaftStorageTests : IDisposable
     public void Compaction_keeps_entries_that_the_database_may_still_need()
     {
         Fill(100, 1, 10);
-        _storage.Trim(new(80), tailEntriesMax: 100, tailBytesMax: 1000).Should().BeFalse("it is short enough");
+        _storage.Trim(new(80), tailEntriesMax: 100, tailBytesMax: 1000);
         _storage.BaseIndex.Value.Should().Be(0);
 
-        while (_storage.Trim(new(80), tailEntriesMax: 50, tailBytesMax: 1000)) { }
+        _storage.Trim(new(80), tailEntriesMax: 50, tailBytesMax: 1000);
 
         Bounds().Should().Be((50, 100));
-        _storage.Trim(new(80), 10, 1000).Should().BeFalse();
+        _storage.Trim(new(80), 10, 1000);
         Bounds().Should().Be((80, 100), "what the database may still need stays");
         _storage.TermAt(new(80)).Value.Should().Be(1);
         _storage.Invoking(s => s.TermAt(new(79))).Should().Throw<ArgumentOutOfRangeException>();
@@ -208,7 +208,7 @@ public sealed class RaftStorageTests : IDisposable
             Reopen();
         }
 
-        while (_storage.Trim(new(61), tailEntriesMax: 100, tailBytesMax: 300)) { }
+        _storage.Trim(new(61), tailEntriesMax: 100, tailBytesMax: 300);
 
         var kept = Enumerable.Range((int)_storage.BaseIndex.Value + 1, (int)(_storage.LastIndex - _storage.BaseIndex)).Count();
         kept.Should().Be(30, "no more is cut than must be");

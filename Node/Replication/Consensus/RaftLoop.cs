@@ -278,7 +278,7 @@ internal sealed class RaftLoop : IDisposable
         Trim();
 
         // Ticks without any effect do not wake an idle node.
-        _dueTicks = Interlocked.Read(ref _trimTo) > 0 ? 1 : Math.Min(_core.TicksUntilDue, _options.Raft.HeartbeatTicks);
+        _dueTicks = Math.Min(_core.TicksUntilDue, _options.Raft.HeartbeatTicks);
         return _tickedAt + (_dueTicks * tickLength);
     }
 
@@ -315,17 +315,14 @@ internal sealed class RaftLoop : IDisposable
         _partsReceived = (leader, count);
     }
 
-    /// <summary>Truncates the log at each tick, after everything else.</summary>
+    /// <summary>Truncates the log only once for each <see cref="AllowTrim"/>, because it costs a sync.</summary>
     private void Trim()
     {
-        var to = Interlocked.Read(ref _trimTo);
+        var to = Interlocked.Exchange(ref _trimTo, 0);
         if (to > 0)
         {
             using var writing = _keepAlive.During(bytes: 0);
-            if (!_storage.Trim(new(to), _options.LogTailEntriesMax, _options.LogTailBytesMax))
-            {
-                Interlocked.CompareExchange(ref _trimTo, 0, to);
-            }
+            _storage.Trim(new(to), _options.LogTailEntriesMax, _options.LogTailBytesMax);
         }
     }
 
