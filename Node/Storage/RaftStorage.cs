@@ -154,6 +154,9 @@ public sealed class RaftStorage : ILogStore, IDisposable
         using var log = Open(path, node, new());
         try
         {
+            // These remain if only the main file of an earlier log was deleted. SQLite would apply them to the converted file.
+            File.Delete(path + "-wal");
+            File.Delete(path + "-shm");
             log.Replace(draft => SqliteLog.Create(draft, log.State, log.ReadAll()));
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or SqliteException)
@@ -329,15 +332,12 @@ public sealed class RaftStorage : ILogStore, IDisposable
         try
         {
             write(DraftPath);
-            if (OperatingSystem.IsLinux() && Environment.IsPrivilegedProcess)
+            if (OperatingSystem.IsLinux() && Environment.IsPrivilegedProcess && File.Exists(_path))
             {
-                // After a conversion with sudo, the service must still be able to open its log. A new log has no earlier owner.
-                _ = LibC.TryCopyOwner(_path, DraftPath);
+                // After a conversion with sudo, the service must still be able to open its log.
+                LibC.CopyOwner(_path, DraftPath);
             }
 
-            // These remain if only the main file of a log in the previous format was deleted.
-            File.Delete(_path + "-wal");
-            File.Delete(_path + "-shm");
             File.Move(DraftPath, _path, overwrite: true);
             SyncFolder();
         }

@@ -85,6 +85,19 @@ public sealed class SqliteLogTests : IDisposable
     }
 
     [Fact]
+    public void The_write_ahead_log_of_a_missing_file_is_kept_until_a_downgrade()
+    {
+        File.Delete(FilePath);
+        File.WriteAllText(FilePath + "-wal", "the newest entries");
+
+        Open().Dispose();
+        File.ReadAllText(FilePath + "-wal").Should().Be("the newest entries");
+
+        RaftStorage.Downgrade(FilePath, new(1));
+        _folder.GetFiles().Should().ContainSingle();
+    }
+
+    [Fact]
     public void A_second_downgrade_does_not_write()
     {
         File.SetLastWriteTimeUtc(FilePath, DateTime.UnixEpoch);

@@ -39,21 +39,24 @@ internal static partial class LibC
     }
 
     /// <summary>Gives a file the owner and group of another one. Requires Linux and root.</summary>
-    /// <returns>False if the other file does not exist, or the owner cannot be changed.</returns>
-    public static bool TryCopyOwner(string from, string to)
+    /// <exception cref="IOException">A file does not exist, or the owner cannot be changed.</exception>
+    public static void CopyOwner(string from, string to)
     {
         const int CurrentFolder = -100;
         const uint OwnerAndGroup = 0x18;
 
         // Unlike struct stat, struct statx is the same on all processors.
         Span<uint> status = stackalloc uint[64];
-        return GetStatus(CurrentFolder, from, 0, OwnerAndGroup, status) == 0 && ChangeOwner(to, owner: status[5], group: status[6]) == 0;
+        if (GetStatus(CurrentFolder, from, 0, OwnerAndGroup, status) != 0 || ChangeOwner(to, owner: status[5], group: status[6]) != 0)
+        {
+            throw new IOException($"The owner of {from} cannot be kept: {Marshal.GetLastPInvokeErrorMessage()}.");
+        }
     }
 
-    [LibraryImport("libc", EntryPoint = "statx", StringMarshalling = StringMarshalling.Utf8)]
+    [LibraryImport("libc", EntryPoint = "statx", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     private static partial int GetStatus(int folder, string path, int flags, uint fields, Span<uint> status);
 
-    [LibraryImport("libc", EntryPoint = "lchown", StringMarshalling = StringMarshalling.Utf8)]
+    [LibraryImport("libc", EntryPoint = "lchown", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     private static partial int ChangeOwner(string path, uint owner, uint group);
 
     [LibraryImport("libc", EntryPoint = "getrlimit")]
