@@ -1,5 +1,6 @@
 using System.Globalization;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Database.Native;
 using DistDb.Node.Raft;
 using Microsoft.Data.Sqlite;
 using SQLitePCL;
@@ -27,16 +28,9 @@ internal static class SqliteLog
     private const string ClusterIdKey = "cluster_id";
     private const string HeldBackKey = "held_back";
     private const long NoVote = -1;
-    private const int ConfigNoCheckpointOnClose = 1006;
 
     /// <summary>Whether an existing file has this format. SQLite treats an empty file as a database.</summary>
-    public static bool HasFormat(string path)
-    {
-        var magic = "SQLite format 3\0"u8;
-        Span<byte> start = stackalloc byte[magic.Length];
-        using var file = new DiskFile(path);
-        return file.Length == 0 || (file.TryRead(0, start) && start.SequenceEqual(magic));
-    }
+    public static bool HasFormat(string path) => DatabaseFile.HasSignature(path) || new FileInfo(path).Length == 0;
 
     /// <summary>Whether a SQLite error is caused by the file's content, not by the disk.</summary>
     public static bool IsDamage(SqliteException e) =>
@@ -62,7 +56,7 @@ internal static class SqliteLog
         catch
         {
             // Closing must not change a damaged file.
-            _ = raw.sqlite3_db_config(connection.Handle, ConfigNoCheckpointOnClose, 1, out _);
+            _ = raw.sqlite3_db_config(connection.Handle, SqliteConfig.NoCheckpointOnClose, 1, out _);
             throw;
         }
     }

@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Globalization;
 using System.Text.Json;
+using DistDb.Node.Database.Files;
 
 namespace DistDb.Tools.Backup;
 
@@ -80,7 +81,7 @@ public static class ImportTool
                 }
 
                 using var folder = new TemporaryFolder();
-                if (!Upload.IsDatabase(path))
+                if (!DatabaseFile.HasSignature(path))
                 {
                     var made = folder.NewPath();
                     var size = new FileInfo(path).Length;

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using DistDb.Node.Archive;
 using DistDb.Node.Backups;
+using DistDb.Node.Database.Files;
 
 namespace DistDb.Tools.Backup;
 
@@ -56,7 +57,7 @@ public static class RestoreTool
                     .ConfigureAwait(false);
                 var upload = new Upload(connection.Read(parsed), parsed.InvocationConfiguration, parsed.GetValue(replace));
                 var name = parsed.GetValue(database);
-                if (Upload.IsDatabase(path))
+                if (DatabaseFile.HasSignature(path))
                 {
                     var target = name
                         ?? throw new ToolException(

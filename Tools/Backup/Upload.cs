@@ -10,15 +10,6 @@ namespace DistDb.Tools.Backup;
 /// <param name="replaces">Whether to overwrite an existing database.</param>
 internal sealed class Upload(ConnectionSettings settings, InvocationConfiguration console, bool replaces)
 {
-    /// <summary>Returns whether a file starts with the SQLite header.</summary>
-    public static bool IsDatabase(string path)
-    {
-        var magic = new byte[16];
-        using var file = File.OpenRead(path);
-        return file.ReadAtLeast(magic, magic.Length, throwOnEndOfStream: false) == magic.Length
-            && magic.AsSpan().SequenceEqual("SQLite format 3\0"u8);
-    }
-
     /// <summary>Uploads a file and reports the result.</summary>
     /// <exception cref="NodeException">The restore failed, or its outcome is unknown.</exception>
     /// <exception cref="ToolException">The restore failed, or its outcome is unknown.</exception>

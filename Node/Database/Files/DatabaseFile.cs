@@ -20,6 +20,16 @@ public static class DatabaseFile
     /// <summary>The path of a database's file in a folder.</summary>
     public static string PathIn(string folder, string name) => Path.Combine(folder, name + Extension);
 
+    /// <summary>Whether a file starts like a SQLite database.</summary>
+    /// <exception cref="IOException">The file cannot be read.</exception>
+    public static bool HasSignature(string path)
+    {
+        var signature = "SQLite format 3\0"u8;
+        Span<byte> start = stackalloc byte[signature.Length];
+        using var file = File.OpenRead(path);
+        return start[..file.ReadAtLeast(start, start.Length, throwOnEndOfStream: false)].SequenceEqual(signature);
+    }
+
     /// <summary>The last log entry that a closed database file includes.</summary>
     /// <exception cref="StorageFailedException">The file is not a DistDb database.</exception>
     public static long ReadAppliedIndex(string path) => Convert.ToInt64(ReadState(path, "applied_index"), CultureInfo.InvariantCulture);

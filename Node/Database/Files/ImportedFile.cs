@@ -112,7 +112,7 @@ internal static class ImportedFile
                     return Refuse(
                         FailureCode.Constraint,
                         $"The table {violation} violates a foreign key. Correct its rows, or load the file into a "
-                            + "new database without foreign keys (foreign_keys=false)."
+                            + "database that ignores foreign keys: CREATE DATABASE name WITH foreign_keys = off."
                     );
                 }
 
@@ -140,7 +140,7 @@ internal static class ImportedFile
         }
         catch (SqliteException e)
         {
-            return Refuse(FailureCode.BadRequest, $"SQLite cannot read the file: {e.Message}.");
+            return Refuse(FailureCode.BadRequest, $"SQLite cannot read the file: {e.Message.TrimEnd('.')}.");
         }
         finally
         {
@@ -201,10 +201,7 @@ internal static class ImportedFile
         var header = new byte[HeaderBytes];
         using (var file = File.OpenRead(path))
         {
-            if (
-                file.ReadAtLeast(header, HeaderBytes, throwOnEndOfStream: false) < HeaderBytes
-                || !header.AsSpan().StartsWith("SQLite format 3\0"u8)
-            )
+            if (file.ReadAtLeast(header, HeaderBytes, throwOnEndOfStream: false) < HeaderBytes || !DatabaseFile.HasSignature(path))
             {
                 return Refuse(FailureCode.BadRequest, "This is not a SQLite file.");
             }
