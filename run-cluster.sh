@@ -275,8 +275,12 @@ if ((${#command[@]} > 0)); then
   "${command[@]}" <&0 &
   command_pid=$!
   status=0
-  wait "$command_pid" || status=$?
+  # Hide Bash's own message about a killed node, which does not name it.
+  wait "$command_pid" 2>/dev/null || status=$?
   command_pid=
+  for id in "${!pids[@]}"; do
+    is_running "$id" || echo "Node $id exited while the command was running. Its log is $logs/node-$id.log." >&2
+  done
   exit "$status"
 fi
 

@@ -47,7 +47,7 @@ public sealed partial class RunClusterScriptTests : IDisposable
     [Fact]
     public async Task Script_starts_the_cluster_reports_a_dead_node_and_stops_all_nodes()
     {
-        var port = FreePorts(3);
+        var port = FreePorts.Find(3);
         var (script, output) = Start("2", "--base-port", $"{port}");
         await output.WaitForAsync("Ctrl-C stops all nodes.", _timeout.Token);
 
@@ -117,7 +117,7 @@ public sealed partial class RunClusterScriptTests : IDisposable
     [Fact]
     public async Task Script_creates_TLS_certificates_and_can_switch_back_to_HTTP()
     {
-        var port = FreePorts(2);
+        var port = FreePorts.Find(2);
         var (script, output) = Start("1", "--tls", "--base-port", $"{port}");
         await output.WaitForAsync("Ctrl-C stops all nodes.", _timeout.Token);
         var certificates = Path.Combine(_folder, "data", "tls");
@@ -154,6 +154,18 @@ public sealed partial class RunClusterScriptTests : IDisposable
         await plain.WaitForExitAsync(_timeout.Token);
         plain.ExitCode.Should().Be(7, rest.Text);
         rest.Text.Should().Contain($"at http://127.0.0.1:{port}");
+    }
+
+    [Fact]
+    public async Task Script_names_a_node_that_died_during_a_command()
+    {
+        const string KillNode = "pid=$(cat data/node-1/node.lock); kill -9 $pid; while [ -e /proc/$pid ]; do sleep 0.1; done; exit 7";
+
+        var (script, output) = Start("1", "--base-port", $"{FreePorts.Find(2)}", "--", "sh", "-c", KillNode);
+        await script.WaitForExitAsync(_timeout.Token);
+
+        script.ExitCode.Should().Be(7);
+        output.Text.Should().Contain("Node 1 exited while the command was running").And.NotContain("Node 0 exited");
     }
 
     [Fact]
@@ -224,31 +236,6 @@ public sealed partial class RunClusterScriptTests : IDisposable
                 )
                 .Select(node => node.Pid),
         ];
-
-    /// <summary>Finds consecutive free ports below the ephemeral range.</summary>
-    private static int FreePorts(int count)
-    {
-        for (var i = 0; i < 100; i++)
-        {
-            var first = Random.Shared.Next(20_000, 32_000);
-            var listeners = Enumerable.Range(first, count).Select(port => new TcpListener(IPAddress.Loopback, port)).ToArray();
-            try
-            {
-                Array.ForEach(listeners, listener => listener.Start());
-                return first;
-            }
-            catch (SocketException)
-            {
-                // A port is in use; try others.
-            }
-            finally
-            {
-                Array.ForEach(listeners, listener => listener.Dispose());
-            }
-        }
-
-        throw new InvalidOperationException("There are no free ports.");
-    }
 
     [LibraryImport("libc", EntryPoint = "kill")]
     [DefaultDllImportSearchPaths(DllImportSearchPath.System32)]
