@@ -55,7 +55,7 @@ internal static class HttpLoad
         cancellation.ThrowIfCancellationRequested();
         if (!await first.ConfigureAwait(false))
         {
-            throw new ToolException("No node accepted a write within a minute.", ExitCode.Failure);
+            throw new ToolException("No node accepted the request within a minute.", ExitCode.Failure);
         }
     }
 

@@ -40,6 +40,9 @@ internal abstract class HttpPeer(int portsPerNode, int nodeCount = Peer.Compared
         Nodes[leader]!.Dispose();
         Start(leader);
         await WaitUntilReadyAsync(cancellation).ConfigureAwait(false);
+
+        // Otherwise the next failure would overlap with the recovery from this one.
+        await HttpLoad.UntilTakenAsync([AddressOf(leader)], RequestsOf(Job.StrongRead, 0)[0], cancellation).ConfigureAwait(false);
         return elapsed;
     }
 
