@@ -174,10 +174,10 @@ async function until(what: string, holds: () => Promise<boolean>, explain: () =>
   }
 }
 
-/** Finds consecutive free ports below the ephemeral range, and returns the first one. */
+/** Finds consecutive free ports in this worker's range (docs/testing.md), and returns the first one. */
 async function freePorts(count: number): Promise<number> {
   for (;;) {
-    const first = 20_000 + Math.floor(Math.random() * 12_000)
+    const first = 15_000 + 500 * Number(process.env.TEST_PARALLEL_INDEX) + Math.floor(Math.random() * (500 - count))
     const free = await Promise.all(Array.from({ length: count }, (_, i) => isFree(first + i)))
     if (free.every(Boolean)) {
       return first

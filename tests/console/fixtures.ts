@@ -1,8 +1,14 @@
-import { AxeBuilder } from '@axe-core/playwright'
+import { readFileSync } from 'node:fs'
 import { test as base, expect, type Page } from '@playwright/test'
+import type Axe from 'axe-core'
 import { Cluster } from './cluster.ts'
 
 export { expect, type Page }
+
+const axeSource = readFileSync(new URL(import.meta.resolve('axe-core/axe.min.js')), 'utf8')
+
+/** Exists in pages that have run `axeSource`. */
+declare const axe: typeof Axe
 
 interface TestFixtures {
   /** Unexpected messages in the browser's console: errors, warnings, and violations of the content security policy. */
@@ -10,7 +16,7 @@ interface TestFixtures {
 }
 
 interface WorkerFixtures {
-  /** A cluster of three nodes, shared by all tests. Each test must leave all nodes running. */
+  /** A cluster of three nodes, shared by a worker's tests. Each test must leave all nodes running. */
   cluster: Cluster
 }
 
@@ -47,11 +53,16 @@ export async function open(page: Page, url: string, path: string): Promise<void>
 
 /** Checks that the page has no serious accessibility problems, with the given rules of axe, or by default with all for WCAG AA. */
 export async function expectAccessible(page: Page, ...rules: string[]): Promise<void> {
-  // The default mode opens another page for each check, which only helps with frames.
-  const axe = new AxeBuilder({ page }).setLegacyMode()
-  const { violations } = await (
-    rules.length > 0 ? axe.withRules(rules) : axe.withTags(['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa', 'best-practice'])
-  ).analyze()
+  // Loading axe and describing the elements that pass take longer than the checks. @axe-core/playwright would load it twice for each call.
+  if (!(await page.evaluate(() => 'axe' in window))) {
+    await page.evaluate(axeSource)
+  }
+
+  const runOnly: Axe.RunOnly =
+    rules.length > 0
+      ? { type: 'rule', values: rules }
+      : { type: 'tag', values: ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa', 'best-practice'] }
+  const violations = await page.evaluate(async runOnly => (await axe.run({ runOnly, resultTypes: ['violations'] })).violations, runOnly)
   const serious = violations.filter(v => v.impact === 'serious' || v.impact === 'critical')
   expect(serious.map(v => `${v.id}: ${v.nodes.map(n => `${n.target.join(' ')} ${n.failureSummary ?? ''}`).join('; ')}`)).toEqual([])
 }

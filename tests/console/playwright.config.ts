@@ -2,15 +2,15 @@ import { defineConfig } from '@playwright/test'
 
 export default defineConfig({
   testDir: 'specs',
-  // All tests change the same cluster.
-  workers: 1,
+  // Each worker has its own cluster and browser.
+  workers: 2,
   timeout: 60_000,
   // A test may time out on a busy machine, so only report tests that fail twice.
   retries: 1,
   expect: { timeout: 15_000 },
   forbidOnly: true,
   reporter: [['list']],
-  outputDir: 'out',
+  outputDir: 'out/console',
   use: {
     viewport: { width: 1280, height: 800 },
     screenshot: 'only-on-failure',
@@ -23,6 +23,8 @@ export default defineConfig({
         '--disable-background-networking',
         '--disable-component-update',
         '--disable-sync',
+        // Pages are too short-lived to gain from the optimizing compilers.
+        '--js-flags=--no-turbofan --no-maglev',
       ],
     },
   },

@@ -13,6 +13,12 @@ const pages = [
   'history',
 ]
 
+test('the accessibility check finds a button without a name', async ({ page, cluster }) => {
+  await open(page, cluster.url(0), 'master')
+  await page.evaluate(() => document.body.append(document.createElement('button')))
+  await expect(expectAccessible(page)).rejects.toThrow('button-name')
+})
+
 test('every page is accessible, in light theme on a desktop and dark theme on a phone, and fits the phone', async ({ page, cluster }) => {
   // Checking all rules on all pages takes long.
   test.setTimeout(300_000)
