@@ -36,8 +36,9 @@ case $(uname -m) in
 esac
 
 rm -rf "$folder"
-# The regular build already analyzes the code.
-dotnet publish DistDb.csproj -c Release -r "$runtime" -p:PublishAot=true -p:RunAnalyzers=false -o "$folder" --nologo -v quiet >&2
+# The regular build already analyzes the code. With separate folders, neither build invalidates the other, and both can run at once.
+dotnet publish DistDb.csproj -c Release -r "$runtime" -p:PublishAot=true -p:RunAnalyzers=false \
+  --artifacts-path "$folder-build" -o "$folder" --nologo -v quiet >&2
 files=$(find "$folder" -type f -printf '%P\n')
 [[ $files == distdb ]] || fail "more than one file was published: $files"
 # Written last, so that an interrupted build is never used.

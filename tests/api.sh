@@ -9,7 +9,7 @@ cd "$(dirname "$0")/api-tools"
 
 command -v npm >/dev/null || { echo "tests/api.sh requires npm with Node.js 20 or newer." >&2; exit 1; }
 need promtool=prometheus
-npm ci --silent --no-fund --no-audit
+need_npm_packages .
 export PATH=$PWD/node_modules/.bin:$PATH REDOCLY_TELEMETRY=off REDOCLY_SUPPRESS_UPDATE_NOTICE=true
 
 document=../../Node/Api/openapi.json

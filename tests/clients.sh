@@ -2,13 +2,14 @@
 # Tests libSQL's clients, the migrations of tools that use them, and a SQLite extension, with a cluster of three nodes.
 # Requires npm with Node.js 20 or newer.
 set -euo pipefail
+. "$(dirname "$0")/need.sh"
 . "$(dirname "$0")/free-port.sh"
 cd "$(dirname "$0")/clients"
 
 command -v npm >/dev/null || { echo "tests/clients.sh requires npm with Node.js 20 or newer." >&2; exit 1; }
 
 # Skip install scripts: one would build an unused native driver, which takes minutes.
-npm ci --silent --no-fund --no-audit --ignore-scripts
+need_npm_packages .
 
 # Parallel writers wait for each other, and must not time out on a slow machine.
 export DISTDB_TIMEOUT=60s

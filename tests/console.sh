@@ -10,6 +10,6 @@ command -v npm >/dev/null || { echo "tests/console.sh requires npm with Node.js 
 need_chromium
 
 npm run check --silent --prefix ../../Node/Console
-PLAYWRIGHT_SKIP_BROWSER_DOWNLOAD=1 npm ci --silent --no-fund --no-audit
+need_npm_packages .
 npx tsc
 npx playwright test "$@"

@@ -1,4 +1,4 @@
-# Sourced by other scripts: checks for required programs before a build.
+# Sourced by other scripts: checks for required programs and packages.
 
 # If programs are missing, fails and prints the command that installs them. With INSTALL_PACKAGES, as in CI, installs them.
 need() { # program=debian-package...
@@ -23,4 +23,9 @@ need_chromium() {
   need "$CHROMIUM=chromium-headless-shell"
   CHROMIUM=$(command -v "$CHROMIUM")
   export CHROMIUM
+}
+
+# Installs the npm packages of a folder, unless they are up to date. npm writes its own lock file last.
+need_npm_packages() { # folder
+  [[ $1/node_modules/.package-lock.json -nt $1/package-lock.json ]] || (cd "$1" && npm ci --silent --no-fund --no-audit --ignore-scripts)
 }

@@ -4,6 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . tests/free-port.sh
+. tests/need.sh
 
 command -v npm >/dev/null || { echo "tests/objects.sh requires npm with Node.js 20 or newer." >&2; exit 1; }
 
@@ -79,7 +80,7 @@ if [[ ${1:-} == --cluster ]]; then
   exit
 fi
 
-(cd tests/object-stores && npm ci --silent --no-fund --no-audit --ignore-scripts)
+need_npm_packages tests/object-stores
 folder=$(mktemp -d)
 server=
 trap '[[ -z $server ]] || kill "$server"; rm -rf "$folder"' EXIT

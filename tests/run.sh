@@ -10,6 +10,74 @@ has_npm() {
   command -v npm >/dev/null && node -e 'process.exit(parseInt(process.versions.node) >= 20 ? 0 : 1)'
 }
 
+# Runs two commands at once, and fails if one of them fails. The output of the second one is printed at the end.
+run_both() { # command command
+  local second result=0
+  # Background commands ignore Ctrl-C unless they handle it.
+  (trap 'exit 130' INT; "$2") >"$logs/second" 2>&1 &
+  second=$!
+  "$1" || result=1
+  wait "$second" || result=1
+  cat "$logs/second"
+  return "$result"
+}
+
+restore_packages() {
+  dotnet restore tests/DistDb.slnx -v quiet
+}
+
+# Both the regular and the native build contain the console, and would write it to the same folder.
+build_console() {
+  dotnet msbuild Node -t:BuildConsole -p:ImportProjectExtensionProps=false -p:ImportProjectExtensionTargets=false -nologo -v:quiet
+}
+
+build_solution() {
+  dotnet build tests/DistDb.slnx -c Release --nologo -v quiet
+}
+
+build_native() {
+  packaging/native.sh --find || packaging/native.sh
+}
+
+test_csharp() {
+  dotnet test tests/DistDb.Tests.csproj -c Release --no-build --nologo --logger "console;verbosity=normal" "${arguments[@]}" | tee "$log"
+}
+
+# Uses the time in which the C# tests wait for nodes. The scripts then find their builds and packages up to date.
+prepare_scripts() {
+  local folder
+  renice -n 10 -p "$BASHPID" >/dev/null
+  for folder in tests/EfCore tests/Aspire samples/todo; do
+    dotnet build "$folder" -c Release --nologo -v quiet || return
+  done
+  has_npm || return 0
+  for folder in api-tools clients object-stores console; do
+    need_npm_packages "tests/$folder" || return
+  done
+}
+
+run_script() { # name arguments...
+  "tests/$1.sh" "${@:2}" || { echo "tests/$1.sh failed." >&2; return 1; }
+}
+
+test_console() {
+  ! has_npm || run_script console
+}
+
+test_clients() {
+  local script result=0
+  run_script efcore --quick || result=1
+  run_script aspire || result=1
+  if has_npm; then
+    for script in api clients objects todo; do
+      run_script "$script" || result=1
+    done
+  else
+    echo "Skipped tests/api.sh, clients.sh, objects.sh, console.sh and todo.sh, which require npm with Node.js 20 or newer."
+  fi
+  return "$result"
+}
+
 if (($# == 0)); then
   need sqlite3=sqlite3 dnsmasq=dnsmasq-base
   command -v clang >/dev/null || need gcc=build-essential
@@ -21,13 +89,22 @@ fi
 
 # These processes are too short for recompiling frequently used code.
 export DOTNET_TieredPGO=0 DOTNET_TC_CallCountThreshold=300
-build=(tests/DistDb.slnx)
-[[ ${1:-} != --quick ]] || build=(tests/DistDb.Tests.csproj -p:BuildConsole=false)
-dotnet build "${build[@]}" -c Release --nologo -v quiet
+logs=$(mktemp -d)
+log=$logs/csharp
+trap 'rm -rf "$logs"' EXIT
 
 # The tests start hundreds of nodes for a few seconds each. Native nodes start much faster, but take minutes to build. So only a complete
 # run builds them; other runs use them if they are up to date.
-NATIVE_DISTDB=$(packaging/native.sh --find) || { (($# > 0)) || NATIVE_DISTDB=$(packaging/native.sh); }
+echo "Building ..."
+if (($# == 0)); then
+  run_both restore_packages build_console
+  run_both build_solution build_native
+elif [[ $1 == --quick ]]; then
+  dotnet build tests/DistDb.Tests.csproj -p:BuildConsole=false -c Release --nologo -v quiet
+else
+  build_solution
+fi
+NATIVE_DISTDB=$(packaging/native.sh --find) || true
 export NATIVE_DISTDB
 
 arguments=("$@")
@@ -40,30 +117,12 @@ if [[ ${1:-} == --quick ]]; then
   arguments=(--filter "$quick" "${@:2}")
 fi
 
-log=$(mktemp)
-trap 'rm -f "$log" "$log.console"' EXIT
 status=0
-dotnet test tests/DistDb.Tests.csproj -c Release --no-build --nologo --logger "console;verbosity=normal" "${arguments[@]}" |
-  tee "$log" || status=$?
-
 if (($# == 0)); then
-  if has_npm; then
-    # The browser's tests take as long as all other scripts together, and use only one core.
-    tests/console.sh >"$log.console" 2>&1 &
-    console=$!
-  fi
-  tests/efcore.sh --quick || { echo "tests/efcore.sh failed." >&2; status=1; }
-  tests/aspire.sh || { echo "tests/aspire.sh failed." >&2; status=1; }
-  if has_npm; then
-    for script in api clients objects; do
-      "tests/$script.sh" || { echo "tests/$script.sh failed." >&2; status=1; }
-    done
-    wait "$console" || { echo "tests/console.sh failed." >&2; status=1; }
-    cat "$log.console"
-    tests/todo.sh || { echo "tests/todo.sh failed." >&2; status=1; }
-  else
-    echo "Skipped tests/api.sh, clients.sh, objects.sh, console.sh and todo.sh, which require npm with Node.js 20 or newer."
-  fi
+  run_both test_csharp prepare_scripts || status=1
+  run_both test_console test_clients || status=1
+else
+  test_csharp || status=1
 fi
 
 # The build checks the code style; this checks the formatting.

@@ -9,7 +9,7 @@ cd "$(dirname "$0")/console"
 command -v npm >/dev/null || { echo "tests/todo.sh requires npm with Node.js 20.19 or newer." >&2; exit 1; }
 need_chromium
 dotnet build ../../samples/todo -c Release --nologo -v quiet
-PLAYWRIGHT_SKIP_BROWSER_DOWNLOAD=1 npm ci --silent --no-fund --no-audit
+need_npm_packages .
 npx tsc --project todo
 
 TODO_PORT=$(free_port)
