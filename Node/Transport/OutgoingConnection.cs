@@ -9,7 +9,7 @@ namespace DistDb.Node.Transport;
 /// <summary>
 /// Sends messages over an authenticated connection. The thread that adds a message also sends it, which saves a thread switch for each
 /// message. It never waits: if the socket does not accept everything at once, the thread pool sends the rest, and the messages that were
-/// added in the meantime. Thread safe.
+/// added in the meantime. The pool also sends clients' writes that follow others, so that they share frames. Thread safe.
 /// </summary>
 internal sealed class OutgoingConnection : IDisposable
 {
@@ -23,6 +23,7 @@ internal sealed class OutgoingConnection : IDisposable
     private readonly SemaphoreSlim _turn = new(1);
     private WireWriter _frame = new();
     private ExceptionDispatchInfo? _failure;
+    private bool _isScheduled;
 
     /// <param name="socket">The connection.</param>
     /// <param name="stream">The stream of the connection, with or without TLS. <see cref="Dispose"/> closes both.</param>
@@ -46,10 +47,20 @@ internal sealed class OutgoingConnection : IDisposable
     /// <summary>Sends a message, or adds it to the queue if others are being sent. Drops it if the queue is full.</summary>
     public void Send(PeerMessage message)
     {
-        if (PeerMessageCodec.ForVersion(message, Peer.Protocol) is { } understood)
+        if (PeerMessageCodec.ForVersion(message, Peer.Protocol) is not { } understood)
         {
-            _queue.Writer.TryWrite(understood);
+            return;
+        }
+
+        _queue.Writer.TryWrite(understood);
+        if (message is not ForwardedWrite { FollowsOthers: true })
+        {
             _ = SendQueuedAsync();
+        }
+        else if (!Interlocked.Exchange(ref _isScheduled, true))
+        {
+            // The leader is still busy with earlier writes. Requests that already wait for a thread can share the frame of this one.
+            ThreadPool.UnsafeQueueUserWorkItem(static connection => connection.SendScheduled(), this, preferLocal: false);
         }
     }
 
@@ -97,6 +108,12 @@ internal sealed class OutgoingConnection : IDisposable
         _stream.Dispose();
         _turn.Wait();
         _authenticator.Dispose();
+    }
+
+    private void SendScheduled()
+    {
+        Interlocked.Exchange(ref _isScheduled, false);
+        _ = SendQueuedAsync();
     }
 
     /// <summary>Sends the queued messages. Returns immediately if another thread is sending, because that one sends them too.</summary>

@@ -24,7 +24,11 @@ public sealed record ForwardedWrite(
     long ResultBytesMax,
     WriteCommand Command,
     ActivityContext Trace = default
-) : PeerMessage;
+) : PeerMessage
+{
+    /// <summary>Whether its node still waits for earlier writes.</summary>
+    public bool FollowsOthers => OldestPending < Command.Id.Sequence;
+}
 
 /// <summary>The leader's response to a write that was not appended to the log in its term.</summary>
 /// <param name="Id">The write.</param>
