@@ -13,7 +13,7 @@ namespace DistDb.Node.Database;
 /// node's position in the log, the cluster's members and the list of databases.
 /// <para>The files are not committed atomically. <c>main</c> is committed last, and each file stores its last entry. After a crash, an
 /// entry is executed again only in the files that lack it. This works because its effect on a file depends only on the entry and that
-/// file. The query history may be committed even later (<see cref="HistoryBuffer"/>); its readers wait for that.</para>
+/// file. The query history is committed even later (<see cref="HistoryBuffer"/>); its readers wait for that.</para>
 /// <para>One thread writes. Other threads may use only members that are marked as thread safe.</para>
 /// </summary>
 public sealed class DatabaseSet : IDisposable
@@ -31,6 +31,9 @@ public sealed class DatabaseSet : IDisposable
     // Held while an entry is committed, so that a read snapshot contains the entry in all databases or in none. Taken before the lock of
     // _databases.
     private readonly Lock _commitLock = new();
+
+    // The entries in the open transactions that have rows for the query history.
+    private readonly List<(EntryContext Context, WriteBatch Batch)> _recorded = [];
 
     private EntryTransaction? _entry;
     private long _mainContentIndex;
@@ -119,6 +122,9 @@ public sealed class DatabaseSet : IDisposable
     /// <summary>Whether SQLite may reject the commit of the open entry because of its content.</summary>
     public bool MayRejectCommit => Entry.MayRejectCommit;
 
+    /// <summary>Whether <see cref="BeginNext"/> is possible after the open entry.</summary>
+    public bool MayShareCommit => Entry.MayShareCommit;
+
     /// <summary>Bytes of all files, without SQLite's write-ahead logs. Thread safe.</summary>
     public long TotalByteCount => Names.Sum(ByteCount);
 
@@ -166,6 +172,25 @@ public sealed class DatabaseSet : IDisposable
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(stamp.Index, AppliedIndex, nameof(stamp));
         _entry = new(stamp, _databases, _list, _loader);
         _entry.Begin();
+    }
+
+    /// <summary>
+    /// Ends the open entry, which was replayed, and begins the next one, which has no operation. Both are committed or rolled back
+    /// together. The content is the same as with a commit for each.
+    /// </summary>
+    /// <param name="batch">The open entry's writes.</param>
+    /// <param name="next">The next entry.</param>
+    /// <exception cref="InvalidOperationException"><see cref="MayShareCommit"/> is false.</exception>
+    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
+    public void BeginNext(WriteBatch batch, EntryContext next)
+    {
+        if (!MayShareCommit)
+        {
+            throw new InvalidOperationException($"Entry {Entry.Context.Index} needs its own commit.");
+        }
+
+        Record(batch);
+        Entry.BeginNext(next);
     }
 
     /// <summary>The last entry that changed a database's content for clients; may be higher if this node was just started.</summary>
@@ -272,7 +297,10 @@ public sealed class DatabaseSet : IDisposable
         string[] begun = [.. entry.BegunNames];
         lock (_commitLock)
         {
-            CommitWithHistory(entry, batch);
+            Record(batch);
+            CommitAll(entry, batch);
+            _history.Add(_recorded, mayWait: entry.OperationCommand is null);
+            _recorded.Clear();
         }
 
         NotifyChanges(begun, batch);
@@ -293,6 +321,7 @@ public sealed class DatabaseSet : IDisposable
     public void Rollback()
     {
         _entry?.Rollback();
+        _recorded.Clear();
         _entry = null;
     }
 
@@ -466,24 +495,13 @@ public sealed class DatabaseSet : IDisposable
         }
     }
 
-    private void CommitWithHistory(EntryTransaction entry, WriteBatch? batch)
+    private void Record(WriteBatch? batch)
     {
-        var recorded = QueryHistory.Concerns(batch) ? batch : null;
-        if (recorded is not null && _history.Accepts(entry.Context.Index, recorded))
+        if (QueryHistory.Concerns(batch))
         {
-            entry.TouchHistory();
-            CommitAll(entry, batch);
-            _history.Add(entry.Context, recorded);
-            return;
+            Entry.TouchHistory(Entry.Context.Index);
+            _recorded.Add((Entry.Context, batch));
         }
-
-        _history.Flush();
-        if (recorded is not null)
-        {
-            entry.AddToHistory(recorded);
-        }
-
-        CommitAll(entry, batch);
     }
 
     private void CommitAll(EntryTransaction entry, WriteBatch? batch)
@@ -496,11 +514,7 @@ public sealed class DatabaseSet : IDisposable
         }
 
         entry.Commit(batch);
-        if (entry.ChangesMainContent)
-        {
-            _mainContentIndex = entry.Context.Index;
-        }
-
+        _mainContentIndex = entry.MainContentIndex ?? _mainContentIndex;
         Interlocked.Exchange(ref _appliedIndex, entry.Context.Index);
         if (created is not null)
         {
@@ -561,6 +575,7 @@ public sealed class DatabaseSet : IDisposable
     private void Close()
     {
         _entry = null;
+        _recorded.Clear();
         lock (_commitLock)
         {
             _databases.Close();

@@ -47,6 +47,38 @@ public sealed class HistoryBufferTests : IDisposable
         ExpectEqualContent();
     }
 
+    /// <summary>An entry deletes at most 2,000 rows. Below that, one deletion is enough for all delayed entries.</summary>
+    [Theory]
+    [InlineData(4500, 100_000)]
+    [InlineData(2510, 100_000)]
+    [InlineData(2511, 100_000)]
+    [InlineData(2512, 100_000)]
+    [InlineData(10, 100_000)]
+    [InlineData(10_000, 5)]
+    [InlineData(10_000, 52)]
+    public void Rows_of_a_large_history_do_not_depend_on_the_delay(int rowsMax, long ageMaxMs)
+    {
+        _settings = _settings with { RowsMax = 10_000 };
+        for (var i = 0; i < 45; i++)
+        {
+            Write(new() { Statements = [TestDatabase.Sql("DELETE FROM t")] }, count: 100);
+        }
+
+        _delayed.FlushHistory();
+        _settings = _settings with { RowsMax = rowsMax, AgeMaxMs = ageMaxMs };
+        Insert(10);
+        _delayed.FlushHistory();
+        ExpectEqualContent();
+
+        // The earlier entries have the stricter limit.
+        _settings = _settings with { RowsMax = rowsMax - 5 };
+        Insert(3);
+        _settings = _settings with { RowsMax = rowsMax + 5 };
+        Insert(3);
+        _delayed.FlushHistory();
+        ExpectEqualContent();
+    }
+
     [Fact]
     public async Task Only_readers_of_the_history_wait_for_its_rows()
     {
@@ -171,13 +203,16 @@ public sealed class HistoryBufferTests : IDisposable
         _delayed.HistoryDueAtMs.Should().NotBeNull();
     }
 
-    private void Write(WriteCommand command)
+    private void Write(WriteCommand command, int count = 1)
     {
         command = command with { Client = "127.0.0.1" };
         var context = new EntryContext(_log.Count + 1, TestDatabase.StartMs + _log.Count, 0);
         _immediate.Begin(context);
-        var outcome = (WriteOutcome.Succeeded)_immediate.Execute(command, 0, new(MayChangeSchema: true), Timeout.InfiniteTimeSpan);
-        var batch = new WriteBatch(context.TimeMs, context.Seed, [new(command, outcome.Observation)]) { History = _settings };
+        var writes = Enumerable
+            .Range(0, count)
+            .Select(i => (WriteOutcome.Succeeded)_immediate.Execute(command, i, new(MayChangeSchema: true), Timeout.InfiniteTimeSpan))
+            .Select(outcome => new LoggedWrite(command, outcome.Observation));
+        var batch = new WriteBatch(context.TimeMs, context.Seed, [.. writes]) { History = _settings };
         _immediate.Commit(batch);
         _log.Add((context, batch));
         Replay();
@@ -188,7 +223,11 @@ public sealed class HistoryBufferTests : IDisposable
         foreach (var (context, batch) in _log.Skip((int)_delayed.AppliedIndex))
         {
             _delayed.Begin(context);
-            _delayed.Replay(batch.Writes[0], 0, collectRows: false);
+            foreach (var (ordinal, write) in batch.Writes.Index())
+            {
+                _delayed.Replay(write, ordinal, collectRows: false);
+            }
+
             _delayed.Commit(batch);
         }
     }

@@ -66,8 +66,8 @@ internal sealed class ChangeLog : IDisposable
         _drop = connection.CreateInternal("DELETE FROM _distdb_changes WHERE id <= ?1");
     }
 
-    /// <summary>Whether the last commit contained changes for clients that follow them.</summary>
-    public bool HasChanges { get; private set; }
+    /// <summary>Set by entries with changes for clients that follow them. The owner resets it for each commit.</summary>
+    public bool HasChanges { get; set; }
 
     /// <summary>Begins an entry.</summary>
     /// <param name="stamp">The entry.</param>
@@ -78,7 +78,6 @@ internal sealed class ChangeLog : IDisposable
     {
         _pieceCount = 0;
         _carriedHeader = [];
-        HasChanges = false;
         _capture.Begin(isOn: stamp.ChangesBytesMax > 0);
         if (!_isKnown)
         {

@@ -37,6 +37,9 @@ public sealed class DatabaseWriter : IDisposable
     private EntryContext _stamp;
     private bool _begun;
 
+    // The entry before the open one in this file. It may share the commit.
+    private long _previousIndex;
+
     private DatabaseWriter(Connection connection, DatabaseOptions options, bool keepsHistory, bool foreignKeys)
     {
         _connection = connection;
@@ -120,6 +123,15 @@ public sealed class DatabaseWriter : IDisposable
     /// </summary>
     internal string? Fault => _schema.Fault;
 
+    /// <summary>
+    /// Whether the next entry may share the open one's commit. Not after schema changes or with virtual tables, whose state can depend on
+    /// the commits.
+    /// </summary>
+    internal bool MayShareCommit => !_schema.IsChangedByEntry && !_schema.HasVirtualTables;
+
+    /// <summary>The index of the open entry.</summary>
+    internal long OpenIndex => _stamp.Index;
+
     /// <summary>Whether an entry is open.</summary>
     internal bool IsBegun => _begun;
 
@@ -155,9 +167,7 @@ public sealed class DatabaseWriter : IDisposable
     public void Begin(EntryContext stamp)
     {
         RequireNoEntry();
-        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(stamp.Index, AppliedIndex, nameof(stamp));
-        ArgumentOutOfRangeException.ThrowIfNegative(stamp.TimeMs, nameof(stamp));
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(stamp.TimeMs, TimeMsMax, nameof(stamp));
+        RequireValid(stamp, AppliedIndex);
         Suspend();
         if (!_connection.InTransaction)
         {
@@ -172,8 +182,22 @@ public sealed class DatabaseWriter : IDisposable
             );
         }
 
-        _stamp = stamp;
+        (_previousIndex, _stamp) = (AppliedIndex, stamp);
         _begun = true;
+        _changeLog.HasChanges = false;
+        BeginChanges();
+    }
+
+    /// <summary>
+    /// Ends the open entry and begins a later one. Both are committed or rolled back together. Requires <see cref="MayShareCommit"/>.
+    /// </summary>
+    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
+    internal void BeginNext(EntryContext stamp)
+    {
+        RequireEntry();
+        RequireValid(stamp, _stamp.Index);
+        _changeLog.End(_stamp, isNew: _previousIndex == 0);
+        (_previousIndex, _stamp) = (_stamp.Index, stamp);
         BeginChanges();
     }
 
@@ -319,7 +343,7 @@ public sealed class DatabaseWriter : IDisposable
     public void Commit()
     {
         RequireEntry();
-        _changeLog.End(_stamp, isNew: AppliedIndex == 0);
+        _changeLog.End(_stamp, isNew: _previousIndex == 0);
         _state.StoreApplied(_stamp);
         _transaction.Commit();
         _changeLog.Ended(isCommitted: true);
@@ -510,6 +534,13 @@ public sealed class DatabaseWriter : IDisposable
         _queries.Read();
     }
 
+    private static void RequireValid(EntryContext stamp, long previousIndex)
+    {
+        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(stamp.Index, previousIndex, nameof(stamp));
+        ArgumentOutOfRangeException.ThrowIfNegative(stamp.TimeMs, nameof(stamp));
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(stamp.TimeMs, TimeMsMax, nameof(stamp));
+    }
+
     private void RequireNoEntry()
     {
         if (_begun)
@@ -544,7 +575,7 @@ public sealed class DatabaseWriter : IDisposable
             _connection.Capture = isWanted ? _changes : null;
         }
 
-        _changeLog.Begin(_stamp, AppliedIndex, HasContent);
+        _changeLog.Begin(_stamp, _previousIndex, HasContent);
     }
 
     /// <summary>Discards the stored changes as part of the open entry, because the content was replaced.</summary>

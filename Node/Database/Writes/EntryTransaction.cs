@@ -5,7 +5,7 @@ namespace DistDb.Node.Database.Writes;
 
 /// <summary>
 /// An open log entry: a transaction in each database that it changes, and always in <c>main</c>. Databases that already include the entry
-/// are left out. Only the writing thread uses it.
+/// are left out. Following entries may share these transactions (<see cref="BeginNext"/>). Only the writing thread uses it.
 /// </summary>
 internal sealed class EntryTransaction(EntryContext context, DatabaseCache databases, DatabaseList list, StagedFileLoader loader)
 {
@@ -14,12 +14,12 @@ internal sealed class EntryTransaction(EntryContext context, DatabaseCache datab
 
     private readonly Dictionary<string, ReplicaDatabase> _begun = [];
 
-    // The databases other than main that the entry changes.
-    private readonly SortedSet<string> _touched = new(StringComparer.Ordinal);
-    private bool _isMainContentTouched;
+    // The databases other than main that are changed, each with the last entry that changes it.
+    private readonly Dictionary<string, long> _touched = [];
+    private long? _mainContentIndex;
 
     /// <summary>What statements use from the entry.</summary>
-    public EntryContext Context { get; } = context;
+    public EntryContext Context { get; private set; } = context;
 
     /// <summary>The entry's operation, which is its only write; null if it has none, or if <c>main</c> already includes it.</summary>
     public WriteCommand? OperationCommand { get; private set; }
@@ -46,9 +46,9 @@ internal sealed class EntryTransaction(EntryContext context, DatabaseCache datab
             _ => null,
         };
 
-    /// <summary>Whether the entry changes the content of <c>main</c> for clients.</summary>
-    public bool ChangesMainContent =>
-        _isMainContentTouched || (OperationCommand?.Operation is LoadDatabaseOperation { Name: var name } && name == _mainName);
+    /// <summary>The last of the open entries that changes the content of <c>main</c> for clients, if any.</summary>
+    public long? MainContentIndex =>
+        OperationCommand?.Operation is LoadDatabaseOperation { Name: var name } && name == _mainName ? Context.Index : _mainContentIndex;
 
     /// <summary>The databases that have a transaction for the entry.</summary>
     public IReadOnlyCollection<string> BegunNames => _begun.Keys;
@@ -76,6 +76,9 @@ internal sealed class EntryTransaction(EntryContext context, DatabaseCache datab
     /// </summary>
     public bool MayRejectCommit => _begun.Values.Any(d => d.Writer.HasVirtualTables);
 
+    /// <inheritdoc cref="DatabaseSet.MayShareCommit"/>
+    public bool MayShareCommit => IsMainBehind && OperationCommand is null && _begun.Values.All(d => d.Writer.MayShareCommit);
+
     /// <summary>Whether <c>main</c> lacks the entry. If not, the entry is only repeated for other files.</summary>
     public bool IsMainBehind => _begun.ContainsKey(_mainName);
 
@@ -84,6 +87,13 @@ internal sealed class EntryTransaction(EntryContext context, DatabaseCache datab
     /// <summary>Opens the transaction in <c>main</c>.</summary>
     /// <inheritdoc cref="DatabaseWriter.Begin" path="/exception"/>
     public void Begin() => _ = Use(_mainName);
+
+    /// <inheritdoc cref="DatabaseWriter.BeginNext"/>
+    public void BeginNext(EntryContext next)
+    {
+        Context = next;
+        Begin();
+    }
 
     /// <inheritdoc cref="DatabaseWriter.Execute"/>
     public WriteOutcome Execute(WriteCommand command, int ordinal, WriteRights rights, TimeSpan limit)
@@ -106,7 +116,7 @@ internal sealed class EntryTransaction(EntryContext context, DatabaseCache datab
 
         if (command.Database == _mainName)
         {
-            _isMainContentTouched = true;
+            _mainContentIndex = Context.Index;
             return Main.Execute(command, ordinal, rights, limit);
         }
 
@@ -142,7 +152,7 @@ internal sealed class EntryTransaction(EntryContext context, DatabaseCache datab
         var outcome = database.Writer.Execute(command, ordinal, rights, limit);
         if (outcome is WriteOutcome.Succeeded)
         {
-            _touched.Add(command.Database);
+            _touched[command.Database] = Context.Index;
             Main.RememberKey(command);
         }
 
@@ -169,16 +179,8 @@ internal sealed class EntryTransaction(EntryContext context, DatabaseCache datab
         return outcome;
     }
 
-    /// <summary>Adds the entry's writes to the query history.</summary>
-    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public void AddToHistory(WriteBatch batch)
-    {
-        TouchHistory();
-        Use(_historyName)?.Writer.History!.Add(Context.Index, batch);
-    }
-
-    /// <summary>Records that the entry has rows for the query history, so that it is applied again if they are lost in a crash.</summary>
-    public void TouchHistory() => _touched.Add(_historyName);
+    /// <summary>Records that an entry has rows for the query history, so that it is applied again if they are lost in a crash.</summary>
+    public void TouchHistory(long index) => _touched[_historyName] = index;
 
     /// <summary>
     /// Commits the entry in every database that it changes, and in <c>main</c> last. A database that it creates must already exist.
@@ -190,7 +192,7 @@ internal sealed class EntryTransaction(EntryContext context, DatabaseCache datab
         var load = OperationCommand?.Operation as LoadDatabaseOperation;
         if (load is not null && load.Name != _mainName)
         {
-            _touched.Add(load.Name);
+            _touched[load.Name] = Context.Index;
             if (databases.Get(load.Name) is var target && (Created is not null || target.Writer.AppliedIndex < Context.Index))
             {
                 databases.MarkUnconfirmed(load.Name);
@@ -203,7 +205,7 @@ internal sealed class EntryTransaction(EntryContext context, DatabaseCache datab
 
         foreach (var (name, database) in _begun.Where(d => d.Key != _mainName))
         {
-            if (!_touched.Contains(name))
+            if (!_touched.ContainsKey(name))
             {
                 // It contains only failed writes, which no replica knows.
                 database.Writer.Rollback();
@@ -259,6 +261,11 @@ internal sealed class EntryTransaction(EntryContext context, DatabaseCache datab
     {
         if (_begun.TryGetValue(name, out var begun))
         {
+            if (begun.Writer.OpenIndex != Context.Index)
+            {
+                begun.Writer.BeginNext(ContextOf(name));
+            }
+
             return begun;
         }
 
@@ -268,11 +275,13 @@ internal sealed class EntryTransaction(EntryContext context, DatabaseCache datab
             return null;
         }
 
-        // No changes are kept for staging databases and the query history.
-        database.Writer.Begin(DatabaseName.IsStaging(name) || name == _historyName ? Context with { ChangesBytesMax = null } : Context);
+        database.Writer.Begin(ContextOf(name));
         _begun[name] = database;
         return database;
     }
+
+    /// <summary>No changes are kept for staging databases.</summary>
+    private EntryContext ContextOf(string name) => DatabaseName.IsStaging(name) ? Context with { ChangesBytesMax = null } : Context;
 
     /// <summary>The writer that replays a write; null if the write was already executed before a crash.</summary>
     private DatabaseWriter? FindReplayer(WriteCommand command)
@@ -298,11 +307,11 @@ internal sealed class EntryTransaction(EntryContext context, DatabaseCache datab
         }
         else if (command.Database == _mainName)
         {
-            _isMainContentTouched = true;
+            _mainContentIndex = Context.Index;
         }
         else
         {
-            _touched.Add(command.Database);
+            _touched[command.Database] = Context.Index;
             if (IsMainBehind)
             {
                 Main.RememberKey(command);
@@ -341,9 +350,9 @@ internal sealed class EntryTransaction(EntryContext context, DatabaseCache datab
 
     private void CommitMain(DatabaseWriter main)
     {
-        foreach (var name in _touched)
+        foreach (var (name, index) in _touched)
         {
-            main.Registry.Touch(name, Context.Index);
+            main.Registry.Touch(name, index);
         }
 
         main.Commit();

@@ -26,26 +26,29 @@ internal sealed class HistoryBuffer(DatabaseCache databases)
 
     private long DelayMs => (long)databases.Options.HistoryDelay.TotalMilliseconds;
 
-    /// <summary>
-    /// Whether an entry with rows for the history may be added. Operations may not, because they can close or read all files.
-    /// </summary>
-    public bool Accepts(long index, WriteBatch batch)
+    /// <summary>Adds entries that were just committed to the other databases. Writes all of them, unless more are likely to follow.</summary>
+    /// <param name="entries">Those with rows for the history; may be empty.</param>
+    /// <param name="mayWait">False after an operation, because it can close or read all files.</param>
+    /// <inheritdoc cref="DatabaseWriter.Commit" path="/exception"/>
+    public void Add(List<(EntryContext Context, WriteBatch Batch)> entries, bool mayWait)
     {
         var now = Environment.TickCount64;
-        var followsClosely = index == _lastIndex + 1 && now - _lastAtMs < DelayMs;
-        (_lastIndex, _lastAtMs) = (index, now);
-        return followsClosely && Volatile.Read(ref _pauseCount) == 0 && batch.Writes.All(w => w.Command.Operation is null);
+        var followsClosely = entries.Count > 0 && entries[0].Context.Index == _lastIndex + 1 && now - _lastAtMs < DelayMs;
+        if (entries.Count > 0)
+        {
+            (_lastIndex, _lastAtMs) = (entries[^1].Context.Index, now);
+            _entries.AddRange(entries);
+            _written ??= new(TaskCreationOptions.RunContinuationsAsynchronously);
+            DueAtMs ??= now + DelayMs;
+        }
+
+        if (!mayWait || !followsClosely || Volatile.Read(ref _pauseCount) > 0)
+        {
+            Flush();
+        }
     }
 
-    /// <summary>Adds an entry that was just committed to the other databases.</summary>
-    public void Add(EntryContext context, WriteBatch batch)
-    {
-        _entries.Add((context, batch));
-        _written ??= new(TaskCreationOptions.RunContinuationsAsynchronously);
-        DueAtMs ??= Environment.TickCount64 + DelayMs;
-    }
-
-    /// <summary>Accepts no entries until <see cref="Resume"/>, so that the buffer stays empty after the next flush. Thread safe.</summary>
+    /// <summary>Lets no entries wait until <see cref="Resume"/>, so that the buffer stays empty after the next flush. Thread safe.</summary>
     public void Pause() => Interlocked.Increment(ref _pauseCount);
 
     /// <summary>Ends one <see cref="Pause"/>. Thread safe.</summary>
@@ -68,11 +71,7 @@ internal sealed class HistoryBuffer(DatabaseCache databases)
         if (_entries.Count > 0)
         {
             writer.Begin(_entries[^1].Context with { ChangesBytesMax = null });
-            foreach (var (context, batch) in _entries)
-            {
-                writer.History!.Add(context.Index, batch);
-            }
-
+            writer.History!.Add(_entries);
             databases.MarkUnconfirmed(name);
             writer.Commit();
         }

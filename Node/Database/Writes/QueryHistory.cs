@@ -60,11 +60,72 @@ internal sealed class QueryHistory(Connection connection) : IDisposable
         """
     );
 
+    private readonly InternalStatement _findSurvivor = connection.CreateInternal(
+        $"""
+        SELECT 1 FROM queries
+        WHERE id = (SELECT min(id) FROM queries) + {DeletedAtOnce - 1} AND id > (SELECT max(id) FROM queries) - ?1 AND time >= ?2
+        """
+    );
+
     /// <summary>Whether a batch contains writes for the history. Null if they are not recorded.</summary>
     public static bool Concerns([NotNullWhen(true)] WriteBatch? batch) => batch is { History: not null } && batch.Writes.Any(IsOfClient);
 
     /// <summary>Adds a batch's writes as part of the open entry, and deletes expired rows.</summary>
     public void Add(long entry, WriteBatch batch)
+    {
+        Insert(entry, batch);
+        DeleteExpired(batch);
+    }
+
+    /// <summary>Adds the batches of several entries, at least one, with the same result as adding them one by one.</summary>
+    public void Add(IReadOnlyList<(EntryContext Context, WriteBatch Batch)> entries)
+    {
+        var deletesOnce = entries.Count > 1 && MayDeleteOnce([.. entries.Select(e => e.Batch)]);
+        foreach (var (context, batch) in entries)
+        {
+            Insert(context.Index, batch);
+            if (!deletesOnce || context == entries[^1].Context)
+            {
+                DeleteExpired(batch);
+            }
+        }
+    }
+
+    public void Dispose()
+    {
+        _insert.Dispose();
+        _deleteExcess.Dispose();
+        _deleteOld.Dispose();
+        _findSurvivor.Dispose();
+    }
+
+    /// <summary>
+    /// Whether the last batch deletes all rows that the others would: its limits are the strictest, and it does not reach
+    /// <see cref="DeletedAtOnce"/>.
+    /// </summary>
+    private bool MayDeleteOnce(WriteBatch[] batches)
+    {
+        var (rowsMax, oldestMs) = (batches[^1].History!.RowsMax, OldestKeptMs(batches[^1]));
+        if (batches.Any(b => b.History!.RowsMax < rowsMax || OldestKeptMs(b) > oldestMs))
+        {
+            return false;
+        }
+
+        var addedMax = batches.Sum(b => b.Writes.Sum(w => (w.Command.Operation as RecordReadsOperation)?.Reads.Count ?? 1));
+        var hasSurvivor = _findSurvivor.Bind(1, rowsMax - addedMax).Bind(2, Text(oldestMs)).Step();
+        _findSurvivor.Reset();
+        return hasSurvivor;
+    }
+
+    private static long OldestKeptMs(WriteBatch batch) => batch.TimeMs - batch.History!.AgeMaxMs;
+
+    private void DeleteExpired(WriteBatch batch)
+    {
+        _deleteExcess.Bind(1, batch.History!.RowsMax).Run();
+        _deleteOld.Bind(1, Text(OldestKeptMs(batch))).Run();
+    }
+
+    private void Insert(long entry, WriteBatch batch)
     {
         var terms = batch.History!;
         var time = Text(batch.TimeMs);
@@ -107,16 +168,6 @@ internal sealed class QueryHistory(Connection connection) : IDisposable
                 write.Observation.RowsAffected
             );
         }
-
-        _deleteExcess.Bind(1, terms.RowsMax).Run();
-        _deleteOld.Bind(1, Text(batch.TimeMs - terms.AgeMaxMs)).Run();
-    }
-
-    public void Dispose()
-    {
-        _insert.Dispose();
-        _deleteExcess.Dispose();
-        _deleteOld.Dispose();
     }
 
     private static bool IsOfClient(LoggedWrite write) =>

@@ -72,7 +72,11 @@ internal sealed class WriteSavepoint(Connection connection, WriterSchema schema,
     {
         // If a full-text index is damaged, this write fails, not the commit of the entry. It must also happen before the tables are
         // reopened with the new schema.
-        schema.FlushVirtualTables();
+        if (schema.IsChangedByWrite || schema.HasVirtualTables)
+        {
+            schema.FlushVirtualTables();
+        }
+
         schema.EndWrite();
     }
 }

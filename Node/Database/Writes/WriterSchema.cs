@@ -19,7 +19,6 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     private readonly InternalStatement _flush = connection.CreateInternal("SAVEPOINT flush");
     private readonly InternalStatement _endFlush = connection.CreateInternal("RELEASE flush");
 
-    private bool _isChangedByEntry;
     private bool? _hasVirtualTables;
 
     /// <inheritdoc cref="DatabaseWriter.Fault"/>
@@ -27,6 +26,9 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
 
     /// <summary>Whether there are virtual tables.</summary>
     public bool HasVirtualTables => _hasVirtualTables ??= FindVirtualTable();
+
+    /// <summary>Whether an earlier write of the open entry has changed the schema.</summary>
+    public bool IsChangedByEntry { get; private set; }
 
     /// <summary>Whether the current write has changed the schema.</summary>
     public bool IsChangedByWrite { get; private set; }
@@ -111,7 +113,7 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
         if (IsChangedByWrite)
         {
             Forget();
-            _isChangedByEntry = true;
+            IsChangedByEntry = true;
             IsChangedByWrite = false;
         }
     }
@@ -129,19 +131,19 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     /// <summary>Ends the entry.</summary>
     public void EndEntry(bool isCommitted)
     {
-        if (!isCommitted && (_isChangedByEntry || IsChangedByWrite))
+        if (!isCommitted && (IsChangedByEntry || IsChangedByWrite))
         {
             Forget();
             IsChangedByWrite = false;
         }
 
-        _isChangedByEntry = false;
+        IsChangedByEntry = false;
     }
 
     /// <summary>Reads the schema of the content that has replaced the previous one. No entry is open.</summary>
     public void OnContentReplaced()
     {
-        _isChangedByEntry = IsChangedByWrite = false;
+        IsChangedByEntry = IsChangedByWrite = false;
         Forget();
         Check();
     }
