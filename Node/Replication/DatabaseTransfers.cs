@@ -61,6 +61,7 @@ internal sealed partial class DatabaseTransfers(
             return ([], refusal);
         }
 
+        await writes.Pacer.CatchUpAsync().ConfigureAwait(false);
         await applied.WaitForAsync(applied.Answered, cancellationToken).ConfigureAwait(false);
         return await Task.Run(
                 () =>

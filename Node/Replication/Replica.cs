@@ -292,6 +292,8 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
         _leadershipReporter.Report(leadership);
     }
 
+    void IRaftEvents.EntryReceived(Entry entry) => Writes.EntryReceived(entry);
+
     void IRaftEvents.Committed(LogIndex index) => Writes.Committed(index);
 
     void IRaftEvents.CommitIndexReceived(LogIndex index) => Staleness.Receive(index);

@@ -76,6 +76,30 @@ public sealed class DivergenceTests
     }
 
     [Fact]
+    public async Task Entries_before_a_diverging_one_are_kept_although_they_shared_its_transaction()
+    {
+        await using var cluster = await StartWithRowsAsync();
+        await RestartTamperedAsync(cluster, 2, "DELETE FROM w WHERE token = 'x1'");
+        using (cluster.Network.Drop(letter => letter.Message is ReplayVote))
+        {
+            var cut = cluster.Network.Drop(letter => letter.To == 2);
+            await cluster.InsertAsync(0, "first");
+            var before = (WriteResult.Done)await cluster.InsertAsync(0, "second");
+            await WriteAsync(cluster, 0, Bump);
+            await cluster.InsertAsync(0, "third");
+
+            cut.Remove();
+
+            await cluster.UntilAsync(() => cluster[2].Repair is not null, "node 2 differs");
+            cluster[2].StoredIndex.Should().Be(before.Index);
+        }
+
+        await WaitUntilHealedAsync(cluster, 2);
+        Untouched(cluster, 0, 1);
+        await cluster.CheckAsync();
+    }
+
+    [Fact]
     public async Task A_diverging_follower_is_repaired()
     {
         await using var cluster = await StartWithRowsAsync();

@@ -12,11 +12,11 @@ namespace DistDb.Node.Replication.Consensus;
 /// <para>Safety depends on the order of its steps. It processes all waiting inputs first, so that one disk sync covers all of them. Then,
 /// for each <see cref="Ready"/>:</para>
 /// <list type="number">
-/// <item>Publish leadership changes on this node.</item>
+/// <item>Publish leadership changes on this node, and the commit index as far as the entries are on its disk.</item>
 /// <item>Send the leader's entries. They promise nothing, so they can travel while this node's disk writes.</item>
 /// <item>Write term, vote and entries, and sync the disk.</item>
 /// <item>Send the messages that depend on what was written.</item>
-/// <item>Report the write to the core, and the commit index to the write loop.</item>
+/// <item>Report the write to the core, and the rest of the commit index to the write loop.</item>
 /// </list>
 /// <para>If the disk fails, the loop ends and the node stops. After a failed sync, the state of the file is unknown until it is read again,
 /// so a retry would not be safe.</para>
@@ -26,6 +26,14 @@ internal sealed class RaftLoop : IDisposable
     // After a suspension (a stopped process, a long pause), at most this many ticks are caught up, so that the node reads its peers'
     // messages before it concludes that they are dead.
     private const int LateTicksMax = 3;
+
+    // Larger entries take so long to write that waking a thread does not matter.
+    private const int SmallEntryBytes = 32 << 10;
+
+    private static readonly TimeSpan _fastSyncMax = TimeSpan.FromMilliseconds(1);
+
+    // If the next entry arrives sooner after a sync, it was probably waiting in the socket.
+    private static readonly TimeSpan _idleDiskMin = TimeSpan.FromMicroseconds(100);
 
     private readonly RaftNode _core;
     private readonly RaftStorage _storage;
@@ -45,6 +53,9 @@ internal sealed class RaftLoop : IDisposable
     private ClusterView _view;
     private long _commitIndex;
     private long _trimTo;
+
+    // The timestamp at which the last append ended, if it was fast; otherwise 0.
+    private long _fastSyncEndedAt;
 
     // Received parts of the leader's unfinished message, at the last tick.
     private (NodeId? Leader, long Count) _partsReceived;
@@ -123,13 +134,22 @@ internal sealed class RaftLoop : IDisposable
         }
     }
 
+    /// <summary>
+    /// Whether the disk is fast and idle, so that a peer's thread may wait for it. Otherwise that thread must read the next entries, so
+    /// that they can share a sync.
+    /// </summary>
+    private bool IsDiskAhead =>
+        Interlocked.Read(ref _fastSyncEndedAt) is > 0 and var endedAt && Stopwatch.GetElapsedTime(endedAt) > _idleDiskMin;
+
     /// <summary>Handles or queues a peer's message. If the queue is full, the message is dropped, as it could be by a network.</summary>
     public void Receive(Message message)
     {
         _inbox.TryPost(new PeerInput(message));
 
-        // The calling thread should not wait for the disk: it must read the next entries, so that they can share a sync.
-        if (message is AppendEntries { Entries.Count: 0 } or AppendEntriesAccepted or ReadIndexRequest or ReadIndexResponse)
+        if (
+            message is AppendEntries { Entries.Count: 0 } or AppendEntriesAccepted or ReadIndexRequest or ReadIndexResponse
+            || (message is AppendEntries { Entries: [{ Data.Length: <= SmallEntryBytes }] } && IsDiskAhead)
+        )
         {
             _executor.Execute();
         }
@@ -444,15 +464,26 @@ internal sealed class RaftLoop : IDisposable
         // This must be first: followers send their writes as soon as they know the leader, and it would ignore them if it did not know that
         // it leads.
         PublishLeadership();
+
+        // Committed entries that are already on disk need not wait for the messages and the sync.
+        PublishCommit(ready.Entries is [var first, ..] ? LogIndex.Min(ready.CommitIndex, first.Index.Previous) : ready.CommitIndex);
         foreach (var message in ready.MessagesBeforeSync)
         {
             Send(message);
         }
 
+        if (!_leadership.IsLeader && ready.Entries is [.., var received])
+        {
+            _events.EntryReceived(received);
+        }
+
         if (ready.MustSync)
         {
             using var writing = _keepAlive.During(ready.Entries.Sum(e => (long)e.Data.Length));
+            var started = Stopwatch.GetTimestamp();
             _storage.Append(ready.HardState, ready.Entries);
+            var ended = Stopwatch.GetTimestamp();
+            Interlocked.Exchange(ref _fastSyncEndedAt, Stopwatch.GetElapsedTime(started, ended) < _fastSyncMax ? ended : 0);
         }
 
         foreach (var message in ready.Messages)
@@ -461,12 +492,7 @@ internal sealed class RaftLoop : IDisposable
         }
 
         _core.Advance();
-        if (ready.CommitIndex > CommitIndex)
-        {
-            Interlocked.Exchange(ref _commitIndex, ready.CommitIndex.Value);
-            _events.Committed(ready.CommitIndex);
-        }
-
+        PublishCommit(ready.CommitIndex);
         if (ready.SnapshotWanted is { } minIndex && _leadership.Leader is { } leader)
         {
             _events.SnapshotWanted(leader, minIndex);
@@ -480,6 +506,15 @@ internal sealed class RaftLoop : IDisposable
         foreach (var read in ready.Reads)
         {
             _reads.Confirm(read);
+        }
+    }
+
+    private void PublishCommit(LogIndex index)
+    {
+        if (index > CommitIndex)
+        {
+            Interlocked.Exchange(ref _commitIndex, index.Value);
+            _events.Committed(index);
         }
     }
 

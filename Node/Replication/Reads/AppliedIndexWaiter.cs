@@ -11,6 +11,9 @@ internal sealed class AppliedIndexWaiter
     private long _answered;
     private long _order;
 
+    /// <summary>Raised when a request begins to wait.</summary>
+    public event Action? Waiting;
+
     /// <summary>The last index that is applied and committed to the database. Reads that start now see its effects.</summary>
     public LogIndex Index => new(Interlocked.Read(ref _index));
 
@@ -29,6 +32,15 @@ internal sealed class AppliedIndexWaiter
             {
                 return _waiting.Count;
             }
+        }
+    }
+
+    /// <summary>Whether a request waits for this entry or an earlier one.</summary>
+    public bool IsAwaited(LogIndex index)
+    {
+        lock (_lock)
+        {
+            return _waiting.Min?.Index <= index.Value;
         }
     }
 
@@ -55,6 +67,7 @@ internal sealed class AppliedIndexWaiter
 
         try
         {
+            Waiting?.Invoke();
             await waiter.Completion.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
         }
         finally

@@ -59,6 +59,7 @@ internal sealed class ReadService(
             return new QueryResult.NotDone(refusal);
         }
 
+        await writes.Pacer.CatchUpAsync().ConfigureAwait(false);
         var isTooOld = consistency.StalenessMax is { } max && !(staleness.Measure(raft.MajorityContact) <= max);
         var (isStrong, minIndex) = (consistency.IsStrong || isTooOld, LogIndex.Max(consistency.MinIndex, applied.Answered));
         if (isStrong && await WaitUntilVerifiedAsync(deadline, cancellationToken).ConfigureAwait(false) is { } distrust)
@@ -222,6 +223,7 @@ internal sealed class ReadService(
                 return (null, null, availability.Unavailable());
             }
 
+            await writes.Pacer.CatchUpAsync().ConfigureAwait(false);
             await applied.WaitForAsync(applied.Answered, cancellationToken).ConfigureAwait(false);
             lease = await databases.LeaseAsync(database, cancellationToken).ConfigureAwait(false);
             if (lease is null)

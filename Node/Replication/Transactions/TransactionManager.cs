@@ -56,6 +56,9 @@ internal sealed class TransactionManager(
     /// <summary>Whether there are transactions, which may reach a deadline.</summary>
     public bool HasTransactions => _all.Count > 0;
 
+    /// <summary>Whether there are neither transactions nor requests. On other threads, the result may be out of date.</summary>
+    public bool IsIdle => _inbox.IsEmpty && !HasTransactions;
+
     /// <summary>Queues a request. This node must be the leader.</summary>
     public void Receive(NodeId from, TransactionRequest request) => _inbox.Enqueue((from, request));
 

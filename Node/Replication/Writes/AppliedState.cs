@@ -58,6 +58,9 @@ internal sealed class AppliedState(
     /// <summary>Client writes applied since the start, and the log entries that contained them.</summary>
     public (long Writes, long Batches) Counts => (Interlocked.Read(ref _writeCount), Interlocked.Read(ref _batchCount));
 
+    /// <inheritdoc cref="AppliedIndexWaiter.IsAwaited"/>
+    public bool IsAwaited(LogIndex index) => waiter.IsAwaited(index);
+
     /// <summary>Reads the state of databases that were just opened.</summary>
     /// <param name="index">The last entry that they include.</param>
     /// <param name="clusterId">The cluster's id.</param>

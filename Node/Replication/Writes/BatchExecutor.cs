@@ -55,6 +55,7 @@ internal sealed class BatchExecutor(
     /// <summary>A node that has not responded for this long, many heartbeats, cannot become the master.</summary>
     private static readonly TimeSpan _heirSilenceMax = TimeSpan.FromSeconds(2);
 
+    private readonly BatchPacer _pacer = new(TimeProvider.System);
     private ProposedMembership? _membership;
 
     /// <summary>The batch that was executed and proposed, until the log has decided about it; otherwise null.</summary>
@@ -65,6 +66,11 @@ internal sealed class BatchExecutor(
         databases.ClusterId is null
         || Volatile.Read(ref _membership) is not null
         || (health.Current.IsVerified ? !queue.IsEmpty || queue.HasExpiredAside || transactions.HasWork : queue.HasUrgent);
+
+    /// <summary>
+    /// How long the next batch should wait for more writes; zero if not. Interactive transactions are never delayed. Thread safe.
+    /// </summary>
+    public TimeSpan Delay => transactions.IsIdle ? _pacer.DelayOf(queue.Size.Writes) : TimeSpan.Zero;
 
     /// <summary>Whether writes or transactions wait that can time out.</summary>
     public bool HasDeadlines => !queue.IsEmpty || queue.HasAside || transactions.HasTransactions;
@@ -142,6 +148,8 @@ internal sealed class BatchExecutor(
         EndSpans("replicate", batch, batch.ProposedAt);
         var started = Stopwatch.GetTimestamp();
 
+        // Counted before the answers, because their clients send the next writes at once.
+        var clientCount = batch.Succeeded.Count + queue.Size.Writes;
         var isAnswered = applied.TryAnswerBeforeCommit(batch.Index, batch.Succeeded.Select(s => s.Write.Command));
         if (isAnswered)
         {
@@ -187,6 +195,7 @@ internal sealed class BatchExecutor(
         applied.ReachTerm(batch.Term);
         AnswerUnlogged(batch);
         applied.AnnounceVerifications(batch.Succeeded.Select(s => s.Write.Command));
+        _pacer.Committed(clientCount, Stopwatch.GetElapsedTime(batch.BegunAt));
     }
 
     /// <summary>Rolls back the open batch, because leadership was lost or the proposal came too late.</summary>

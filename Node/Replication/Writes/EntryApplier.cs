@@ -11,7 +11,7 @@ namespace DistDb.Node.Replication.Writes;
 
 /// <summary>
 /// Applies committed entries in order, on every node: with the effect that was recorded, or that a majority sees. Used on the write loop's
-/// thread.
+/// thread. Entries that are applied together share a SQLite commit if they can (ADR 34).
 /// </summary>
 internal sealed class EntryApplier(
     DatabaseSet databases,
@@ -26,14 +26,68 @@ internal sealed class EntryApplier(
 {
     private const int BytesAtOnce = 1 << 20;
 
+    /// <summary>Entries share a commit for at most this long, because readers see none of them before it.</summary>
+    private static readonly TimeSpan _sharedTimeMax = TimeSpan.FromMilliseconds(10);
+
+    // The next entry, if it was executed before it was known to be committed.
+    private ReplayedEntry? _prepared;
+
+    /// <summary>
+    /// Executes an entry that may not be committed yet, if it is the next one, so that its clients can be answered sooner. Like the
+    /// leader's batch, it stays invisible until <see cref="ApplyUpTo"/> finds it in the committed log.
+    /// </summary>
+    public void Prepare(Entry entry)
+    {
+        if (entry.Index != applied.Index.Next || CommandOf(entry) is not WriteBatch batch || HasOperation(batch))
+        {
+            return;
+        }
+
+        try
+        {
+            _prepared = Replay(entry, batch, previous: null);
+        }
+        catch (ReplayMismatchException)
+        {
+            // This matters only if the entry is committed. Then it is executed again.
+            databases.Rollback();
+        }
+    }
+
+    /// <summary>Undoes <see cref="Prepare"/>, if an entry is prepared.</summary>
+    public void RollBackPrepared()
+    {
+        if (_prepared is not null)
+        {
+            _prepared = null;
+            databases.Rollback();
+        }
+    }
+
     /// <summary>Applies the next entries. If there are many, not all of them.</summary>
     /// <param name="committed">The last committed entry.</param>
     /// <exception cref="ReplayMismatchException">An entry has a different effect here than recorded; see <see cref="Differ"/>.</exception>
     public void ApplyUpTo(LogIndex committed)
     {
-        foreach (var entry in log.Read(applied.Index.Next, committed, BytesAtOnce))
+        if (_prepared is { Entry: var next } prepared && log.TermAt(next.Index) == next.Term)
         {
-            Apply(entry);
+            _prepared = null;
+            Commit([prepared with { Started = Stopwatch.GetTimestamp() }]);
+            return;
+        }
+
+        RollBackPrepared();
+        var entries = log.Read(applied.Index.Next, committed, BytesAtOnce);
+        List<ReplayedEntry> open = [];
+        try
+        {
+            Apply(entries, open, mayShareCommits: true);
+        }
+        catch (ReplayMismatchException e) when (open.Count > 0 && open[0].Entry.Index.Value < e.Entry)
+        {
+            // The earlier entries are rolled back too, but the voters must compare this one on top of them.
+            databases.Rollback();
+            Apply(entries.Where(entry => entry.Index > applied.Index), [], mayShareCommits: false);
         }
     }
 
@@ -57,13 +111,54 @@ internal sealed class EntryApplier(
     public void ApplyOverruling()
     {
         var divergence = replayed.Divergence!;
-        Apply(log.Read(divergence.Index, divergence.Index, BytesAtOnce).Single(), divergence);
+        var started = Stopwatch.GetTimestamp();
+        var entry = log.Read(divergence.Index, divergence.Index, BytesAtOnce).Single();
+        var batch = (WriteBatch)CommandOf(entry)!;
+        Finish(new(entry, batch, ReplayOverruling(ContextOf(entry, batch), batch, divergence.Observation), started));
         replayed.Overruled();
         health.Update(h => h.DivergenceEnded());
         events.Overruled(divergence);
     }
 
-    private void Apply(Entry entry, Divergence? overruling = null)
+    private static LogCommand? CommandOf(Entry entry) => entry.Kind == EntryKind.Command ? LogCommandCodec.Decode(entry.Data.Span) : null;
+
+    private static bool HasOperation(WriteBatch batch) => batch.Writes.Any(w => w.Command.Operation is not null);
+
+    private static EntryContext ContextOf(Entry entry, WriteBatch batch) =>
+        new(entry.Index.Value, batch.TimeMs, batch.Seed, batch.ChangesBytesMax);
+
+    /// <param name="entries">The next entries.</param>
+    /// <param name="open">An empty list. After an exception, it contains the entries that were executed but not committed.</param>
+    /// <param name="mayShareCommits">False to commit each entry separately.</param>
+    private void Apply(IEnumerable<Entry> entries, List<ReplayedEntry> open, bool mayShareCommits)
+    {
+        foreach (var entry in entries)
+        {
+            var command = CommandOf(entry);
+            if (command is not WriteBatch batch)
+            {
+                Commit(open);
+                ApplyWithoutWrites(entry, command);
+                continue;
+            }
+
+            if (HasOperation(batch))
+            {
+                Commit(open);
+            }
+
+            open.Add(Replay(entry, batch, previous: open.LastOrDefault()?.Batch));
+            var isAwaited = open[^1].Own.Count > 0 || applied.IsAwaited(entry.Index);
+            if (!mayShareCommits || isAwaited || !databases.MayShareCommit || Stopwatch.GetElapsedTime(open[0].Started) > _sharedTimeMax)
+            {
+                Commit(open);
+            }
+        }
+
+        Commit(open);
+    }
+
+    private void ApplyWithoutWrites(Entry entry, LogCommand? command)
     {
         var started = Stopwatch.GetTimestamp();
         if (entry.Kind == EntryKind.Configuration)
@@ -72,37 +167,52 @@ internal sealed class EntryApplier(
             databases.SetMembership(entry.Data.Span);
             databases.Commit();
         }
-
-        List<(WriteId Id, WriteOutcome Outcome)> own = [];
-        IReadOnlyList<LoggedWrite> writes = [];
-        switch (entry.Kind == EntryKind.Command ? LogCommandCodec.Decode(entry.Data.Span) : null)
+        else if (command is not null)
         {
-            case null:
-                break;
-            case BootstrapCommand bootstrap:
-                databases.Begin(new(entry.Index.Value, databases.AppliedTimeMs, 0));
-                databases.SetClusterId(bootstrap.ClusterId, bootstrap.Sqlite, bootstrap.SchemaPolicy);
-                databases.Commit();
-                applied.SetClusterId(bootstrap.ClusterId);
-                break;
-            case WriteBatch batch:
-                writes = batch.Writes;
-                var stamp = new EntryContext(entry.Index.Value, batch.TimeMs, batch.Seed, batch.ChangesBytesMax);
-                own = overruling is null ? Replay(entry, stamp, batch, started) : ReplayOverruling(stamp, batch, overruling.Observation);
-                break;
-            case var command:
-                throw new UnreachableException(command.GetType().Name);
+            var bootstrap = (BootstrapCommand)command;
+            databases.Begin(new(entry.Index.Value, databases.AppliedTimeMs, 0));
+            databases.SetClusterId(bootstrap.ClusterId, bootstrap.Sqlite, bootstrap.SchemaPolicy);
+            databases.Commit();
+            applied.SetClusterId(bootstrap.ClusterId);
         }
 
-        applied.Advance(entry.Index, writes.Count);
+        applied.Advance(entry.Index, 0);
         instruments.EntryApplied(started);
-        Answer(entry, own, started);
         applied.ReachTerm(entry.Term);
-        applied.AnnounceVerifications(writes.Select(w => w.Command));
     }
 
-    private void Answer(Entry entry, List<(WriteId Id, WriteOutcome Outcome)> own, long started)
+    /// <summary>Commits the open entries, if any, and empties the list. Only the last one may have writes of this node's clients.</summary>
+    private void Commit(List<ReplayedEntry> open)
     {
+        if (open is not [.., var last])
+        {
+            return;
+        }
+
+        if (last.Own.Count > 0 && applied.TryAnswerBeforeCommit(last.Entry.Index, last.Batch.Writes.Select(w => w.Command)))
+        {
+            Answer(last);
+            last.Own.Clear();
+        }
+
+        databases.Commit(last.Batch);
+        open.ForEach(Finish);
+        open.Clear();
+    }
+
+    /// <summary>Reports an entry that is committed to the databases.</summary>
+    private void Finish(ReplayedEntry done)
+    {
+        applied.Advance(done.Entry.Index, done.Batch.Writes.Count);
+        instruments.EntryApplied(done.Started);
+        Answer(done);
+        applied.ReachTerm(done.Entry.Term);
+        applied.AnnounceVerifications(done.Batch.Writes.Select(w => w.Command));
+    }
+
+    private void Answer(ReplayedEntry done)
+    {
+        var (entry, _, own, started) = done;
         foreach (var (id, outcome) in own)
         {
             if (NodeTracing.IsOn)
@@ -121,12 +231,24 @@ internal sealed class EntryApplier(
         }
     }
 
-    /// <summary>Executes an entry as recorded. Returns the outcomes of writes that clients of this node still wait for.</summary>
-    private List<(WriteId Id, WriteOutcome Outcome)> Replay(Entry entry, EntryContext stamp, WriteBatch batch, long started)
+    /// <summary>Executes an entry as recorded, and leaves it open.</summary>
+    /// <param name="entry">The entry.</param>
+    /// <param name="batch">Its writes.</param>
+    /// <param name="previous">The writes of the entry before it, if that is still open.</param>
+    private ReplayedEntry Replay(Entry entry, WriteBatch batch, WriteBatch? previous)
     {
+        var started = Stopwatch.GetTimestamp();
+        if (previous is null)
+        {
+            databases.Begin(ContextOf(entry, batch));
+        }
+        else
+        {
+            databases.BeginNext(previous, ContextOf(entry, batch));
+        }
+
         var writes = batch.Writes;
         List<(WriteId, WriteOutcome)> own = [];
-        databases.Begin(stamp);
         for (var i = 0; i < writes.Count; i++)
         {
             var id = writes[i].Command.Id;
@@ -138,19 +260,11 @@ internal sealed class EntryApplier(
             }
         }
 
-        if (own.Count > 0 && applied.TryAnswerBeforeCommit(entry.Index, writes.Select(w => w.Command)))
-        {
-            Answer(entry, own, started);
-            own = [];
-        }
-
-        databases.Commit(batch);
-        return own;
+        return new(entry, batch, own, started);
     }
 
-    /// <summary>
-    /// Executes an entry with the effect that it has on this node, and records that. Otherwise like <see cref="Replay"/>.
-    /// </summary>
+    /// <summary>Executes and commits an entry with the effect that it has on this node, and records that.</summary>
+    /// <returns>The outcomes of writes that clients of this node wait for.</returns>
     private List<(WriteId Id, WriteOutcome Outcome)> ReplayOverruling(EntryContext stamp, WriteBatch batch, ulong observation)
     {
         var writes = batch.Writes;
@@ -205,4 +319,11 @@ internal sealed class EntryApplier(
             databases.Rollback();
         }
     }
+
+    /// <summary>An entry whose writes were executed.</summary>
+    /// <param name="Entry">The entry.</param>
+    /// <param name="Batch">Its writes.</param>
+    /// <param name="Own">The outcomes of writes that clients of this node still wait for.</param>
+    /// <param name="Started">When its execution began, as a <see cref="Stopwatch"/> timestamp.</param>
+    private sealed record ReplayedEntry(Entry Entry, WriteBatch Batch, List<(WriteId Id, WriteOutcome Outcome)> Own, long Started);
 }

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Raft;
@@ -21,7 +22,10 @@ internal sealed class OpenBatch(LogIndex index, Term term)
     /// <summary>Writes that are part of the log entry.</summary>
     public List<(QueuedWrite Write, WriteOutcome.Succeeded Outcome)> Succeeded { get; } = [];
 
-    /// <summary>When it was proposed, as a <see cref="System.Diagnostics.Stopwatch"/> timestamp.</summary>
+    /// <summary>When its execution began, as a <see cref="Stopwatch"/> timestamp.</summary>
+    public long BegunAt { get; } = Stopwatch.GetTimestamp();
+
+    /// <summary>When it was proposed, as a <see cref="Stopwatch"/> timestamp.</summary>
     public long ProposedAt { get; set; }
 
     /// <summary>Whether the proposal was rejected, so that the log does not contain it. Set by the Raft loop.</summary>

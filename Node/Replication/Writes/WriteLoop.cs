@@ -41,6 +41,8 @@ internal sealed class WriteLoop : IDisposable
     private readonly ReplicationOptions _options;
     private readonly HealthMonitor _health;
     private readonly LogRetention _retention;
+    private readonly PendingWrites _pending;
+    private readonly AppliedIndexWaiter _waiter;
     private readonly WriteQueue _queue;
     private readonly WriteResponder _responder;
     private readonly TransactionManager _transactions;
@@ -54,9 +56,13 @@ internal sealed class WriteLoop : IDisposable
     private readonly Lock _lock = new();
     private Leadership _leadership;
     private LogIndex _committed;
+    private Entry? _received;
     private ReceivedSnapshot? _snapshot;
     private LogIndex? _overruleWanted;
     private bool _stopping;
+
+    // Whether the loop sleeps at most until the end of a delay.
+    private bool _isDelaying;
 
     private LogIndex _checkpointTried;
     private long _compactAtMs = Environment.TickCount64 + CompactionLookMs;
@@ -83,7 +89,9 @@ internal sealed class WriteLoop : IDisposable
     )
     {
         (_databases, _log, _raft, _options, _health, _retention) = (databases, log, raft, options, health, retention);
+        (_pending, _waiter) = (pending, waiter);
         ReplayResults = replayed;
+        Pacer = new(waiter, () => pending.Count > 0, TimeProvider.System);
         Applied = new(databases, raft, pending, waiter, events);
         _queue = new(options);
         _responder = new(folder.Node, transport, pending, events);
@@ -115,6 +123,7 @@ internal sealed class WriteLoop : IDisposable
         _entries = new(databases, log, pending, Applied, replayed, health, instruments, events);
         _replacer = new(folder, databases, log, raft, _batches, pending, Applied, replayed, health, events, repair, _stopped.Token);
         _health.Changed += Wake;
+        _waiter.Waiting += Wake;
         _leadership = raft.Leadership;
         if (databases.IsOpen)
         {
@@ -133,6 +142,9 @@ internal sealed class WriteLoop : IDisposable
 
     /// <summary>The state as of the last applied entry.</summary>
     public AppliedState Applied { get; }
+
+    /// <summary>Decides when a follower applies committed entries.</summary>
+    public ApplyPacer Pacer { get; }
 
     /// <summary>At the leader, the number and approximate bytes of writes that wait to be executed; zero at other nodes.</summary>
     public (int Writes, long Bytes) QueueSize => _queue.Size;
@@ -197,8 +209,8 @@ internal sealed class WriteLoop : IDisposable
 
         lock (_lock)
         {
-            // The loop looks at the queue anyway when this batch ends.
-            if (_batches.Open is not null)
+            // The loop looks at the queue anyway when the batch or the delay ends.
+            if (_batches.Open is not null || KeepsSleeping)
             {
                 return;
             }
@@ -252,11 +264,31 @@ internal sealed class WriteLoop : IDisposable
         _batches.Drop(dropped, term);
     }
 
+    /// <summary>If clients of this follower wait for writes, executes the entry while the cluster commits it.</summary>
+    public void EntryReceived(Entry entry)
+    {
+        if (_pending.Count == 0)
+        {
+            return;
+        }
+
+        lock (_lock)
+        {
+            _received = entry;
+        }
+
+        Wake();
+    }
+
     public void Committed(LogIndex index)
     {
         lock (_lock)
         {
             _committed = index;
+            if (KeepsSleeping)
+            {
+                return;
+            }
         }
 
         Wake();
@@ -276,6 +308,7 @@ internal sealed class WriteLoop : IDisposable
     public void Dispose()
     {
         _health.Changed -= Wake;
+        _waiter.Waiting -= Wake;
         _stopped.Dispose();
     }
 
@@ -327,6 +360,11 @@ internal sealed class WriteLoop : IDisposable
 
     private void Do(Work work, LogIndex committed, Leadership leadership)
     {
+        if (work is not (Work.Apply or Work.FlushHistory))
+        {
+            _entries.RollBackPrepared();
+        }
+
         switch (work)
         {
             case Work.Repair:
@@ -337,6 +375,9 @@ internal sealed class WriteLoop : IDisposable
                 break;
             case Work.Apply:
                 ApplyUpTo(committed);
+                break;
+            case Work.Prepare:
+                Prepare();
                 break;
             case Work.Overrule:
                 _entries.ApplyOverruling();
@@ -376,7 +417,9 @@ internal sealed class WriteLoop : IDisposable
                     _batches.RollBack();
                 }
 
+                var before = Applied.Index;
                 _entries.ApplyUpTo(committed);
+                Pacer.Applied(Applied.Index - before, isBehind: Applied.Index < committed);
             }
 
             CheckpointIfDue();
@@ -390,6 +433,17 @@ internal sealed class WriteLoop : IDisposable
 
             _entries.Differ(e);
         }
+    }
+
+    private void Prepare()
+    {
+        Entry entry;
+        lock (_lock)
+        {
+            (entry, _received) = (_received!, null);
+        }
+
+        _entries.Prepare(entry);
     }
 
     private void Install()
@@ -431,6 +485,7 @@ internal sealed class WriteLoop : IDisposable
         Install,
         FlushHistory,
         Apply,
+        Prepare,
         Overrule,
         Abandon,
         Compact,
@@ -441,27 +496,34 @@ internal sealed class WriteLoop : IDisposable
     {
         while (true)
         {
-            long waitMs;
+            TimeSpan timeout;
             lock (_lock)
             {
                 (committed, leadership) = (_committed, _leadership);
-                if (FindWork() is { } work)
+                var delay = Delay;
+                var work = FindWork(isDelayed: delay > TimeSpan.Zero);
+                _isDelaying = work is null && delay > TimeSpan.Zero;
+                if (work is not null)
                 {
-                    return work;
+                    return work.Value;
                 }
 
                 // Writes that wait for a verification or a transaction can time out, and so can the transaction.
-                waitMs = MayExecute && _batches.HasDeadlines ? ExpiryLookMs : long.MaxValue;
+                var waitMs = MayExecute && _batches.HasDeadlines ? ExpiryLookMs : long.MaxValue;
                 waitMs = Math.Min(waitMs, Math.Min(MsUntil(MayCompact ? _compactAtMs : null), MsUntil(_databases.HistoryDueAtMs)));
+                timeout =
+                    _isDelaying && delay.TotalMilliseconds < waitMs ? delay
+                    : waitMs == long.MaxValue ? Timeout.InfiniteTimeSpan
+                    : TimeSpan.FromMilliseconds(waitMs);
             }
 
-            _signal.Wait(waitMs == long.MaxValue ? Timeout.InfiniteTimeSpan : TimeSpan.FromMilliseconds(waitMs));
+            _signal.Wait(timeout);
         }
     }
 
     private static long MsUntil(long? atMs) => atMs is { } at ? Math.Max(1, at - Environment.TickCount64) : long.MaxValue;
 
-    private Work? FindWork()
+    private Work? FindWork(bool isDelayed)
     {
         if (_databases.HistoryDueAtMs is { } dueAtMs && (_stopping || Environment.TickCount64 >= dueAtMs))
         {
@@ -498,7 +560,7 @@ internal sealed class WriteLoop : IDisposable
             return Work.Compact;
         }
 
-        if (_committed > Applied.Index)
+        if (_committed > Applied.Index && !isDelayed)
         {
             return Work.Apply;
         }
@@ -508,8 +570,22 @@ internal sealed class WriteLoop : IDisposable
             return Work.Abandon;
         }
 
-        return MayExecute && _batches.HasWork ? Work.Execute : null;
+        if (_received is not null && _batches.Open is null && !isDelayed)
+        {
+            return Work.Prepare;
+        }
+
+        return MayExecute && !isDelayed && _batches.HasWork ? Work.Execute : null;
     }
+
+    /// <summary>How long a follower collects entries before it applies them, or the leader collects writes for its next batch.</summary>
+    private TimeSpan Delay =>
+        !_leadership.IsLeader ? Pacer.DelayOf(_committed)
+        : MayExecute && _committed <= Applied.Index ? _batches.Delay
+        : TimeSpan.Zero;
+
+    /// <summary>Whether new entries and writes need not wake the loop.</summary>
+    private bool KeepsSleeping => _isDelaying && Delay > TimeSpan.Zero;
 
     private bool MayCompact => _batches.Open is null && _replacer.Repair is null && ReplayResults.Divergence is null && _databases.IsOpen;
 
