@@ -149,7 +149,7 @@ internal sealed class BatchExecutor(
         var started = Stopwatch.GetTimestamp();
 
         // Counted before the answers, because their clients send the next writes at once.
-        var clientCount = batch.Succeeded.Count + queue.Size.Writes;
+        var waitingCount = queue.Size.Writes;
         var isAnswered = applied.TryAnswerBeforeCommit(batch.Index, batch.Succeeded.Select(s => s.Write.Command));
         if (isAnswered)
         {
@@ -195,7 +195,7 @@ internal sealed class BatchExecutor(
         applied.ReachTerm(batch.Term);
         AnswerUnlogged(batch);
         applied.AnnounceVerifications(batch.Succeeded.Select(s => s.Write.Command));
-        _pacer.Committed(clientCount, Stopwatch.GetElapsedTime(batch.BegunAt));
+        _pacer.Committed(batch.Succeeded.Count, waitingCount, Stopwatch.GetElapsedTime(batch.BegunAt));
     }
 
     /// <summary>Rolls back the open batch, because leadership was lost or the proposal came too late.</summary>

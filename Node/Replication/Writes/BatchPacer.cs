@@ -2,31 +2,53 @@ namespace DistDb.Node.Replication.Writes;
 
 /// <summary>
 /// Lets the leader wait briefly for the clients that it has just answered. Otherwise the first of their next writes would get its own log
-/// entry, and all others would wait for that (ADR 34). A single client never waits. Thread safe.
+/// entry, and all others would wait for that (ADR 34). This helps only if the clients write again at once, so the pacer pauses if they do
+/// not. It does not wait after a batch of a single client. Thread safe.
 /// </summary>
 /// <param name="time">The clock.</param>
 internal sealed class BatchPacer(TimeProvider time)
 {
-    /// <summary>About twice the time that the web server needs for a response and the next request.</summary>
-    private static readonly TimeSpan _delayPerWrite = TimeSpan.FromMicroseconds(100);
+    /// <summary>The pacer pauses after this many batches in a row that did not contain nearly all clients.</summary>
+    public const int MissesMax = 3;
 
-    /// <summary>Longer delays gained nothing in measurements.</summary>
-    private static readonly TimeSpan _delayMax = TimeSpan.FromMilliseconds(3);
+    /// <summary>The number of batches in a pause. Enough that the next attempts hardly raise the average latency.</summary>
+    public const int PausedBatches = 60;
+
+    /// <summary>The delay is at most this multiple of the last batch's duration.</summary>
+    private const int DurationFactor = 3;
+
+    /// <summary>About three times what the web server needs for a response and the next request.</summary>
+    private static readonly TimeSpan _delayPerClient = TimeSpan.FromMicroseconds(150);
+
+    /// <summary>With more clients than this covers, batches are large enough anyway.</summary>
+    private static readonly TimeSpan _delayMax = TimeSpan.FromMilliseconds(6);
 
     private readonly Lock _lock = new();
     private int _expectedCount;
     private long _committedAt;
     private TimeSpan _delay;
+    private int _missCount;
+    private int _pausedCount;
 
     /// <summary>Notes that a batch was committed.</summary>
-    /// <param name="clientCount">The number of its writes, and of those that wait for the next one.</param>
-    /// <param name="duration">The time from its execution to its commit. The delay is at most twice as long.</param>
-    public void Committed(int clientCount, TimeSpan duration)
+    /// <param name="writeCount">The number of its writes.</param>
+    /// <param name="waitingCount">The number of writes that waited for the next batch before its clients were answered.</param>
+    /// <param name="duration">The time from its execution to its commit.</param>
+    public void Committed(int writeCount, int waitingCount, TimeSpan duration)
     {
+        var clientCount = writeCount + waitingCount;
         lock (_lock)
         {
-            (_expectedCount, _committedAt) = (clientCount, time.GetTimestamp());
-            _delay = new(Math.Min(Math.Min(2 * duration.Ticks, _delayMax.Ticks), clientCount * _delayPerWrite.Ticks));
+            if (_expectedCount > 1)
+            {
+                var hasNearlyAll = 8 * writeCount >= 7 * Math.Max(_expectedCount, clientCount);
+                _missCount = hasNearlyAll ? 0 : _missCount + 1;
+            }
+
+            (_missCount, _pausedCount) = _missCount == MissesMax ? (0, PausedBatches) : (_missCount, Math.Max(0, _pausedCount - 1));
+            _expectedCount = _pausedCount > 0 ? 0 : clientCount;
+            _committedAt = time.GetTimestamp();
+            _delay = new(Math.Min(Math.Min(DurationFactor * duration.Ticks, clientCount * _delayPerClient.Ticks), _delayMax.Ticks));
         }
     }
 
