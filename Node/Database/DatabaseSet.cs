@@ -299,7 +299,7 @@ public sealed class DatabaseSet : IDisposable
         {
             Record(batch);
             CommitAll(entry, batch);
-            _history.Add(_recorded, mayWait: entry.OperationCommand is null);
+            _history.Add(_recorded, mayWait: batch?.Writes.All(w => w.Command.Operation is null) == true);
             _recorded.Clear();
         }
 
@@ -477,7 +477,12 @@ public sealed class DatabaseSet : IDisposable
         try
         {
             written.Wait();
-            return _history.IsEmpty ? PinNow(names) : null;
+
+            // During a commit, the buffer has rows although it is paused.
+            lock (_commitLock)
+            {
+                return _history.IsEmpty ? PinNow(names) : null;
+            }
         }
         finally
         {

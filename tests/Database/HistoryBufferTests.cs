@@ -101,14 +101,21 @@ public sealed class HistoryBufferTests : IDisposable
         _settings = _settings with { RowsMax = int.MaxValue, AgeMaxMs = int.MaxValue };
         Insert(3);
 
-        var pinning = Task.Run(() => _delayed.Pin());
+        var pinning = Task.Run(() =>
+        {
+            for (var i = 0; i < 40; i++)
+            {
+                using var snapshot = _delayed.Pin();
+                snapshot.Should().NotBeNull();
+                snapshot.Digest(default).SelectMany(d => d.Tables).Single(t => t.Name == "queries").RowCount.Should().Be(snapshot.Index);
+            }
+        });
         while (!pinning.IsCompleted)
         {
             Write(new() { Statements = [TestDatabase.Sql("DELETE FROM t")] });
         }
 
-        using var snapshot = await pinning;
-        snapshot!.Digest(default).SelectMany(d => d.Tables).Single(t => t.Name == "queries").RowCount.Should().Be(snapshot.Index);
+        await pinning;
     }
 
     [Fact]
@@ -131,6 +138,21 @@ public sealed class HistoryBufferTests : IDisposable
         Insert(3);
         _delayed.Checkpoint().Should().Be(_log.Count);
         DatabaseFile.ReadAppliedIndex(DatabaseFile.PathIn(_delayed.Folder, History)).Should().Be(_log.Count);
+    }
+
+    /// <summary>A verification takes its snapshot on the writing thread, which would wait for itself.</summary>
+    [Fact]
+    public void Operations_write_the_rows_also_if_they_are_repeated_after_a_crash()
+    {
+        Insert(3);
+        Write(new() { Operation = new CreateDatabaseOperation("books", IfNotExists: false) });
+        _delayed.Dispose();
+        DatabaseFile.Delete(DatabaseFile.PathIn(_delayed.Folder, History));
+
+        _delayed = OpenDelayed();
+        Replay();
+
+        ExpectEqualContent();
     }
 
     [Fact]
@@ -183,7 +205,7 @@ public sealed class HistoryBufferTests : IDisposable
     private DatabaseSet OpenDelayed()
     {
         var databases = new DatabaseSet(Path.Combine(_folder.FullName, "delayed"), new() { HistoryDelay = TimeSpan.FromHours(1) });
-        databases.Open(0);
+        databases.Open(0, mayRenewHistory: true);
         return databases;
     }
 
