@@ -81,6 +81,7 @@ internal static class ChangesEndpoint
         public async Task RunAsync()
         {
             var isFromNow = request.From is null;
+            await node.CatchUpAsync().ConfigureAwait(false);
             _position = request.From ?? new(node.AppliedIndex.Value);
             if (await node.FindBeyondLogAsync(_position, end).ConfigureAwait(false) is { } beyond)
             {

@@ -8,7 +8,8 @@ namespace DistDb.Node.Raft;
 /// <item>write <see cref="HardState"/> and <see cref="Entries"/> and wait until they are on disk; if that fails, stop permanently;</item>
 /// <item>send <see cref="Messages"/>, which depend on the data just written;</item>
 /// <item>call <see cref="RaftNode.Advance"/>;</item>
-/// <item>apply the log up to <see cref="CommitIndex"/> at any time, and answer the <see cref="Reads"/> whose index is applied.</item>
+/// <item>apply the log up to <see cref="CommitIndex"/> at any time, and answer the <see cref="Reads"/> whose index is applied. Entries
+/// that were written earlier need not wait for the other steps.</item>
 /// </list>
 /// </summary>
 public sealed record Ready

@@ -273,6 +273,9 @@ public sealed class ClusterNode : BackgroundService
     public Task WaitForAsync(LogIndex index, CancellationToken cancellationToken) =>
         _replica.Applied.WaitForAsync(index, cancellationToken);
 
+    /// <inheritdoc cref="ApplyPacer.CatchUpAsync"/>
+    public Task CatchUpAsync() => _replica.Writes.Pacer.CatchUpAsync();
+
     /// <inheritdoc cref="ReadService.FindBeyondLogAsync"/>
     public Task<ChangesResult.Gone?> FindBeyondLogAsync(ChangePosition position, CancellationToken cancellationToken) =>
         _reads.FindBeyondLogAsync(position, cancellationToken);

@@ -8,7 +8,7 @@ internal interface IRaftEvents
     /// <summary>Leadership changed. Raised before all events that result from it.</summary>
     void LeadershipChanged(Leadership leadership);
 
-    /// <summary>A follower is about to write this entry as the last one of its log. It may never be committed.</summary>
+    /// <summary>This node is about to write a received entry as the last one of its log. It may never be committed.</summary>
     void EntryReceived(Entry entry);
 
     /// <summary>The log is committed up to this entry.</summary>

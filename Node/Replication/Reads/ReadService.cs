@@ -172,6 +172,7 @@ internal sealed class ReadService(
             return new ChangesResult.NotDone(refusal);
         }
 
+        await writes.Pacer.CatchUpAsync().ConfigureAwait(false);
         var (result, _) = await ReadAsync<ChangesResult>(
                 database,
                 async readers =>

@@ -24,8 +24,8 @@ internal sealed class ApplyPacer(AppliedIndexWaiter applied, Func<bool> hasOwnWr
     private LogIndex _delayed;
 
     /// <summary>
-    /// Returns how long the entries up to <paramref name="committed"/> should wait; zero if they should be applied now. It does not end
-    /// later if more entries are committed.
+    /// Returns how long the entries up to <paramref name="committed"/> should wait, and remembers them for <see cref="CatchUpAsync"/>. Zero
+    /// if they should be applied now. More entries do not extend the delay.
     /// </summary>
     public TimeSpan DelayOf(LogIndex committed)
     {

@@ -26,7 +26,7 @@ internal sealed class EntryApplier(
 {
     private const int BytesAtOnce = 1 << 20;
 
-    /// <summary>Entries share a commit for at most this long, because readers see none of them before it.</summary>
+    /// <summary>No further entry joins a commit after this time, because readers see none of its entries before it.</summary>
     private static readonly TimeSpan _sharedTimeMax = TimeSpan.FromMilliseconds(10);
 
     // The next entry, if it was executed before it was known to be committed.

@@ -336,7 +336,7 @@ internal sealed class WriteLoop : IDisposable
             var work = WaitForWork(out var committed, out var leadership);
             if (work == Work.Stop)
             {
-                // Closing the file rolls back the open batch.
+                // Closing the file rolls back an open entry.
                 return;
             }
 
