@@ -107,7 +107,7 @@ public sealed class HistoryBufferTests : IDisposable
             {
                 using var snapshot = _delayed.Pin();
                 snapshot.Should().NotBeNull();
-                snapshot.Digest(default).SelectMany(d => d.Tables).Single(t => t.Name == "queries").RowCount.Should().Be(snapshot.Index);
+                snapshot!.Digest(default).SelectMany(d => d.Tables).Single(t => t.Name == "queries").RowCount.Should().Be(snapshot.Index);
             }
         });
         while (!pinning.IsCompleted)
