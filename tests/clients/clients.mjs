@@ -80,7 +80,10 @@ await check('@libsql/client', async () => {
     await transaction.execute({ sql: 'UPDATE lc SET n = ? WHERE name = \'script\'', args: [rows[0].n - 1] });
     await transaction.commit();
   }));
-  assert.equal((await writers[0].execute('SELECT n FROM lc WHERE name = \'script\'')).rows[0].n, 2 - 75);
+  // A plain query is local, and may lack the last commit of another node.
+  const last = await writers[0].transaction('write');
+  assert.equal((await last.execute('SELECT n FROM lc WHERE name = \'script\'')).rows[0].n, 2 - 75);
+  await last.rollback();
   await assert.rejects(createClient({ url: nodes[1] }).execute('CREATE TABLE no(a)'), e => e.code === 'not_master');
 });
 
