@@ -67,6 +67,9 @@ internal sealed class SimulatedNode(
 
     public MemoryLogStore Disk { get; private set; } = new();
 
+    /// <summary>A real file with the same content as <see cref="Disk"/>, or null. It decides whether a write survives a crash.</summary>
+    public SimulatedLogFile? LogFile { get; init; }
+
     /// <summary>The identity of the log on <see cref="Disk"/>.</summary>
     public ulong LogId { get; private set; } = NewLogId(random);
 
@@ -150,9 +153,10 @@ internal sealed class SimulatedNode(
             id
         );
         Life++;
-        if (_phase == Phase.Writing && random.Next(2) == 0)
+        var interrupted = _phase == Phase.Writing ? _ready : null;
+        if (LogFile?.CutPower(interrupted, Disk) ?? (interrupted is not null && random.Next(2) == 0))
         {
-            Write(_ready!);
+            Write(interrupted!);
         }
 
         Core = null;
@@ -183,6 +187,7 @@ internal sealed class SimulatedNode(
         trace.Add("loses its disk", id);
         var lost = LogId;
         Disk = new();
+        LogFile?.Wipe();
         LogId = NewLogId(random);
         IsHeldBack = !isReleased;
         _initial = cluster.Any(n => n.IsFounder && n.HasHistory) ? _initial : Membership.Empty;
@@ -469,6 +474,7 @@ internal sealed class SimulatedNode(
 
         Plan(network.IsHealthy ? HealthyDiskDelayMax : parameters.DiskDelayMax, () =>
         {
+            LogFile?.Log.Append(ready.HardState, ready.Entries);
             Write(ready);
             _phase = Phase.Written;
             Plan(50, () =>
@@ -557,6 +563,7 @@ internal sealed class SimulatedNode(
         if (_installing is null && Integrity.Health.IsVerified && limit > Disk.BaseIndex && random.Next(1000) < parameters.CutPermille)
         {
             Disk.CutTo(new(random.NextInt64(Disk.BaseIndex.Value + 1, limit.Value + 1)));
+            LogFile?.Log.Trim(Disk.BaseIndex, tailEntriesMax: 0, tailBytesMax: 0);
             trace.Add("cuts its log to", id, number: Disk.BaseIndex.Value);
         }
     }
@@ -656,6 +663,7 @@ internal sealed class SimulatedNode(
         else
         {
             Disk.InstallBase(snapshot.Index, snapshot.Term, snapshot.Membership);
+            LogFile?.Log.InstallBase(snapshot.Index, snapshot.Term, snapshot.Membership);
         }
 
         (_installing, _isStateReplaced) = (null, false);

@@ -20,6 +20,9 @@ internal sealed class Simulation
     /// <summary>From this seed on in every 10,000, learners fetch entries from other nodes, and followers may notice disconnects.</summary>
     public const int UpstreamsFrom = 8000;
 
+    /// <summary>From this seed on, nodes also write real log files. That is slower, and is not combined with a sabotage.</summary>
+    public const int LogFilesFrom = 1_000_000;
+
     // The numbers of the requests in the final phase start here.
     private const long FinalBase = 1_000_000_000;
 
@@ -70,6 +73,9 @@ internal sealed class Simulation
             var known = i < _parameters.NodeCount ? initial : Membership.Empty;
             _nodes.Add(
                 new(new(i), known, _parameters, _clock, _random, _trace, _checker, _network, _nodes, OnElected, OnVulnerable, sabotage)
+                {
+                    LogFile = seed >= LogFilesFrom && sabotage == Sabotage.None ? new(new(i), _random) : null,
+                }
             );
         }
     }
@@ -93,6 +99,10 @@ internal sealed class Simulation
         catch (Exception e)
         {
             throw new SimulationFailedException(seed, simulation._clock.Step, simulation._trace, e);
+        }
+        finally
+        {
+            simulation._nodes.ForEach(n => n.LogFile?.Dispose());
         }
     }
 

@@ -33,6 +33,16 @@ public sealed class SimulationTests
     }
 
     [Fact]
+    public void Log_files_survive_the_crashes_of_simulations()
+    {
+        var sum = Enumerable.Range(Simulation.LogFilesFrom, 30).Select(seed => Simulation.Run(seed)).Aggregate((a, b) => a + b);
+
+        sum.CrashCount.Should().BeGreaterThan(100);
+        sum.ReplacedCount.Should().BePositive();
+        sum.SnapshotCount.Should().BePositive();
+    }
+
+    [Fact]
     public void Raft_invariants_hold_with_upstreams_and_noticed_disconnects()
     {
         var fetchingCount = Enumerable
