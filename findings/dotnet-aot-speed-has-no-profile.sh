@@ -21,7 +21,8 @@ cat > check.csproj <<'XML'
 XML
 export NUGET_PACKAGES=$folder/.packages
 dotnet publish -c Release --nologo -v quiet
-observed="IlcPgoOptimize: $(dotnet msbuild -getProperty:IlcPgoOptimize), profiles passed: $(grep -c -- --mibc obj/Release/*/*/native/*.ilc.rsp || true)"
+observed="IlcPgoOptimize: $(dotnet msbuild -getProperty:IlcPgoOptimize)"
+observed+=", profiles passed: $(grep -c -- --mibc obj/Release/*/*/native/*.ilc.rsp || true)"
 observed+=", in the packages: $(find .packages -name '*.mibc' -printf '%P\n')"
 echo "$observed"
 profile=microsoft.netcore.app.runtime.linux-x64/10.0.12/tools/StandardOptimizationData.mibc

@@ -26,7 +26,7 @@ internal sealed class HistoryBuffer(DatabaseCache databases)
 
     private long DelayMs => (long)databases.Options.HistoryDelay.TotalMilliseconds;
 
-    /// <summary>Adds entries that were just committed to the other databases. Writes all of them, unless more are likely to follow.</summary>
+    /// <summary>Adds entries that were just committed to the other databases. Flushes unless more are likely to follow.</summary>
     /// <param name="entries">Those with rows for the history; may be empty.</param>
     /// <param name="mayWait">False after an operation, because it can close or read all files.</param>
     /// <inheritdoc cref="DatabaseWriter.Commit" path="/exception"/>
@@ -48,7 +48,7 @@ internal sealed class HistoryBuffer(DatabaseCache databases)
         }
     }
 
-    /// <summary>Lets no entries wait until <see cref="Resume"/>, so that the buffer stays empty after the next flush. Thread safe.</summary>
+    /// <summary>Until <see cref="Resume"/>, each <see cref="Add"/> flushes the buffer. Thread safe.</summary>
     public void Pause() => Interlocked.Increment(ref _pauseCount);
 
     /// <summary>Ends one <see cref="Pause"/>. Thread safe.</summary>
