@@ -27,6 +27,25 @@ public sealed class FollowerApplyTests
     }
 
     [Fact]
+    public async Task A_slow_commit_does_not_make_the_follower_execute_the_entry_again()
+    {
+        await using var cluster = await TestCluster.StartAsync();
+        var answers = cluster.Network.Hold(letter => letter.Raft is AppendEntriesAccepted);
+        var write = await InsertUncommittedAsync(cluster, "a");
+
+        // About three seconds of heartbeats to both followers.
+        await cluster.UntilAsync(() => answers.Count > 120, "the periodic work of node 1 is due");
+        using (HoldDatabase(cluster))
+        {
+            answers.Release();
+            await cluster.UntilAsync(() => write.IsCompleted, "the client gets its result without another write to the file");
+        }
+
+        (await write).Should().BeOfType<WriteResult.Done>();
+        await cluster.CheckAsync();
+    }
+
+    [Fact]
     public async Task An_entry_that_the_next_leader_replaces_has_no_effect()
     {
         await using var cluster = await TestCluster.StartAsync(size: 5);
@@ -76,10 +95,13 @@ public sealed class FollowerApplyTests
         await cluster.CheckAsync();
     }
 
-    /// <summary>Writes through node 1, and waits until that node has executed the entry.</summary>
+    private static DiskFault HoldDatabase(TestCluster cluster) =>
+        DiskFault.Hold(Path.Combine(cluster.FolderOf(1).DatabasesPath, "main.db-wal"), FaultyCall.Write);
+
+    /// <summary>Writes through node 1, and waits until that node executes the entry.</summary>
     private static async Task<Task<WriteResult>> InsertUncommittedAsync(TestCluster cluster, string token)
     {
-        using var executing = DiskFault.Hold(Path.Combine(cluster.FolderOf(1).DatabasesPath, "main.db-wal"), FaultyCall.Write);
+        using var executing = HoldDatabase(cluster);
         var write = cluster.WriteAsync(1, token, LargeInsert);
         await cluster.UntilAsync(() => executing.HeldCount > 0, "node 1 executes the entry");
         return write;

@@ -32,6 +32,9 @@ internal sealed class EntryApplier(
     // The next entry, if it was executed before it was known to be committed.
     private ReplayedEntry? _prepared;
 
+    /// <summary>Whether an entry from <see cref="Prepare"/> is open.</summary>
+    public bool HasPrepared => _prepared is not null;
+
     /// <summary>
     /// Executes an entry that may not be committed yet, if it is the next one, so that its clients can be answered sooner. Like the
     /// leader's batch, it stays invisible until <see cref="ApplyUpTo"/> finds it in the committed log.

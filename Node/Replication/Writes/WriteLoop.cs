@@ -587,7 +587,8 @@ internal sealed class WriteLoop : IDisposable
     /// <summary>Whether new entries and writes need not wake the loop.</summary>
     private bool KeepsSleeping => _isDelaying && Delay > TimeSpan.Zero;
 
-    private bool MayCompact => _batches.Open is null && _replacer.Repair is null && ReplayResults.Divergence is null && _databases.IsOpen;
+    private bool MayCompact =>
+        _batches.Open is null && !_entries.HasPrepared && _replacer.Repair is null && ReplayResults.Divergence is null && _databases.IsOpen;
 
     private bool MayExecute =>
         _batches.Open is null
