@@ -159,6 +159,14 @@ internal sealed class LogFile : IDisposable
             WriteFrame(_segments, _header.Salt, last.Position, last.Record);
         }
 
+        // Otherwise the next torn write could complete this one, if both have equal bytes in a sector.
+        Span<byte> torn = stackalloc byte[FrameHeaderBytes];
+        if (_segments.TryRead(_end, torn) && torn.ContainsAnyExcept((byte)0))
+        {
+            torn.Clear();
+            _segments.Write(_end, torn);
+        }
+
         _header.Write(_file);
         _file.Sync();
         _isWritable = true;

@@ -42,6 +42,10 @@ public sealed class SimulationTests
         sum.SnapshotCount.Should().BePositive();
     }
 
+    /// <summary>The node crashes during three writes in a row.</summary>
+    [Fact]
+    public void Torn_writes_do_not_complete_each_other() => Simulation.Run(1_000_495).CrashCount.Should().BeGreaterThan(2);
+
     [Fact]
     public void Raft_invariants_hold_with_upstreams_and_noticed_disconnects()
     {
