@@ -151,10 +151,12 @@ public sealed class EmbeddedNodeTests : IDisposable
     {
         using var app = await StartAsync(0, 1);
         await using var connection = await OpenAsync(app);
-        await RunAsync(connection, "CREATE TABLE notes(id INTEGER PRIMARY KEY)");
+        await RunAsync(connection, "CREATE TABLE notes(content BLOB)");
         using var fault = DiskFault.Arm(Path.Combine(_folder.FullName, "node-0", "databases", "main.db"), FaultyCall.Write, suffix: "-wal");
         await using var write = connection.CreateCommand();
-        write.CommandText = "INSERT INTO notes DEFAULT VALUES";
+
+        // Larger than SQLite's cache. A small row would be written only after the response.
+        write.CommandText = "INSERT INTO notes VALUES (zeroblob(12000000))";
         write.CommandTimeout = 2;
         await write.Awaiting(w => w.ExecuteNonQueryAsync()).Should().ThrowAsync<DistDbException>();
 
