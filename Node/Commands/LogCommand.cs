@@ -28,6 +28,9 @@ public sealed record WriteBatch(long TimeMs, ulong Seed, IReadOnlyList<LoggedWri
     /// everywhere, so that all nodes keep the same changes.
     /// </summary>
     public long ChangesBytesMax { get; init; }
+
+    /// <summary>Whether one of the writes is an <see cref="Operation"/>.</summary>
+    public bool HasOperation => Writes.Any(w => w.Command.Operation is not null);
 }
 
 /// <summary>A write in a batch, with its effect on the leader.</summary>

@@ -299,7 +299,7 @@ public sealed class DatabaseSet : IDisposable
         {
             Record(batch);
             CommitAll(entry, batch);
-            _history.Add(_recorded, mayWait: batch?.Writes.All(w => w.Command.Operation is null) == true);
+            _history.Add(_recorded, mayWait: batch is { HasOperation: false });
             _recorded.Clear();
         }
 
@@ -504,7 +504,7 @@ public sealed class DatabaseSet : IDisposable
     {
         if (QueryHistory.Concerns(batch))
         {
-            Entry.TouchHistory(Entry.Context.Index);
+            Entry.TouchHistory();
             _recorded.Add((Entry.Context, batch));
         }
     }

@@ -71,7 +71,7 @@ internal sealed class SqliteSelector(DatabaseCache databases, DatabaseList list)
             {
                 if (writer.History is { } history && QueryHistory.Concerns(batch))
                 {
-                    history.Add(entry.Index, batch);
+                    history.Add([(entry, batch)]);
                 }
             });
         }

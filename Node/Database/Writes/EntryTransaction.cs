@@ -179,8 +179,8 @@ internal sealed class EntryTransaction(EntryContext context, DatabaseCache datab
         return outcome;
     }
 
-    /// <summary>Records that an entry has rows for the query history, so that it is applied again if they are lost in a crash.</summary>
-    public void TouchHistory(long index) => _touched[_historyName] = index;
+    /// <summary>Records that the entry has rows for the query history, so that it is applied again if a crash loses them.</summary>
+    public void TouchHistory() => _touched[_historyName] = Context.Index;
 
     /// <summary>
     /// Commits the entry in every database that it changes, and in <c>main</c> last. A database that it creates must already exist.

@@ -70,14 +70,9 @@ internal sealed class QueryHistory(Connection connection) : IDisposable
     /// <summary>Whether a batch contains writes for the history. Null if they are not recorded.</summary>
     public static bool Concerns([NotNullWhen(true)] WriteBatch? batch) => batch is { History: not null } && batch.Writes.Any(IsOfClient);
 
-    /// <summary>Adds a batch's writes as part of the open entry, and deletes expired rows.</summary>
-    public void Add(long entry, WriteBatch batch)
-    {
-        Insert(entry, batch);
-        DeleteExpired(batch);
-    }
-
-    /// <summary>Adds the batches of several entries, at least one, with the same result as adding them one by one.</summary>
+    /// <summary>
+    /// Adds the writes of one or more entries, and deletes expired rows. The result does not depend on how the entries are grouped.
+    /// </summary>
     public void Add(IReadOnlyList<(EntryContext Context, WriteBatch Batch)> entries)
     {
         var deletesOnce = entries.Count > 1 && MayDeleteOnce([.. entries.Select(e => e.Batch)]);

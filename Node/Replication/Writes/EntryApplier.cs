@@ -41,7 +41,7 @@ internal sealed class EntryApplier(
     /// </summary>
     public void Prepare(Entry entry)
     {
-        if (entry.Index != applied.Index.Next || CommandOf(entry) is not WriteBatch batch || HasOperation(batch))
+        if (entry.Index != applied.Index.Next || CommandOf(entry) is not WriteBatch { HasOperation: false } batch)
         {
             return;
         }
@@ -125,8 +125,6 @@ internal sealed class EntryApplier(
 
     private static LogCommand? CommandOf(Entry entry) => entry.Kind == EntryKind.Command ? LogCommandCodec.Decode(entry.Data.Span) : null;
 
-    private static bool HasOperation(WriteBatch batch) => batch.Writes.Any(w => w.Command.Operation is not null);
-
     private static EntryContext ContextOf(Entry entry, WriteBatch batch) =>
         new(entry.Index.Value, batch.TimeMs, batch.Seed, batch.ChangesBytesMax);
 
@@ -145,7 +143,7 @@ internal sealed class EntryApplier(
                 continue;
             }
 
-            if (HasOperation(batch))
+            if (batch.HasOperation)
             {
                 Commit(open);
             }
