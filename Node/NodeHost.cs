@@ -42,6 +42,12 @@ internal static partial class NodeHost
     private static readonly TimeSpan _headersTimeout = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan _bodyGracePeriod = TimeSpan.FromSeconds(5);
 
+    /// <summary>When the node has been stopping for this long, the web server closes all connections.</summary>
+    private static readonly TimeSpan _shutdownTimeout = TimeSpan.FromSeconds(5);
+
+    /// <summary>Writes that are not done by then fail, so that their clients get a response before the connections are closed.</summary>
+    private static readonly TimeSpan _writesShutdownTimeout = _shutdownTimeout - TimeSpan.FromSeconds(1.5);
+
     /// <summary>
     /// Longer than common clients and proxies keep idle connections in their pools, so that no request is sent on a connection that is
     /// being closed.
@@ -289,7 +295,7 @@ internal static partial class NodeHost
     private static void AddServices(IServiceCollection services, NodeSettings settings)
     {
         var (location, secrets) = (settings.Location, settings.Secrets);
-        services.Configure<HostOptions>(host => host.ShutdownTimeout = TimeSpan.FromSeconds(5));
+        services.Configure<HostOptions>(host => host.ShutdownTimeout = _shutdownTimeout);
         services.ConfigureHttpJsonOptions(json => json.SerializerOptions.TypeInfoResolverChain.Insert(0, ApiJsonContext.Default));
         services.AddProblemDetails(Problem.AddCode);
         services.AddSingleton(_ => new NodeFolder(location.DataFolder, location.Id));
@@ -510,6 +516,8 @@ internal static partial class NodeHost
         public async Task StoppingAsync(CancellationToken cancellationToken)
         {
             LogStopping(logger);
+            using var timeout = new CancellationTokenSource(_writesShutdownTimeout);
+            timeout.Token.Register(node.StopRequests);
             await connections.CloseAsync().ConfigureAwait(false);
 
             // Completes after the last request.

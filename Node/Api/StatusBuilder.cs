@@ -9,9 +9,6 @@ namespace DistDb.Node.Api;
 /// <summary>Creates the status of this node and of the cluster.</summary>
 internal sealed class StatusBuilder(ClusterNode node, MachineMonitor machine, BackupSchedule? backups = null)
 {
-    /// <summary>A peer is unreachable after this time without a message: more than two missed reports.</summary>
-    private static readonly TimeSpan _silenceMax = TimeSpan.FromSeconds(1);
-
     private readonly long _started = Stopwatch.GetTimestamp();
 
     public NodeStatus Node() =>
@@ -76,10 +73,7 @@ internal sealed class StatusBuilder(ClusterNode node, MachineMonitor machine, Ba
         );
 
     private static long? LastContactMs(PeerView peer) =>
-        peer.LastContact is { } at ? Math.Max(0, (long)(DateTimeOffset.UtcNow - at).TotalMilliseconds) : null;
-
-    private static bool IsReachable(PeerView peer) =>
-        peer.IsConnected && LastContactMs(peer) is { } silence && silence < _silenceMax.TotalMilliseconds;
+        peer.Link.Silence is { } silence ? Math.Max(0, (long)silence.TotalMilliseconds) : null;
 
     private static NodeStatus? StatusOf(PeerView peer) =>
         peer.Report is { } report ? JsonSerializer.Deserialize(report.Span, ApiJsonContext.Default.NodeStatus) : null;
@@ -123,10 +117,10 @@ internal sealed class StatusBuilder(ClusterNode node, MachineMonitor machine, Ba
             node.AddressOf(id),
             RoleOf(id),
             Suffrage(node.Membership.Find(id)),
-            IsReachable(peer),
+            peer.Link.IsReachable,
             LastContactMs(peer),
             lag,
-            peer.IsConnected ? null : peer.Problem
+            peer.Link.IsConnected ? null : peer.Link.Problem
         );
     }
 
@@ -149,7 +143,7 @@ internal sealed class StatusBuilder(ClusterNode node, MachineMonitor machine, Ba
             node.AddressOf(member.Id),
             RoleOf(member.Id),
             Suffrage(member),
-            IsReachable(peer),
+            peer.Link.IsReachable,
             LastContactMs(peer),
             StatusOf(peer)
         );

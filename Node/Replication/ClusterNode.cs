@@ -86,7 +86,7 @@ public sealed class ClusterNode : BackgroundService
         databases.LibraryChanged += _sqlite.Changed;
         _masterRole = new(Id, options, raft, writes.Applied, _writer, logger);
         _statistics = new(options, databases, _reads, _writer, logger);
-        Transfers = new(folder, options, databases, replica.Pending, writes, _writer, replica.Applied, _sqlite, availability, logger);
+        Transfers = new(folder, options, databases, replica.Pending, writes, _writer, _sqlite, availability, logger);
     }
 
     public NodeId Id => _replica.Id;
@@ -230,11 +230,7 @@ public sealed class ClusterNode : BackgroundService
     public bool IsReadReplica(NodeId node) => node == Id ? _isReadReplica : _transport.IdentityOf(node) is { IsReadReplica: true };
 
     /// <summary>A peer's state as this node sees it.</summary>
-    public PeerView ViewOf(NodeId peer)
-    {
-        var link = _transport.StateOf(peer);
-        return new(link.IsConnected, link.Problem, link.LastContact, _replica.Reports.StatusOf(peer));
-    }
+    public PeerView ViewOf(NodeId peer) => new(_transport.StateOf(peer), _replica.Reports.StatusOf(peer));
 
     /// <summary>Sends this node's status to all peers.</summary>
     /// <param name="status">The response of <c>GET /status</c> as UTF-8 JSON; peers return it in <see cref="PeerView.Report"/>.</param>
@@ -366,6 +362,9 @@ public sealed class ClusterNode : BackgroundService
 
     /// <summary>Prepares an orderly stop: transfers leadership and gives requests in progress a moment to finish.</summary>
     public Task DrainAsync() => ExecuteTask is { IsCompleted: false } ? _loops.DrainAsync() : Task.CompletedTask;
+
+    /// <inheritdoc cref="Replica.StopRequests"/>
+    public void StopRequests() => _replica.StopRequests();
 
     public override Task StopAsync(CancellationToken cancellationToken)
     {

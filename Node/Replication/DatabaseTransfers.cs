@@ -2,7 +2,6 @@ using System.Security.Cryptography;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Storage;
 
@@ -16,7 +15,6 @@ internal sealed partial class DatabaseTransfers(
     PendingWrites pending,
     WriteLoop writes,
     WriteService writer,
-    AppliedIndexWaiter applied,
     SqliteUpgrade sqlite,
     NodeAvailability availability,
     ILogger logger
@@ -61,8 +59,7 @@ internal sealed partial class DatabaseTransfers(
             return ([], refusal);
         }
 
-        await writes.Pacer.CatchUpAsync().ConfigureAwait(false);
-        await applied.WaitForAsync(applied.Answered, cancellationToken).ConfigureAwait(false);
+        await writes.Pacer.WaitForAnsweredAsync(cancellationToken).ConfigureAwait(false);
         return await Task.Run(
                 () =>
                 {

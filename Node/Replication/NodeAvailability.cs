@@ -62,7 +62,7 @@ internal sealed class NodeAvailability(
     /// <summary>Explains why there is no majority, as far as this node knows.</summary>
     public string DescribeQuorum()
     {
-        string[] missing = [.. directory.Peers.Where(p => !transport.StateOf(p).IsConnected).Select(p => $"node {p}")];
+        string[] missing = [.. directory.Peers.Where(p => !transport.StateOf(p).IsReachable).Select(p => $"node {p}")];
         var state = raft.Leadership.Leader is null ? "no leader could be elected" : "the leader did not respond in time";
         return missing.Length == 0
             ? $"{state}, although all nodes can be reached."

@@ -256,6 +256,13 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
         Repair.Sweep(isReady, verify);
     }
 
+    /// <summary>Ends the waiting writes and transactions with what is known about them, and rejects later ones. Thread safe.</summary>
+    public void StopRequests()
+    {
+        Pending.Stop();
+        LeaderCalls.Stop();
+    }
+
     /// <summary>Closes the files. The loops must have ended.</summary>
     /// <param name="isOrderly">Whether they ended because the node was told to stop. Then the next start need not compare verified
     /// content.</param>

@@ -42,8 +42,7 @@ internal sealed partial class ReplicaLoops(Replica replica, ReplicationOptions o
         await stop.CancelAsync().ConfigureAwait(false);
         replica.Writes.Stop();
         replica.Raft.Stop();
-        replica.Pending.Stop();
-        replica.LeaderCalls.Stop();
+        replica.StopRequests();
         try
         {
             await Task.WhenAll(all).ConfigureAwait(false);

@@ -6,4 +6,14 @@ namespace DistDb.Node.Transport;
 /// <param name="LastContact">When the peer's last message arrived; null if never.</param>
 /// <param name="Identity">What the process at the peer's address reported about itself during the handshake; null if not connected. An
 /// incoming connection with the peer's id may come from another process; this one is the member that the cluster has recorded.</param>
-public sealed record LinkState(bool IsConnected, string? Problem, DateTimeOffset? LastContact, PeerIdentity? Identity);
+public sealed record LinkState(bool IsConnected, string? Problem, DateTimeOffset? LastContact, PeerIdentity? Identity)
+{
+    /// <summary>More than two missed status reports.</summary>
+    private static readonly TimeSpan _silenceMax = TimeSpan.FromSeconds(1);
+
+    /// <summary>The time since the peer's last message; null if there was none.</summary>
+    public TimeSpan? Silence => DateTimeOffset.UtcNow - LastContact;
+
+    /// <summary>Whether the peer is connected and sends messages. A frozen process stays connected for a few seconds.</summary>
+    public bool IsReachable => IsConnected && Silence < _silenceMax;
+}

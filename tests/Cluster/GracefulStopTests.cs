@@ -31,6 +31,28 @@ public sealed class GracefulStopTests(ITestOutputHelper output)
         output.WriteLine($"{answered} requests were answered.");
     }
 
+    [Fact]
+    public async Task A_node_names_its_frozen_peer_and_answers_waiting_writes_when_it_stops()
+    {
+        await using var cluster = await TestCluster.StartAsync(nodeCount: 1);
+        var node = cluster.Master;
+        (await node.ExecAsync("CREATE TABLE t (a)")).Status.Should().Be(200);
+        var logStart = node.Log.Length;
+        cluster[1].Pause();
+        await cluster.WaitUntilAsync("the node is not ready", () =>
+            node.Log[logStart..].Contains("is not ready", StringComparison.Ordinal)
+        );
+        var write = node.ExecAsync("INSERT INTO t VALUES (1)");
+        await cluster.WaitUntilAsync("the write waits", async () =>
+            (await node.StatusAsync())?.GetProperty("counters").GetProperty("pending_writes").GetInt32() == 1
+        );
+
+        (await node.StopAsync()).Should().Be(0);
+
+        node.Log[logStart..].Should().Contain("cannot reach node 1");
+        (await write).Code.Should().Be("no_quorum");
+    }
+
     /// <summary>
     /// Sends requests until the node accepts no more connections. Does not use HttpClient, which hides connection resets.
     /// </summary>

@@ -78,4 +78,12 @@ internal sealed class ApplyPacer(AppliedIndexWaiter applied, Func<bool> hasOwnWr
             }
         }
     }
+
+    /// <summary>Ends the delay, and waits until this node has applied all writes that it has answered.</summary>
+    /// <exception cref="OperationCanceledException">Cancelled.</exception>
+    public async Task WaitForAnsweredAsync(CancellationToken cancellationToken)
+    {
+        await CatchUpAsync().ConfigureAwait(false);
+        await applied.WaitForAsync(applied.Answered, cancellationToken).ConfigureAwait(false);
+    }
 }
