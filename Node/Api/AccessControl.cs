@@ -69,8 +69,8 @@ internal sealed class AccessControl(
                     null,
                     new(
                         FailureCode.NotReady,
-                        "This node is still synchronizing and cannot check access yet. Nothing was done; try again "
-                            + "in a moment, or use another node."
+                        "This node has not caught up with the cluster since its start, so it does not know whether this request needs "
+                            + "a token. Nothing was done; try again in a moment, or use another node."
                     )
                 );
             case AccessMode.Closed:
