@@ -199,8 +199,8 @@ public sealed class NodeInstruments : IDisposable
     public void EntryCommitted(long proposed) => _commit.Record(Since(proposed));
 
     /// <summary>Records that an entry was applied.</summary>
-    /// <param name="started">The timestamp of its start.</param>
-    public void EntryApplied(long started) => _apply.Record(Since(started));
+    /// <param name="duration">The time that it took. A shared commit counts for its last entry.</param>
+    public void EntryApplied(TimeSpan duration) => _apply.Record(duration.TotalSeconds);
 
     public void LeaderChanged() => _leaderChanges.Add(1);
 

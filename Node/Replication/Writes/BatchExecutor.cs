@@ -180,7 +180,7 @@ internal sealed class BatchExecutor(
         }
 
         applied.Advance(batch.Index, batch.Succeeded.Count);
-        instruments.EntryApplied(started);
+        instruments.EntryApplied(Stopwatch.GetElapsedTime(started));
         EndSpans("apply", batch, started);
         foreach (var (write, _) in batch.Succeeded.Where(s => s.Write.Command.Interactive is not null))
         {

@@ -117,7 +117,10 @@ internal sealed class EntryApplier(
         var started = Stopwatch.GetTimestamp();
         var entry = log.Read(divergence.Index, divergence.Index, BytesAtOnce).Single();
         var batch = (WriteBatch)CommandOf(entry)!;
-        Finish(new(entry, batch, ReplayOverruling(ContextOf(entry, batch), batch, divergence.Observation), started));
+        Finish(
+            new(entry, batch, ReplayOverruling(ContextOf(entry, batch), batch, divergence.Observation), started),
+            Stopwatch.GetTimestamp()
+        );
         replayed.Overruled();
         health.Update(h => h.DivergenceEnded());
         events.Overruled(divergence);
@@ -178,7 +181,7 @@ internal sealed class EntryApplier(
         }
 
         applied.Advance(entry.Index, 0);
-        instruments.EntryApplied(started);
+        instruments.EntryApplied(Stopwatch.GetElapsedTime(started));
         applied.ReachTerm(entry.Term);
     }
 
@@ -197,15 +200,21 @@ internal sealed class EntryApplier(
         }
 
         databases.Commit(last.Batch);
-        open.ForEach(Finish);
+        for (var i = 0; i < open.Count; i++)
+        {
+            Finish(open[i], ended: i + 1 < open.Count ? open[i + 1].Started : Stopwatch.GetTimestamp());
+        }
+
         open.Clear();
     }
 
     /// <summary>Reports an entry that is committed to the databases.</summary>
-    private void Finish(ReplayedEntry done)
+    /// <param name="done">The entry.</param>
+    /// <param name="ended">When the work on it ended, as a <see cref="Stopwatch"/> timestamp.</param>
+    private void Finish(ReplayedEntry done, long ended)
     {
         applied.Advance(done.Entry.Index, done.Batch.Writes.Count);
-        instruments.EntryApplied(done.Started);
+        instruments.EntryApplied(Stopwatch.GetElapsedTime(done.Started, ended));
         Answer(done);
         applied.ReachTerm(done.Entry.Term);
         applied.AnnounceVerifications(done.Batch.Writes.Select(w => w.Command));
