@@ -147,6 +147,31 @@ public sealed class QueryHistoryTests
             .Equal("1|10.0.0.1|SELECT 7");
     }
 
+    [Fact]
+    public async Task A_query_does_not_wait_for_a_long_write_beyond_its_time_limit()
+    {
+        const string Slow =
+            "INSERT INTO t WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 1e9) SELECT max(i) FROM n";
+        await using var cluster = await TestCluster.StartAsync(size: 1);
+        var node = cluster[0];
+        await DoAsync(node, "main", "CREATE TABLE t(a)");
+        for (var i = 0; i < 20; i++)
+        {
+            await DoAsync(node, "main", "INSERT INTO t VALUES (1)");
+        }
+
+        var write = node.WriteAsync(new() { Statements = [TestDatabase.Sql(Slow)] }, TimeSpan.FromSeconds(3), memory: null, default);
+        await cluster.UntilAsync(() => node.Queue.LeaderWrites == 0, "the write is being executed");
+
+        var query = TestDatabase.Sql("SELECT 1 FROM queries");
+        var result = await node.QueryAsync("history_query", query, new(IsStrong: false, default), new(TimeSpan.FromSeconds(0.1)), default);
+
+        // If the history was committed just before the write, the query does not wait at all.
+        write.IsCompleted.Should().BeFalse();
+        (result as QueryResult.NotDone)?.Failure.Code.Should().Be(FailureCode.Timeout);
+        await write;
+    }
+
     private static async Task DoAsync(ClusterNode node, string database, string sql) =>
         (await node.WriteAsync(database, [TestDatabase.Sql(sql)], isTransaction: false, idempotencyKey: null, default))
             .Should()

@@ -85,14 +85,7 @@ internal sealed class ReadService(
         }
 
         var index = applied.Index;
-        var (outcome, lease) = await ReadAsync<ReadOutcome>(
-                database,
-                readers => readers.QueryAsync(statement, limits with { Time = deadline.Remaining }, cancellationToken),
-                failure => new ReadOutcome.Failed(failure),
-                goesOn: read => read is ReadOutcome.RowsBegun,
-                cancellationToken
-            )
-            .ConfigureAwait(false);
+        var (outcome, lease) = await ExecuteAsync(database, statement, limits, deadline, cancellationToken).ConfigureAwait(false);
         if (outcome is null || !health.Current.CanServe)
         {
             // The content was found to be bad in the meantime.
@@ -224,8 +217,7 @@ internal sealed class ReadService(
                 return (null, null, availability.Unavailable());
             }
 
-            await writes.Pacer.CatchUpAsync().ConfigureAwait(false);
-            await applied.WaitForAsync(applied.Answered, cancellationToken).ConfigureAwait(false);
+            await writes.Pacer.WaitForAnsweredAsync(cancellationToken).ConfigureAwait(false);
             lease = await databases.LeaseAsync(database, cancellationToken).ConfigureAwait(false);
             if (lease is null)
             {
@@ -335,6 +327,34 @@ internal sealed class ReadService(
         }
     }
 
+    private async Task<(ReadOutcome? Outcome, DatabaseLease? Lease)> ExecuteAsync(
+        string database,
+        Statement statement,
+        ReadLimits limits,
+        Deadline deadline,
+        CancellationToken cancellationToken
+    )
+    {
+        // The newest rows of the query history are committed between two writes, and a write can take long.
+        using var timeout = database == DatabaseName.HistoryQuery.Value ? deadline.CancelAfter(cancellationToken) : null;
+        try
+        {
+            return await ReadAsync<ReadOutcome>(
+                    database,
+                    readers => readers.QueryAsync(statement, limits with { Time = deadline.Remaining }, cancellationToken),
+                    failure => new ReadOutcome.Failed(failure),
+                    goesOn: read => read is ReadOutcome.RowsBegun,
+                    timeout?.Token ?? cancellationToken
+                )
+                .ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (timeout is { IsCancellationRequested: true } && !cancellationToken.IsCancellationRequested)
+        {
+            var detail = "The query exceeded its time limit while the query history waited for a long write. Try again in a moment.";
+            return (new ReadOutcome.Failed(new(FailureCode.Timeout, detail)), null);
+        }
+    }
+
     /// <summary>Waits until this node's content is verified. Returns null, or why it is not.</summary>
     private async Task<Failure?> WaitUntilVerifiedAsync(Deadline deadline, CancellationToken cancellationToken)
     {
@@ -394,7 +414,7 @@ internal sealed class ReadService(
     /// <param name="read">Reads.</param>
     /// <param name="refuse">Creates the result for a missing database.</param>
     /// <param name="goesOn">Whether the result needs the database for longer.</param>
-    /// <param name="cancellationToken">Cancels the read.</param>
+    /// <param name="cancellationToken">Cancels the wait for the database.</param>
     /// <returns>The outcome is null if the file is damaged. The lease is set if the result still needs the database.</returns>
     private async Task<(T? Outcome, DatabaseLease? Lease)> ReadAsync<T>(
         string database,
