@@ -28,13 +28,20 @@ internal static class RequestBody
             counted = length;
         }
 
-        using var timeoutSource = Deadline.After(limit).CancelAfter(context.RequestAborted);
+        // Most bodies arrive with their headers, and need no timer.
+        var deadline = Deadline.After(limit);
+        CancellationTokenSource? timeout = null;
         var reader = context.Request.BodyReader;
         try
         {
             while (true)
             {
-                var read = await reader.ReadAsync(timeoutSource.Token).ConfigureAwait(false);
+                if (!reader.TryRead(out var read))
+                {
+                    timeout ??= deadline.CancelAfter(context.RequestAborted);
+                    read = await reader.ReadAsync(timeout.Token).ConfigureAwait(false);
+                }
+
                 var consumed = read.Buffer.End;
                 try
                 {
@@ -64,6 +71,10 @@ internal static class RequestBody
                 FailureCode.Timeout,
                 "The request body did not arrive within the time limit of this node (--timeout). Nothing was done."
             );
+        }
+        finally
+        {
+            timeout?.Dispose();
         }
     }
 
