@@ -22,6 +22,8 @@ public sealed class Membership : IEquatable<Membership>
         {
             _removed.Add(id, logId);
         }
+
+        Voters = [.. _members.Values.Where(m => m.IsVoter).Select(m => m.Id)];
     }
 
     /// <summary>No members: the initial configuration of a node that joins a cluster.</summary>
@@ -33,7 +35,7 @@ public sealed class Membership : IEquatable<Membership>
     /// <summary>Former members, each with the id that its log had. That log must not return.</summary>
     public IReadOnlyDictionary<NodeId, ulong> Removed => _removed;
 
-    public IEnumerable<NodeId> Voters => _members.Values.Where(m => m.IsVoter).Select(m => m.Id);
+    public IEnumerable<NodeId> Voters { get; }
 
     public IEnumerable<NodeId> Learners => _members.Values.Where(m => !m.IsVoter).Select(m => m.Id);
 
