@@ -65,6 +65,13 @@ public sealed class DatabaseSet : IDisposable
     /// <summary>Raised after a change of the library, with the problems that it caused.</summary>
     internal event Action<SqliteLibrary, RecomputeReport>? LibraryChanged;
 
+    /// <summary>Raised on a reader's thread when it needs <see cref="FlushHistory"/> now.</summary>
+    internal event Action? HistoryRequested
+    {
+        add => _history.Requested += value;
+        remove => _history.Requested -= value;
+    }
+
     /// <summary>Notifies clients that follow changes. Thread safe.</summary>
     internal ChangeNotifier ChangeNotifier { get; } = new();
 
@@ -461,7 +468,7 @@ public sealed class DatabaseSet : IDisposable
 
     private async Task<DatabaseLease?> LeaseHistoryAsync(CancellationToken cancellationToken)
     {
-        await _history.Written.WaitAsync(cancellationToken).ConfigureAwait(false);
+        await _history.RequestFlushAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
         return await _databases.LeaseAsync(_historyName, cancellationToken).ConfigureAwait(false);
     }
 
@@ -471,7 +478,7 @@ public sealed class DatabaseSet : IDisposable
         lock (_commitLock)
         {
             _history.Pause();
-            written = _history.Written;
+            written = _history.RequestFlushAsync();
         }
 
         try

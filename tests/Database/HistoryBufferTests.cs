@@ -96,6 +96,34 @@ public sealed class HistoryBufferTests : IDisposable
     }
 
     [Fact]
+    public async Task A_reader_makes_only_the_current_rows_due()
+    {
+        Insert(3);
+        var requestCount = 0;
+        _delayed.HistoryRequested += () => requestCount++;
+        _delayed.HistoryDueAtMs.Should().BeGreaterThan(Environment.TickCount64);
+
+        var leasing = _delayed.LeaseAsync(History, default);
+
+        requestCount.Should().Be(1);
+        _delayed.HistoryDueAtMs.Should().BeLessThanOrEqualTo(Environment.TickCount64);
+        _delayed.FlushHistory();
+        using var lease = await leasing;
+        Insert(3);
+        _delayed.HistoryDueAtMs.Should().BeGreaterThan(Environment.TickCount64);
+    }
+
+    [Fact]
+    public void Many_rows_are_due_at_once()
+    {
+        Insert(3);
+
+        Write(new() { Statements = [TestDatabase.Sql("INSERT INTO t VALUES (1)")] }, count: HistoryBuffer.WritesMax);
+
+        _delayed.HistoryDueAtMs.Should().BeLessThanOrEqualTo(Environment.TickCount64);
+    }
+
+    [Fact]
     public async Task Snapshots_contain_all_rows_while_entries_continue()
     {
         _settings = _settings with { RowsMax = int.MaxValue, AgeMaxMs = int.MaxValue };

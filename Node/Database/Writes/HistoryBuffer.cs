@@ -9,20 +9,29 @@ namespace DistDb.Node.Database.Writes;
 /// </summary>
 internal sealed class HistoryBuffer(DatabaseCache databases)
 {
+    /// <summary>This many rows are due at once. Writing them takes a few milliseconds, during which no entry is executed.</summary>
+    public const int WritesMax = 500;
+
     private readonly List<(EntryContext Context, WriteBatch Batch)> _entries = [];
     private volatile TaskCompletionSource? _written;
+    private volatile TaskCompletionSource? _requested;
+    private long _dueAtMs;
+    private int _writeCount;
     private long _lastIndex = -1;
     private long _lastAtMs;
     private int _pauseCount;
 
+    /// <summary>Raised on a reader's thread when <see cref="DueAtMs"/> has become earlier.</summary>
+    public event Action? Requested;
+
     /// <summary>When <see cref="Flush"/> must be called, in <see cref="Environment.TickCount64"/>; null if the buffer is empty.</summary>
-    public long? DueAtMs { get; private set; }
+    public long? DueAtMs =>
+        _entries.Count == 0 ? null
+        : _requested == _written || _writeCount >= WritesMax ? 0
+        : _dueAtMs;
 
     /// <summary>Whether the history contains all committed entries. Thread safe.</summary>
     public bool IsEmpty => _written is null;
-
-    /// <summary>Completes when the current entries are written or abandoned. Thread safe.</summary>
-    public Task Written => _written?.Task ?? Task.CompletedTask;
 
     private long DelayMs => (long)databases.Options.HistoryDelay.TotalMilliseconds;
 
@@ -37,15 +46,29 @@ internal sealed class HistoryBuffer(DatabaseCache databases)
         if (entries.Count > 0)
         {
             (_lastIndex, _lastAtMs) = (entries[^1].Context.Index, now);
+            _dueAtMs = _entries.Count == 0 ? now + DelayMs : _dueAtMs;
+            _writeCount += entries.Sum(e => e.Batch.Writes.Count);
             _entries.AddRange(entries);
             _written ??= new(TaskCreationOptions.RunContinuationsAsynchronously);
-            DueAtMs ??= now + DelayMs;
         }
 
         if (!mayWait || !followsClosely || Volatile.Read(ref _pauseCount) > 0)
         {
             Flush();
         }
+    }
+
+    /// <summary>Makes the current entries due. Completes when they are written or abandoned. Thread safe.</summary>
+    public Task RequestFlushAsync()
+    {
+        if (_written is not { } written)
+        {
+            return Task.CompletedTask;
+        }
+
+        _requested = written;
+        Requested?.Invoke();
+        return written.Task;
     }
 
     /// <summary>Until <see cref="Resume"/>, each <see cref="Add"/> flushes the buffer. Thread safe.</summary>
@@ -86,7 +109,7 @@ internal sealed class HistoryBuffer(DatabaseCache databases)
     public void Clear()
     {
         _entries.Clear();
-        DueAtMs = null;
+        _writeCount = 0;
         Interlocked.Exchange(ref _written, null)?.TrySetResult();
     }
 }

@@ -24,8 +24,8 @@ namespace DistDb.Node.Replication.Writes;
 /// </summary>
 internal sealed class WriteLoop : IDisposable
 {
-    /// <summary>How long rows of the query history may wait: long enough for a dozen entries, too short for a reader to notice.</summary>
-    public static readonly TimeSpan HistoryDelay = TimeSpan.FromMilliseconds(25);
+    /// <summary>How long rows of the query history may wait: long enough for a hundred entries. A reader ends the wait.</summary>
+    public static readonly TimeSpan HistoryDelay = TimeSpan.FromMilliseconds(100);
 
     private const int ExpiryLookMs = 50;
 
@@ -124,6 +124,7 @@ internal sealed class WriteLoop : IDisposable
         _replacer = new(folder, databases, log, raft, _batches, pending, Applied, replayed, health, events, repair, _stopped.Token);
         _health.Changed += Wake;
         _waiter.Waiting += Wake;
+        _databases.HistoryRequested += Wake;
         _leadership = raft.Leadership;
         if (databases.IsOpen)
         {
@@ -309,6 +310,7 @@ internal sealed class WriteLoop : IDisposable
     {
         _health.Changed -= Wake;
         _waiter.Waiting -= Wake;
+        _databases.HistoryRequested -= Wake;
         _stopped.Dispose();
     }
 
