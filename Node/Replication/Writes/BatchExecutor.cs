@@ -156,6 +156,12 @@ internal sealed class BatchExecutor(
             AnswerSucceeded(batch);
         }
 
+        if (batch.Succeeded.Exists(s => s.Write.Command.Id.Node != self.Value))
+        {
+            // A follower waits for the commit index. A thread that passes it on may be waiting for this core (ADR 34).
+            Thread.Yield();
+        }
+
         try
         {
             databases.Commit(batch.Content);

@@ -197,6 +197,9 @@ internal sealed class EntryApplier(
         {
             Answer(last);
             last.Own.Clear();
+
+            // The thread that sends the responses may be waiting for this core (ADR 34).
+            Thread.Yield();
         }
 
         databases.Commit(last.Batch);
