@@ -9,12 +9,11 @@ namespace DistDb.Node.Database.Writes;
 /// </summary>
 internal sealed class HistoryBuffer(DatabaseCache databases)
 {
-    /// <summary>This many rows are due at once. Writing them takes a few milliseconds, during which no entry is executed.</summary>
+    /// <summary>With this many writes, the buffer is due immediately. Their rows delay the next entry by a few milliseconds.</summary>
     public const int WritesMax = 500;
 
     private readonly List<(EntryContext Context, WriteBatch Batch)> _entries = [];
-    private volatile TaskCompletionSource? _written;
-    private volatile TaskCompletionSource? _requested;
+    private volatile PendingFlush? _written;
     private long _dueAtMs;
     private int _writeCount;
     private long _lastIndex = -1;
@@ -27,7 +26,7 @@ internal sealed class HistoryBuffer(DatabaseCache databases)
     /// <summary>When <see cref="Flush"/> must be called, in <see cref="Environment.TickCount64"/>; null if the buffer is empty.</summary>
     public long? DueAtMs =>
         _entries.Count == 0 ? null
-        : _requested == _written || _writeCount >= WritesMax ? 0
+        : _written is { IsRequested: true } || _writeCount >= WritesMax ? 0
         : _dueAtMs;
 
     /// <summary>Whether the history contains all committed entries. Thread safe.</summary>
@@ -49,7 +48,7 @@ internal sealed class HistoryBuffer(DatabaseCache databases)
             _dueAtMs = _entries.Count == 0 ? now + DelayMs : _dueAtMs;
             _writeCount += entries.Sum(e => e.Batch.Writes.Count);
             _entries.AddRange(entries);
-            _written ??= new(TaskCreationOptions.RunContinuationsAsynchronously);
+            _written ??= new();
         }
 
         if (!mayWait || !followsClosely || Volatile.Read(ref _pauseCount) > 0)
@@ -66,7 +65,7 @@ internal sealed class HistoryBuffer(DatabaseCache databases)
             return Task.CompletedTask;
         }
 
-        _requested = written;
+        written.IsRequested = true;
         Requested?.Invoke();
         return written.Task;
     }
@@ -111,5 +110,15 @@ internal sealed class HistoryBuffer(DatabaseCache databases)
         _entries.Clear();
         _writeCount = 0;
         Interlocked.Exchange(ref _written, null)?.TrySetResult();
+    }
+
+    private sealed class PendingFlush() : TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)
+    {
+        /// <summary>Whether a reader waits for it.</summary>
+        public bool IsRequested
+        {
+            get => Volatile.Read(ref field);
+            set => Volatile.Write(ref field, value);
+        }
     }
 }
