@@ -45,8 +45,8 @@ internal static partial class NodeHost
     /// <summary>When the node has been stopping for this long, the web server closes all connections.</summary>
     private static readonly TimeSpan _shutdownTimeout = TimeSpan.FromSeconds(5);
 
-    /// <summary>Writes that are not done by then fail, so that their clients get a response before the connections are closed.</summary>
-    private static readonly TimeSpan _writesShutdownTimeout = _shutdownTimeout - TimeSpan.FromSeconds(1.5);
+    /// <summary>Requests that still wait for the cluster then fail, so that they get a response before the connections close.</summary>
+    private static readonly TimeSpan _requestsShutdownTimeout = _shutdownTimeout - TimeSpan.FromSeconds(1.5);
 
     /// <summary>
     /// Longer than common clients and proxies keep idle connections in their pools, so that no request is sent on a connection that is
@@ -298,6 +298,7 @@ internal static partial class NodeHost
         services.Configure<HostOptions>(host => host.ShutdownTimeout = _shutdownTimeout);
         services.ConfigureHttpJsonOptions(json => json.SerializerOptions.TypeInfoResolverChain.Insert(0, ApiJsonContext.Default));
         services.AddProblemDetails(Problem.AddCode);
+        services.AddExceptionHandler<ConnectionResetHandler>();
         services.AddSingleton(_ => new NodeFolder(location.DataFolder, location.Id));
         services.AddSingleton(provider => new TlsStore(settings.Tls, provider.GetRequiredService<ILogger<TlsStore>>()));
         services.AddSingleton(provider => new PeerTransport(
@@ -516,15 +517,15 @@ internal static partial class NodeHost
         public async Task StoppingAsync(CancellationToken cancellationToken)
         {
             LogStopping(logger);
-            using var timeout = new CancellationTokenSource(_writesShutdownTimeout);
+            using var timeout = new CancellationTokenSource(_requestsShutdownTimeout);
             timeout.Token.Register(node.StopRequests);
             await connections.CloseAsync().ConfigureAwait(false);
 
             // Completes after the last request.
             var stopped = server.StopAsync(cancellationToken);
             await node.DrainAsync().ConfigureAwait(false);
-            transport.EndIncomingLinks();
             await stopped.ConfigureAwait(false);
+            transport.EndIncomingLinks();
         }
 
         public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;

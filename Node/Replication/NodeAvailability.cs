@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using DistDb.Node.Commands;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
@@ -9,6 +10,7 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication;
 
 /// <summary>Whether this node serves clients, and the error message if it does not. Thread safe.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "The source needs no disposal.")]
 internal sealed class NodeAvailability(
     NodeId self,
     ClusterSettings cluster,
@@ -21,6 +23,12 @@ internal sealed class NodeAvailability(
     Func<ClusterPhase> phase
 )
 {
+    // Never disposed: it has no timer, and requests may use it at any time.
+    private readonly CancellationTokenSource _stopping = new();
+
+    /// <summary>The error while <see cref="IsStopping"/>.</summary>
+    public static Failure Stopping { get; } = new(FailureCode.NoQuorum, "This node is stopping. Nothing was done; use another node.");
+
     /// <summary>The error while <see cref="AwaitsRestore"/>.</summary>
     public static Failure Restoring { get; } =
         new(FailureCode.NotReady, "This node does not have the cluster's data yet (--restore-from). Nothing was done; try again later.");
@@ -33,6 +41,20 @@ internal sealed class NodeAvailability(
 
     /// <summary>Whether this node asks an existing cluster to add it.</summary>
     public bool IsJoining => !IsMember && (cluster.IsJoining || (cluster.HasSeeds && storage.IsHeldBack && transport.HasMetCluster));
+
+    /// <summary>Whether <see cref="Stop"/> was called.</summary>
+    public bool IsStopping => _stopping.IsCancellationRequested;
+
+    /// <summary>Ends the waits that <see cref="Limit"/> limits, now and later, because the node stops.</summary>
+    public void Stop() => _stopping.Cancel();
+
+    /// <summary>A source that is cancelled at the deadline, with the given token, or when the node stops. Dispose it.</summary>
+    public CancellationTokenSource Limit(Deadline deadline, CancellationToken cancellationToken)
+    {
+        var source = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _stopping.Token);
+        source.CancelAfter(deadline.Remaining);
+        return source;
+    }
 
     /// <summary>Why this node does not serve clients now, or null.</summary>
     public Failure? Refusal() =>
@@ -62,6 +84,11 @@ internal sealed class NodeAvailability(
     /// <summary>Explains why there is no majority, as far as this node knows.</summary>
     public string DescribeQuorum()
     {
+        if (IsStopping)
+        {
+            return "this node is stopping.";
+        }
+
         string[] missing = [.. directory.Peers.Where(p => !transport.StateOf(p).IsReachable).Select(p => $"node {p}")];
         var state = raft.Leadership.Leader is null ? "no leader could be elected" : "the leader did not respond in time";
         return missing.Length == 0

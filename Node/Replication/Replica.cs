@@ -256,9 +256,10 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
         Repair.Sweep(isReady, verify);
     }
 
-    /// <summary>Ends the waiting writes and transactions with what is known about them, and rejects later ones. Thread safe.</summary>
+    /// <summary>Ends the requests that wait for the cluster with what is known about them, and rejects later ones. Thread safe.</summary>
     public void StopRequests()
     {
+        Availability.Stop();
         Pending.Stop();
         LeaderCalls.Stop();
     }

@@ -65,8 +65,7 @@ public sealed partial class PeerTransport : BackgroundService, IPeerTransport
         _ = Task.Factory.StartNew(() => Serve(socket), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 
     /// <summary>
-    /// Closes all incoming connections and accepts no more, so that the web server can stop. The outgoing ones are closed when this service
-    /// stops.
+    /// Closes all incoming connections and accepts no more. The outgoing ones are closed when this service stops.
     /// </summary>
     public void EndIncomingLinks() => _stopping.Cancel();
 

@@ -32,7 +32,7 @@ public sealed class GracefulStopTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task A_node_names_its_frozen_peer_and_answers_waiting_writes_when_it_stops()
+    public async Task A_node_names_its_frozen_peer_and_answers_waiting_requests_when_it_stops()
     {
         await using var cluster = await TestCluster.StartAsync(nodeCount: 1);
         var node = cluster.Master;
@@ -42,15 +42,43 @@ public sealed class GracefulStopTests(ITestOutputHelper output)
         await cluster.WaitUntilAsync("the node is not ready", () =>
             node.Log[logStart..].Contains("is not ready", StringComparison.Ordinal)
         );
-        var write = node.ExecAsync("INSERT INTO t VALUES (1)");
-        await cluster.WaitUntilAsync("the write waits", async () =>
-            (await node.StatusAsync())?.GetProperty("counters").GetProperty("pending_writes").GetInt32() == 1
+        Task<Answer>[] requests =
+        [
+            node.ExecAsync("INSERT INTO t VALUES (1)"),
+            node.StrongQueryAsync("SELECT 1"),
+            node.PostAsync("""{"command":"query","query":"SELECT 1","min_index":1000}"""),
+            node.PostAsync("/transactions", """{"mode":"immediate"}"""),
+        ];
+        await cluster.WaitUntilAsync("the requests wait", async () =>
+            (await node.GetAsync("/metrics")).Text.Contains($"\ndistdb_http_requests_active {requests.Length}\n", StringComparison.Ordinal)
         );
 
         (await node.StopAsync()).Should().Be(0);
 
         node.Log[logStart..].Should().Contain("cannot reach node 1");
-        (await write).Code.Should().Be("no_quorum");
+        (await Task.WhenAll(requests)).Should().OnlyContain(a => a.Code == "no_quorum" && a.Detail.Contains("is stopping"));
+    }
+
+    [Fact]
+    public async Task Clients_that_reset_their_connections_cause_no_errors_in_the_log()
+    {
+        await using var cluster = await TestCluster.StartAsync(nodeCount: 0);
+        var node = cluster.Master;
+        for (var i = 0; i < 200; i++)
+        {
+            using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { LingerState = new(enable: true, seconds: 0) };
+            await socket.ConnectAsync(node.Address.Host, node.Address.Port);
+            await socket.SendAsync(
+                "POST /query HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Length: 9\r\n\r\n"u8.ToArray()
+            );
+
+            // The node has begun to read the body.
+            (await socket.ReceiveAsync(new byte[100])).Should().BePositive();
+        }
+
+        (await node.StopAsync()).Should().Be(0);
+
+        node.Log.Should().NotContain("Exception");
     }
 
     /// <summary>

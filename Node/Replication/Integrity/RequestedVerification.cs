@@ -32,7 +32,7 @@ internal sealed class RequestedVerification(
             return new VerifyAnswer.NotDone(((WriteResult.NotDone)written).Failure);
         }
 
-        using var timeoutSource = Deadline.After(_timeout).CancelAfter(cancellationToken);
+        using var timeoutSource = availability.Limit(Deadline.After(_timeout), cancellationToken);
         try
         {
             return new VerifyAnswer.Done(await verifier.WaitForAsync(index, timeoutSource.Token).ConfigureAwait(false));

@@ -35,7 +35,7 @@ internal sealed partial class MemberChanges(
     /// <summary>Makes a change. Returns null when it is committed, otherwise the reason for the failure.</summary>
     public async Task<Failure?> ChangeAsync(MembershipChange change, CancellationToken cancellationToken)
     {
-        using var timeout = Deadline.After(options.RequestTimeout).CancelAfter(cancellationToken);
+        using var timeout = availability.Limit(Deadline.After(options.RequestTimeout), cancellationToken);
         try
         {
             return await manager.ChangeAsync(change, timeout.Token).ConfigureAwait(false);

@@ -301,7 +301,7 @@ internal sealed class ReadService(
         CancellationToken cancellationToken
     )
     {
-        using var timeout = deadline.CancelAfter(cancellationToken);
+        using var timeout = availability.Limit(deadline, cancellationToken);
         var wanted = minIndex;
         var isConfirmed = !isStrong;
         try
@@ -317,8 +317,8 @@ internal sealed class ReadService(
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
-            return isConfirmed
-                ? BehindFailure(wanted)
+            return availability.IsStopping ? NodeAvailability.Stopping
+                : isConfirmed ? BehindFailure(wanted)
                 : new(
                     FailureCode.NoQuorum,
                     $"A strong read needs a majority of nodes: {availability.DescribeQuorum()} Use consistency "
@@ -350,7 +350,7 @@ internal sealed class ReadService(
         }
         catch (OperationCanceledException) when (timeout is { IsCancellationRequested: true } && !cancellationToken.IsCancellationRequested)
         {
-            var detail = "The query exceeded its time limit while the query history waited for a long write. Try again in a moment.";
+            var detail = "The query exceeded its time limit while it waited for the newest rows of the history. Try again in a moment.";
             return (new ReadOutcome.Failed(new(FailureCode.Timeout, detail)), null);
         }
     }
@@ -363,7 +363,7 @@ internal sealed class ReadService(
             return null;
         }
 
-        using var timeout = deadline.CancelAfter(cancellationToken);
+        using var timeout = availability.Limit(deadline, cancellationToken);
         try
         {
             await health.WaitForAsync(h => h.IsVerified || !h.CanServe, timeout.Token).ConfigureAwait(false);
@@ -371,8 +371,8 @@ internal sealed class ReadService(
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
-            return !health.Current.CanServe
-                ? availability.Unavailable()
+            return availability.IsStopping ? NodeAvailability.Stopping
+                : !health.Current.CanServe ? availability.Unavailable()
                 : new(
                     FailureCode.NoQuorum,
                     health.Current.IsDisputed

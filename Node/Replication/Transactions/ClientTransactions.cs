@@ -79,10 +79,12 @@ internal sealed class ClientTransactions(
 
     /// <summary>The error for a transaction that could not begin, because there is no leader.</summary>
     public Failure NoLeader() =>
-        new(
-            FailureCode.NoQuorum,
-            $"The transaction was not begun: {availability.DescribeQuorum()} Begin it again when more nodes are up; reads still work."
-        );
+        availability.IsStopping
+            ? NodeAvailability.Stopping
+            : new(
+                FailureCode.NoQuorum,
+                $"The transaction was not begun: {availability.DescribeQuorum()} Begin it again when more nodes are up; reads still work."
+            );
 
     /// <summary>
     /// The state of a client's node. A process that dies closes its connections, so without a connection half the time is enough.

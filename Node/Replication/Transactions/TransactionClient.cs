@@ -114,7 +114,7 @@ internal sealed class TransactionClient(ReplicationOptions options, Action<NodeI
             _leaderChanged = new(TaskCreationOptions.RunContinuationsAsynchronously);
         }
 
-        changed.SetResult();
+        changed.TrySetResult();
         GiveUp(call => !IsCurrent(call));
     }
 
@@ -139,6 +139,7 @@ internal sealed class TransactionClient(ReplicationOptions options, Action<NodeI
         lock (_lock)
         {
             _stopped = true;
+            _leaderChanged.TrySetResult();
         }
 
         GiveUp(_ => true);
