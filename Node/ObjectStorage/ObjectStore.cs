@@ -260,10 +260,11 @@ internal sealed class ObjectStore(ObjectLocation location, IAmazonS3 client, Tim
     internal Task<T> CallAsync<T>(Func<IAmazonS3, CancellationToken, Task<T>> call, CancellationToken cancellationToken) =>
         CallAsync(token => call(client, token), cancellationToken);
 
-    /// <summary>Translates an error of the client; null for other exceptions.</summary>
+    /// <summary>Translates any exception of the client. Null if it is already translated.</summary>
     internal ObjectStoreException? Translate(Exception error) =>
         error switch
         {
+            ObjectStoreException => null,
             AmazonServiceException e => new(
                 $"{Location}: {DescribeError(e)}",
                 // Without a status, the client received no valid response.
@@ -280,13 +281,11 @@ internal sealed class ObjectStore(ObjectLocation location, IAmazonS3 client, Tim
                 isTransient: false,
                 e
             ),
-            AmazonClientException or HttpRequestException or IOException and not ObjectStoreException => new(
-                $"{Location}: {error.Message}",
-                isTransient: true,
-                error
-            ),
+            AmazonClientException or HttpRequestException or IOException => new($"{Location}: {error.Message}", isTransient: true, error),
             OperationCanceledException or TimeoutException => new($"{Location}: the store does not respond", isTransient: true, error),
-            _ => null,
+
+            // The client does not check responses before it parses them, so it can throw anything. That must not stop the node.
+            _ => new($"{Location}: the store sent an invalid response ({error.Message})", isTransient: true, error),
         };
 
     private static string DescribeError(AmazonServiceException e) =>

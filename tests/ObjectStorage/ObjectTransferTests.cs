@@ -49,6 +49,17 @@ public sealed class ObjectTransferTests : IAsyncLifetime
         _server.UploadCount.Should().Be(0);
     }
 
+    [Fact]
+    public async Task An_invalid_response_is_a_transient_error_of_the_store()
+    {
+        await _store.WriteAsync("object", [1], CancellationToken.None);
+        _server.Fault = _ => ObjectStoreFault.EmptyETag;
+
+        var reading = () => _store.ReadAsync("object", CancellationToken.None);
+
+        (await reading.Should().ThrowAsync<ObjectStoreException>()).Which.IsTransient.Should().BeTrue();
+    }
+
     [Theory]
     [InlineData(ObjectStoreFault.Unavailable)]
     [InlineData(ObjectStoreFault.LostResponse)]

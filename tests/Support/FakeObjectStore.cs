@@ -129,6 +129,11 @@ internal sealed class FakeObjectStore : IAsyncDisposable
             return;
         }
 
+        if (fault == ObjectStoreFault.EmptyETag)
+        {
+            context.Response.Headers.ETag = "\"\"";
+        }
+
         context.Response.StatusCode = status;
         context.Response.ContentLength ??= answer.Length;
         if (request.Method == HttpMethods.Head || answer.Length == 0)

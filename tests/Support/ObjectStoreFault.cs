@@ -19,4 +19,7 @@ public enum ObjectStoreFault
 
     /// <summary>It changes a bit of the content.</summary>
     FlippedBit,
+
+    /// <summary>It responds with an empty ETag, as s3rver does while the object is overwritten.</summary>
+    EmptyETag,
 }
