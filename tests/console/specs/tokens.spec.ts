@@ -16,6 +16,13 @@ const test = base.extend<object, { guarded: Cluster }>({
 test('creates the first token and a read-only one, which hides all write controls', async ({ page, guarded, context }) => {
   await guarded.exec('CREATE TABLE guarded_rows (id INTEGER PRIMARY KEY)')
   await page.goto(`${guarded.url(0)}/#/master/tokens`)
+
+  // The first token ends the event stream. Its response must not be lost if it arrives after that.
+  await page.route('**/tokens/init', async route => {
+    const response = await route.fetch()
+    await expect(page.getByRole('heading', { name: 'Sign in' })).toBeVisible()
+    await route.fulfill({ response })
+  })
   await page.getByRole('button', { name: 'Create first token' }).click()
   await page.getByRole('dialog').getByRole('button', { name: 'Create token' }).click()
   await expect(page.getByText('Token "admin" created')).toBeVisible()

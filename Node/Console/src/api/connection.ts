@@ -177,6 +177,7 @@ export class Connection {
     this.#stream = stream
     const patience = setTimeout(() => stream.abort(), connectMs)
     let isLive = false
+    let hasEnded = false
     try {
       const response = await fetch(`${base}/events`, { headers: this.#headers(), signal: stream.signal, cache: 'no-store' })
       clearTimeout(patience)
@@ -188,6 +189,7 @@ export class Connection {
           this.#heard(base, JSON.parse(data) as ClusterStatus, isChosen)
         }
         await readEvents(response.body, onData, silenceMs)
+        hasEnded = true
       }
     } catch {
       // Whether rejected, interrupted, timed out or aborted: the next node is tried.
@@ -197,8 +199,9 @@ export class Connection {
       this.#stream = null
     }
 
-    if (this.#wanted === null) {
-      // The node may be frozen, so do not let its requests wait for their timeouts.
+    if (this.#wanted === null && !hasEnded && this.#state.phase !== 'signed_out') {
+      // The node may be frozen, so do not let its requests wait for their timeouts. If it ended the stream or rejected the token, it still
+      // responds, and a response may contain a new token.
       this.#requests.get(base)?.abort()
       this.#requests.delete(base)
     }
