@@ -66,9 +66,7 @@ test_store() { # name command...
   ./run-cluster.sh 1 --base-port "$(free_port)" --data "$folder/$name-cluster" -- tests/objects.sh --cluster
   logs=$(cat "$folder/$name-cluster"/logs/*)
   if [[ $name == s3rver ]]; then
-    # The nodes' requests can overlap (findings/s3rver-empty-etag-during-write.sh).
-    [[ $logs == *"does not support conditional writes"* || $logs == *"invalid response"* ]] ||
-      fail "nodes share a store without conditional writes"
+    [[ $logs == *"does not support conditional writes"* ]] || fail "nodes share a store without conditional writes"
   elif [[ $logs == *"failed:"* || $logs == *"cannot be uploaded"* ]]; then
     fail "a backup or upload failed: $logs"
   fi
