@@ -11,9 +11,6 @@ namespace DistDb.Node.Api;
 /// </summary>
 internal sealed partial class RequestMetrics(NodeInstruments instruments, NodeId node, ILogger<RequestMetrics> logger)
 {
-    /// <summary>The status to report if the client disconnected before the response.</summary>
-    private const int ClientGone = 499;
-
     /// <summary>Routes that are polled by machines, or whose responses do not end.</summary>
     private static readonly HashSet<string> _untraced = ["/health/live", "/health/ready", "/metrics", "/events"];
 
@@ -31,7 +28,10 @@ internal sealed partial class RequestMetrics(NodeInstruments instruments, NodeId
         finally
         {
             var response = context.Response;
-            var code = !response.HasStarted && context.RequestAborted.IsCancellationRequested ? ClientGone : response.StatusCode;
+            var code =
+                !response.HasStarted && context.RequestAborted.IsCancellationRequested
+                    ? StatusCodes.Status499ClientClosedRequest
+                    : response.StatusCode;
             var command = context.Features.Get<CommandSchema>()?.Name ?? "";
             EndSpan(span, command, code);
             instruments.RequestAnswered(route, command, _codes[code], response.ContentType == EventsEndpoint.ContentType ? null : started);
