@@ -80,10 +80,14 @@ internal sealed class AppliedIndexWaiter
         }
     }
 
-    /// <summary>
-    /// Clients are about to be told that their writes are done, in an entry that is applied next. Called by the write loop.
-    /// </summary>
-    public void Answer(LogIndex index) => Interlocked.Exchange(ref _answered, index.Value);
+    /// <summary>Clients are about to be told that their writes are done, in an entry that is applied next.</summary>
+    public void Answer(LogIndex index)
+    {
+        lock (_lock)
+        {
+            Interlocked.Exchange(ref _answered, Math.Max(_answered, index.Value));
+        }
+    }
 
     /// <summary>
     /// Sets the index. Called by the write loop only, in order. After a repair, the index can be slightly lower than before. That is

@@ -70,23 +70,6 @@ internal sealed class AppliedState(
         Advance(index, 0);
     }
 
-    /// <summary>
-    /// Whether clients can be told that their writes are done before the open entry is committed to the databases: the log has it, and the
-    /// commit cannot change the results. If so, later reads wait for the entry.
-    /// </summary>
-    /// <param name="index">The open entry, which is in the log.</param>
-    /// <param name="writes">Its writes. Operations and transactions change more than the databases, so their clients must wait.</param>
-    public bool TryAnswerBeforeCommit(LogIndex index, IEnumerable<WriteCommand> writes)
-    {
-        if (databases.MayRejectCommit || !writes.All(w => w is { Operation: null, Interactive: null }))
-        {
-            return false;
-        }
-
-        waiter.Answer(index);
-        return true;
-    }
-
     /// <summary>The databases include one more entry. Reads that wait for it continue.</summary>
     /// <param name="index">The entry.</param>
     /// <param name="writeCount">The number of clients' writes in it.</param>

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Security.Cryptography;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Writes;
@@ -25,6 +24,7 @@ namespace DistDb.Node.Replication.Writes;
 /// <param name="pending">The writes of this node's clients.</param>
 /// <param name="applied">The state as of the last applied entry.</param>
 /// <param name="responder">Sends answers.</param>
+/// <param name="early">Answers clients before the commit to the databases.</param>
 /// <param name="health">Decides which writes may be executed.</param>
 /// <param name="directory">The members' addresses.</param>
 /// <param name="clock">The time of new entries.</param>
@@ -42,6 +42,7 @@ internal sealed class BatchExecutor(
     PendingWrites pending,
     AppliedState applied,
     WriteResponder responder,
+    EarlyAnswer early,
     HealthMonitor health,
     MemberDirectory directory,
     EntryClock clock,
@@ -56,6 +57,7 @@ internal sealed class BatchExecutor(
     private static readonly TimeSpan _heirSilenceMax = TimeSpan.FromSeconds(2);
 
     private readonly BatchPacer _pacer = new(TimeProvider.System);
+    private readonly EntrySeeds _seeds = new();
     private ProposedMembership? _membership;
 
     /// <summary>The batch that was executed and proposed, until the log has decided about it; otherwise null.</summary>
@@ -135,6 +137,7 @@ internal sealed class BatchExecutor(
         }
 
         Open = batch;
+        early.Prepare(batch.Index, batch.Term, batch.Succeeded.Select(s => s.Write.Command), () => AnswerSucceeded(batch));
         batch.ProposedAt = Stopwatch.GetTimestamp();
         raft.Propose(batch.Term, batch.Index, LogCommandCodec.Encode(command), () => Refused(batch));
     }
@@ -147,15 +150,7 @@ internal sealed class BatchExecutor(
         instruments.EntryCommitted(batch.ProposedAt);
         EndSpans("replicate", batch, batch.ProposedAt);
         var started = Stopwatch.GetTimestamp();
-
-        // Counted before the answers, because their clients send the next writes at once.
-        var waitingCount = queue.Size.Writes;
-        var isAnswered = applied.TryAnswerBeforeCommit(batch.Index, batch.Succeeded.Select(s => s.Write.Command));
-        if (isAnswered)
-        {
-            AnswerSucceeded(batch);
-        }
-
+        early.TrySend(batch.Index);
         if (batch.Succeeded.Exists(s => s.Write.Command.Id.Node != self.Value))
         {
             // A follower waits for the commit index. A thread that passes it on may be waiting for this core (ADR 34).
@@ -193,7 +188,7 @@ internal sealed class BatchExecutor(
             transactions.Committed(write.Command);
         }
 
-        if (!isAnswered)
+        if (batch.WaitingCount is null)
         {
             AnswerSucceeded(batch);
         }
@@ -201,7 +196,7 @@ internal sealed class BatchExecutor(
         applied.ReachTerm(batch.Term);
         AnswerUnlogged(batch);
         applied.AnnounceVerifications(batch.Succeeded.Select(s => s.Write.Command));
-        _pacer.Committed(batch.Succeeded.Count, waitingCount, Stopwatch.GetElapsedTime(batch.BegunAt));
+        _pacer.Committed(batch.Succeeded.Count, batch.WaitingCount!.Value, Stopwatch.GetElapsedTime(batch.BegunAt));
     }
 
     /// <summary>Rolls back the open batch, because leadership was lost or the proposal came too late.</summary>
@@ -219,12 +214,14 @@ internal sealed class BatchExecutor(
     public void RollBack()
     {
         Open = null;
+        early.Discard();
         databases.Rollback();
     }
 
     /// <summary>The databases are discarded, and the open batch, if any, with them.</summary>
     public void Discard()
     {
+        early.Discard();
         if (Open is { } batch)
         {
             Open = null;
@@ -274,12 +271,7 @@ internal sealed class BatchExecutor(
             return null;
         }
 
-        var stamp = new EntryContext(
-            batch.Index.Value,
-            clock.Next(databases.AppliedTimeMs),
-            BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8)),
-            options.ChangesBytesMax
-        );
+        var stamp = new EntryContext(batch.Index.Value, clock.Next(databases.AppliedTimeMs), _seeds.Next(), options.ChangesBytesMax);
         try
         {
             ExecuteInOrder(candidates, batch, stamp);
@@ -569,9 +561,11 @@ internal sealed class BatchExecutor(
             );
     }
 
-    /// <summary>Answers this node's clients. Other nodes answer theirs when they apply the entry.</summary>
+    /// <summary>Answers this node's clients, on any thread. Other nodes answer theirs when they apply the entry.</summary>
     private void AnswerSucceeded(OpenBatch batch)
     {
+        // Counted before the answers, because their clients send the next writes at once.
+        batch.WaitingCount = queue.Size.Writes;
         foreach (var (write, outcome) in batch.Succeeded.Where(s => s.Write.Command.Id.Node == self.Value))
         {
             pending.Applied(write.Command.Id, batch.Index, outcome.Results);

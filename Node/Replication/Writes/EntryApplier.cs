@@ -18,6 +18,7 @@ internal sealed class EntryApplier(
     RaftStorage log,
     PendingWrites pending,
     AppliedState applied,
+    EarlyAnswer early,
     LocalReplayResults replayed,
     HealthMonitor health,
     NodeInstruments instruments,
@@ -63,6 +64,7 @@ internal sealed class EntryApplier(
         if (_prepared is not null)
         {
             _prepared = null;
+            early.Discard();
             databases.Rollback();
         }
     }
@@ -193,11 +195,8 @@ internal sealed class EntryApplier(
             return;
         }
 
-        if (last.Own.Count > 0 && applied.TryAnswerBeforeCommit(last.Entry.Index, last.Batch.Writes.Select(w => w.Command)))
+        if (early.TrySend(last.Entry.Index))
         {
-            Answer(last);
-            last.Own.Clear();
-
             // The thread that sends the responses may be waiting for this core (ADR 34).
             Thread.Yield();
         }
@@ -223,6 +222,7 @@ internal sealed class EntryApplier(
         applied.AnnounceVerifications(done.Batch.Writes.Select(w => w.Command));
     }
 
+    /// <summary>Answers the clients that still wait for an entry, on any thread.</summary>
     private void Answer(ReplayedEntry done)
     {
         var (entry, _, own, started) = done;
@@ -242,6 +242,8 @@ internal sealed class EntryApplier(
                 pending.Refused(id, entry.Term, ((WriteOutcome.Failed)outcome).Failure);
             }
         }
+
+        own.Clear();
     }
 
     /// <summary>Executes an entry as recorded, and leaves it open.</summary>
@@ -273,7 +275,13 @@ internal sealed class EntryApplier(
             }
         }
 
-        return new(entry, batch, own, started);
+        ReplayedEntry done = new(entry, batch, own, started);
+        if (own.Count > 0)
+        {
+            early.Prepare(entry.Index, entry.Term, writes.Select(w => w.Command), () => Answer(done));
+        }
+
+        return done;
     }
 
     /// <summary>Executes and commits an entry with the effect that it has on this node, and records that.</summary>

@@ -45,6 +45,7 @@ internal sealed class WriteLoop : IDisposable
     private readonly AppliedIndexWaiter _waiter;
     private readonly WriteQueue _queue;
     private readonly WriteResponder _responder;
+    private readonly EarlyAnswer _early;
     private readonly TransactionManager _transactions;
     private readonly BatchExecutor _batches;
     private readonly EntryApplier _entries;
@@ -95,6 +96,7 @@ internal sealed class WriteLoop : IDisposable
         Applied = new(databases, raft, pending, waiter, events);
         _queue = new(options);
         _responder = new(folder.Node, transport, pending, events);
+        _early = new(databases, log, waiter);
         _transactions = new(databases, _queue, options, _responder.Reply)
         {
             Tokens = () => Applied.Tokens,
@@ -111,6 +113,7 @@ internal sealed class WriteLoop : IDisposable
             pending,
             Applied,
             _responder,
+            _early,
             health,
             directory,
             clock,
@@ -120,7 +123,7 @@ internal sealed class WriteLoop : IDisposable
             Wake,
             _stopped.Token
         );
-        _entries = new(databases, log, pending, Applied, replayed, health, instruments, events);
+        _entries = new(databases, log, pending, Applied, _early, replayed, health, instruments, events);
         _replacer = new(folder, databases, log, raft, _batches, pending, Applied, replayed, health, events, repair, _stopped.Token);
         _health.Changed += Wake;
         _waiter.Waiting += Wake;
@@ -281,8 +284,14 @@ internal sealed class WriteLoop : IDisposable
         Wake();
     }
 
+    /// <summary>The log is committed up to an index. May answer clients on the calling thread.</summary>
     public void Committed(LogIndex index)
     {
+        if (_health.Current.CanServe)
+        {
+            _early.TrySend(index);
+        }
+
         lock (_lock)
         {
             _committed = index;
