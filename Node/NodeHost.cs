@@ -375,6 +375,7 @@ internal static partial class NodeHost
         services.AddSingleton(_ => new MemoryBudget(settings.Http.RequestMemoryBytes));
         services.AddSingleton(provider => new QueuedWrites(provider.GetRequiredService<MemoryBudget>(), settings.Replication.TimeProvider));
         services.AddSingleton<RowStreamWriter>();
+        services.AddSingleton<QueryEndpoint>();
         services.AddSingleton(_ => new StreamTokenSigner(secrets.ClusterSecret));
         services.AddSingleton<StreamStore>();
         services.AddSingleton<StreamOwnerProxy>();

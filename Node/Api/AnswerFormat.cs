@@ -3,7 +3,7 @@ using Microsoft.Net.Http.Headers;
 
 namespace DistDb.Node.Api;
 
-/// <summary>Chooses the format for rows by the client's <c>Accept</c> header.</summary>
+/// <summary>Chooses the format for results by the client's <c>Accept</c> header and the URL.</summary>
 internal static class AnswerFormat
 {
     private static readonly MediaTypeHeaderValue _json = new("application/json");
@@ -18,6 +18,10 @@ internal static class AnswerFormat
         accept is not ([] or ["*/*" or "application/json"])
         && MediaTypeHeaderValue.TryParseList(accept, out var ranges)
         && Quality(ranges, _csv) > Quality(ranges, _json);
+
+    /// <summary>Whether the URL has the parameters <c>pretty</c> and <c>objects</c>. Most URLs have none, and are not parsed.</summary>
+    public static (bool IsPretty, bool AsObjects) JsonOptionsOf(HttpRequest request) =>
+        request.QueryString.HasValue ? (request.Query.ContainsKey("pretty"), request.Query.ContainsKey("objects")) : default;
 
     private static double Quality(IList<MediaTypeHeaderValue> accept, MediaTypeHeaderValue type) =>
         accept

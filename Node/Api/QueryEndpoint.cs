@@ -16,37 +16,39 @@ namespace DistDb.Node.Api;
 /// <c>POST /query</c> and <c>POST /</c> execute SQL and structured commands. <c>GET /writes/{id}</c> returns the result of a write that did
 /// not wait for it, and <c>GET /history</c> rows of the query history.
 /// </summary>
-internal static class QueryEndpoint
+internal sealed class QueryEndpoint(
+    ClusterNode node,
+    SchemaGate schema,
+    RequestGate gate,
+    MemoryBudget budget,
+    RowStreamWriter rows,
+    QueuedWrites queued
+)
 {
     public static void Map(IEndpointRouteBuilder routes)
     {
-        routes.MapPost("/query", HandleAsync).Needs(TokenRole.Read);
-        routes.MapPost("/", HandleAsync).Needs(TokenRole.Read);
-        routes.MapGet("/writes/{id}", FindWriteAsync).Needs(TokenRole.Read);
-        routes.MapGet("/history", HistoryAsync).Needs(TokenRole.Read);
+        // Not a parameter of the handlers, which would need a service scope for each request. Not now, because it opens the node's files.
+        var endpoint = new Lazy<QueryEndpoint>(routes.ServiceProvider.GetRequiredService<QueryEndpoint>);
+        routes.MapPost("/query", context => endpoint.Value.HandleAsync(context)).Needs(TokenRole.Read);
+        routes.MapPost("/", context => endpoint.Value.HandleAsync(context)).Needs(TokenRole.Read);
+        routes.MapGet("/writes/{id}", (HttpContext context, string id) => endpoint.Value.FindWriteAsync(context, id)).Needs(TokenRole.Read);
+        routes.MapGet("/history", context => endpoint.Value.HistoryAsync(context)).Needs(TokenRole.Read);
     }
 
-    private static Task HandleAsync(
-        HttpContext context,
-        ClusterNode node,
-        SchemaGate schema,
-        RequestGate gate,
-        MemoryBudget budget,
-        RowStreamWriter rows
-    ) => ClientRequest.ServeAsync(context, gate, budget, Problem.AnswerAsync, async memory =>
+    private Task HandleAsync(HttpContext context) => ClientRequest.ServeAsync(context, gate, budget, Problem.AnswerAsync, async memory =>
         {
             var started = Stopwatch.GetTimestamp();
 
             // Ignores the Content-Type, because curl sends that of a form by default.
             var request = await RequestBody.ReadAsync(context, node.RequestTimeout, memory, QueryRequestParser.Parse).ConfigureAwait(false);
-            await ServeAsync(context, node, schema, rows, request, memory, started).ConfigureAwait(false);
+            await ServeAsync(context, request, memory, started).ConfigureAwait(false);
         });
 
-    private static Task FindWriteAsync(HttpContext context, string id, ClusterNode node, SchemaGate schema, QueuedWrites queued)
+    private Task FindWriteAsync(HttpContext context, string id)
     {
         var access = ClientAccess.Of(context);
         return queued.Find(id) is { } write && access.MayUse(write.Request.Database.Value)
-            ? AnswerAsync(context, node, schema, write)
+            ? AnswerAsync(context, write)
             : Problem.AnswerAsync(
                 context,
                 new(
@@ -58,27 +60,12 @@ internal static class QueryEndpoint
             );
     }
 
-    private static Task HistoryAsync(
-        HttpContext context,
-        ClusterNode node,
-        SchemaGate schema,
-        RequestGate gate,
-        MemoryBudget budget,
-        RowStreamWriter rows
-    ) =>
+    private Task HistoryAsync(HttpContext context) =>
         ClientRequest.ServeAsync(context, gate, budget, Problem.AnswerAsync, memory =>
-            ServeAsync(context, node, schema, rows, HistoryRequest.Read(context.Request.Query), memory, Stopwatch.GetTimestamp())
+            ServeAsync(context, HistoryRequest.Read(context.Request.Query), memory, Stopwatch.GetTimestamp())
         );
 
-    private static async Task ServeAsync(
-        HttpContext context,
-        ClusterNode node,
-        SchemaGate schema,
-        RowStreamWriter rows,
-        QueryRequest request,
-        MemoryReservation memory,
-        long started
-    )
+    private async Task ServeAsync(HttpContext context, QueryRequest request, MemoryReservation memory, long started)
     {
         context.Features.Set(CommandSchema.Of(request.Command));
         if (request.Timeout > node.RequestTimeout)
@@ -106,20 +93,12 @@ internal static class QueryEndpoint
 
         await (
             request.IsQuery && request.Operation is null
-                ? QueryAsync(context, node, schema, rows, request, memory, started)
-                : WriteAsync(context, node, schema, request, memory, started)
+                ? QueryAsync(context, request, memory, started)
+                : WriteAsync(context, request, memory, started)
         ).ConfigureAwait(false);
     }
 
-    private static async Task QueryAsync(
-        HttpContext context,
-        ClusterNode node,
-        SchemaGate schema,
-        RowStreamWriter rows,
-        QueryRequest request,
-        MemoryReservation memory,
-        long started
-    )
+    private async Task QueryAsync(HttpContext context, QueryRequest request, MemoryReservation memory, long started)
     {
         var limits = new ReadLimits(request.Timeout ?? node.RequestTimeout) { RowsMax = request.RowsMax, Memory = memory };
         var read = await node.QueryAsync(
@@ -134,26 +113,26 @@ internal static class QueryEndpoint
         {
             // This node has caught up in the meantime and has received tokens.
             (read as QueryResult.Begun)?.Rest.Dispose();
-            await FailAsync(context, schema, request, refusal).ConfigureAwait(false);
+            await FailAsync(context, request, refusal).ConfigureAwait(false);
             return;
         }
 
         switch (read)
         {
             case QueryResult.Done { Index: var index, Rows: var all }:
-                RecordRead(context, node, request);
+                RecordRead(context, request);
                 await rows.SendAsync(context, index, all, rest: null, started).ConfigureAwait(false);
                 break;
             case QueryResult.Begun { Rest: var stopped } when stopped.Stopped.IsCancellationRequested:
                 using (stopped)
                 {
                     // Before the first byte, the response can still have an error status.
-                    await FailAsync(context, schema, request, stopped.Next().Failure!).ConfigureAwait(false);
+                    await FailAsync(context, request, stopped.Next().Failure!).ConfigureAwait(false);
                 }
 
                 break;
             case QueryResult.Begun { Index: var index, First: var first, Rest: var rest }:
-                RecordRead(context, node, request);
+                RecordRead(context, request);
                 await rows.SendAsync(context, index, first, rest, started).ConfigureAwait(false);
                 break;
             case QueryResult.NotARead { ReturnsRows: false } when request.Command == CommandKind.Query:
@@ -165,13 +144,13 @@ internal static class QueryEndpoint
                 );
             case QueryResult.NotARead { IsSchema: true } when !schema.IsOpenTo(ClientOf(context)):
                 ClientAccess.Of(context).Require(TokenRole.Schema, "Changing the schema");
-                await FailAsync(context, schema, request, schema.Refusal()).ConfigureAwait(false);
+                await FailAsync(context, request, schema.Refusal()).ConfigureAwait(false);
                 break;
             case QueryResult.NotARead:
-                await WriteAsync(context, node, schema, request, memory, started).ConfigureAwait(false);
+                await WriteAsync(context, request, memory, started).ConfigureAwait(false);
                 break;
             case QueryResult.NotDone { Failure: var failure }:
-                await FailAsync(context, schema, request, failure).ConfigureAwait(false);
+                await FailAsync(context, request, failure).ConfigureAwait(false);
                 break;
             case var result:
                 throw new UnreachableException(result.GetType().Name);
@@ -185,14 +164,7 @@ internal static class QueryEndpoint
             "The statement changes data or the schema, and returns no rows. Nothing was changed; send it with command \"exec\"."
         );
 
-    private static async Task WriteAsync(
-        HttpContext context,
-        ClusterNode node,
-        SchemaGate schema,
-        QueryRequest request,
-        MemoryReservation memory,
-        long started
-    )
+    private async Task WriteAsync(HttpContext context, QueryRequest request, MemoryReservation memory, long started)
     {
         var access = ClientAccess.Of(context);
 
@@ -213,26 +185,24 @@ internal static class QueryEndpoint
         var timeout = request.Timeout ?? node.RequestTimeout;
         if (request.IsQueued)
         {
-            var queued = context
-                .RequestServices.GetRequiredService<QueuedWrites>()
-                .Add(request.Id ?? Guid.NewGuid().ToString("N"), request, own =>
-                    node.WriteAsync(write, timeout, own, CancellationToken.None)
-                );
-            await AnswerAsync(context, node, schema, queued).ConfigureAwait(false);
+            var added = queued.Add(request.Id ?? Guid.NewGuid().ToString("N"), request, own =>
+                node.WriteAsync(write, timeout, own, CancellationToken.None)
+            );
+            await AnswerAsync(context, added).ConfigureAwait(false);
             return;
         }
 
         var result = await node.WriteAsync(write, timeout, memory, context.RequestAborted).ConfigureAwait(false);
-        await AnswerAsync(context, node, schema, request, result, started).ConfigureAwait(false);
+        await AnswerAsync(context, request, result, started).ConfigureAwait(false);
     }
 
     /// <summary>Sends the result of a write, or 202 if it is not known yet.</summary>
-    private static async Task AnswerAsync(HttpContext context, ClusterNode node, SchemaGate schema, QueuedRequest write)
+    private async Task AnswerAsync(HttpContext context, QueuedRequest write)
     {
         if (write.Result.IsCompleted)
         {
             var result = await write.Result.ConfigureAwait(false);
-            await AnswerAsync(context, node, schema, write.Request, result, Stopwatch.GetTimestamp()).ConfigureAwait(false);
+            await AnswerAsync(context, write.Request, result, Stopwatch.GetTimestamp()).ConfigureAwait(false);
             return;
         }
 
@@ -242,25 +212,17 @@ internal static class QueryEndpoint
             .ConfigureAwait(false);
     }
 
-    private static async Task AnswerAsync(
-        HttpContext context,
-        ClusterNode node,
-        SchemaGate schema,
-        QueryRequest request,
-        WriteResult result,
-        long started
-    )
+    private async Task AnswerAsync(HttpContext context, QueryRequest request, WriteResult result, long started)
     {
         switch (result)
         {
             case WriteResult.Done { Index: var index, Results: var results }:
-                await AnswerAsync(context, node, index, started, (json, asObjects) => WriteResults(json, request, results, asObjects))
+                await AnswerAsync(context, index, started, (json, asObjects) => WriteResults(json, request, results, asObjects))
                     .ConfigureAwait(false);
                 break;
             case WriteResult.NotDone { Failure: var failure }:
                 await FailAsync(
                         context,
-                        schema,
                         request,
                         AccessControl.Explain(failure, BearerToken.Of(context.Request), ClientAccess.Of(context).Recheck?.Invoke())
                     )
@@ -271,7 +233,7 @@ internal static class QueryEndpoint
         }
     }
 
-    private static void RecordRead(HttpContext context, ClusterNode node, QueryRequest request)
+    private void RecordRead(HttpContext context, QueryRequest request)
     {
         if (node.RecordsReads)
         {
@@ -321,22 +283,16 @@ internal static class QueryEndpoint
         json.WriteEndArray();
     }
 
-    private static async Task AnswerAsync(
-        HttpContext context,
-        ClusterNode node,
-        LogIndex index,
-        long started,
-        Action<Utf8JsonWriter, bool> writeBody
-    )
+    private async Task AnswerAsync(HttpContext context, LogIndex index, long started, Action<Utf8JsonWriter, bool> writeBody)
     {
-        var query = context.Request.Query;
+        var (isPretty, asObjects) = AnswerFormat.JsonOptionsOf(context.Request);
         context.Response.ContentType = "application/json";
         AnswerHeaders.Set(context.Response, index, node.Id);
-        var json = new Utf8JsonWriter(context.Response.BodyWriter, ResultJson.Options(query.ContainsKey("pretty")));
+        var json = new Utf8JsonWriter(context.Response.BodyWriter, ResultJson.Options(isPretty));
         await using (json.ConfigureAwait(false))
         {
             json.WriteStartObject();
-            writeBody(json, query.ContainsKey("objects"));
+            writeBody(json, asObjects);
             ResultJson.WriteOrigin(json, index.Value, node.Id.Value, Stopwatch.GetElapsedTime(started).TotalMilliseconds);
             json.WriteEndObject();
 
@@ -347,7 +303,7 @@ internal static class QueryEndpoint
         await context.Response.BodyWriter.FlushAsync(context.RequestAborted).ConfigureAwait(false);
     }
 
-    private static Task FailAsync(HttpContext context, SchemaGate schema, QueryRequest request, Failure failure)
+    private Task FailAsync(HttpContext context, QueryRequest request, Failure failure)
     {
         if (request.CombinesResults)
         {

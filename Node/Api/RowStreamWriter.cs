@@ -100,10 +100,10 @@ internal sealed partial class RowStreamWriter(ClusterNode node, ILogger<RowStrea
 
     private static IRowsWriter Create(HttpContext context)
     {
-        var query = context.Request.Query;
+        var (isPretty, asObjects) = AnswerFormat.JsonOptionsOf(context.Request);
         return AnswerFormat.IsCsv(context.Request.Headers.Accept)
             ? new CsvRowsWriter(context.Response.BodyWriter)
-            : new JsonRowsWriter(context.Response.BodyWriter, query.ContainsKey("pretty"), query.ContainsKey("objects"));
+            : new JsonRowsWriter(context.Response.BodyWriter, isPretty, asObjects);
     }
 
     private void Break(HttpContext context, string reason)

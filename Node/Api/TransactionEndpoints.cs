@@ -288,11 +288,11 @@ internal static class TransactionEndpoints
             }
         }
 
-        var query = context.Request.Query;
+        var (isPretty, asObjects) = AnswerFormat.JsonOptionsOf(context.Request);
         context.Response.ContentType = "application/json";
         var at = native.CommittedIndex ?? node.AppliedIndex.Value;
         AnswerHeaders.Set(context.Response, new(at), node.Id);
-        var json = new Utf8JsonWriter(context.Response.BodyWriter, ResultJson.Options(query.ContainsKey("pretty")));
+        var json = new Utf8JsonWriter(context.Response.BodyWriter, ResultJson.Options(isPretty));
         await using (json.ConfigureAwait(false))
         {
             json.WriteStartObject();
@@ -300,7 +300,7 @@ internal static class TransactionEndpoints
             foreach (var result in results)
             {
                 json.WriteStartObject();
-                ResultJson.WriteResult(json, result, query.ContainsKey("objects"));
+                ResultJson.WriteResult(json, result, asObjects);
                 json.WriteEndObject();
             }
 
