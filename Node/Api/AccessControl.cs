@@ -130,33 +130,26 @@ internal sealed class AccessControl(
                 );
 
     /// <summary>Middleware. All routes come after it.</summary>
-    public async Task InvokeAsync(HttpContext context, RequestDelegate next)
+    public Task InvokeAsync(HttpContext context, RequestDelegate next)
     {
         if (context.Features.Get<ClientAccess>() is not null)
         {
             // The request comes from the application that contains this node.
-            await next(context).ConfigureAwait(false);
-            return;
+            return next(context);
         }
 
         // If there is no route, ASP.NET Core responds with 404 or 405.
         if (context.GetEndpoint() is not RouteEndpoint route)
         {
-            await next(context).ConfigureAwait(false);
-            return;
+            return next(context);
         }
 
         if (route.Metadata.GetMetadata<AccessRule>() is not { } rule)
         {
-            await RefuseAsync(
-                    context,
-                    new(
-                        FailureCode.Forbidden,
-                        "This endpoint has no access rule. Nothing was done. This is a bug in DistDb; please report it."
-                    )
-                )
-                .ConfigureAwait(false);
-            return;
+            return RefuseAsync(
+                context,
+                new(FailureCode.Forbidden, "This endpoint has no access rule. Nothing was done. This is a bug in DistDb; please report it.")
+            );
         }
 
         // Read only once, so that both checks use the same tokens.
@@ -164,8 +157,7 @@ internal sealed class AccessControl(
         var mode = ModeOf(tokens);
         if (browsers.Refuse(context.Request, isOpen: mode is AccessMode.Open or AccessMode.Unknown) is { } foreign)
         {
-            await RefuseAsync(context, foreign).ConfigureAwait(false);
-            return;
+            return RefuseAsync(context, foreign);
         }
 
         var (access, refusal) = Authorize(
@@ -188,11 +180,10 @@ internal sealed class AccessControl(
         }
         else if (rule.Needed is not null)
         {
-            await RefuseAsync(context, refusal!).ConfigureAwait(false);
-            return;
+            return RefuseAsync(context, refusal!);
         }
 
-        await next(context).ConfigureAwait(false);
+        return next(context);
     }
 
     /// <summary>Authorizes a client with the current tokens.</summary>

@@ -65,7 +65,7 @@ internal sealed class QueryEndpoint(
             ServeAsync(context, HistoryRequest.Read(context.Request.Query), memory, Stopwatch.GetTimestamp())
         );
 
-    private async Task ServeAsync(HttpContext context, QueryRequest request, MemoryReservation memory, long started)
+    private Task ServeAsync(HttpContext context, QueryRequest request, MemoryReservation memory, long started)
     {
         context.Features.Set(CommandSchema.Of(request.Command));
         if (request.Timeout > node.RequestTimeout)
@@ -91,11 +91,9 @@ internal sealed class QueryEndpoint(
             access.Require(request.Database);
         }
 
-        await (
-            request.IsQuery && request.Operation is null
-                ? QueryAsync(context, request, memory, started)
-                : WriteAsync(context, request, memory, started)
-        ).ConfigureAwait(false);
+        return request.IsQuery && request.Operation is null
+            ? QueryAsync(context, request, memory, started)
+            : WriteAsync(context, request, memory, started);
     }
 
     private async Task QueryAsync(HttpContext context, QueryRequest request, MemoryReservation memory, long started)
@@ -212,26 +210,19 @@ internal sealed class QueryEndpoint(
             .ConfigureAwait(false);
     }
 
-    private async Task AnswerAsync(HttpContext context, QueryRequest request, WriteResult result, long started)
-    {
-        switch (result)
+    private Task AnswerAsync(HttpContext context, QueryRequest request, WriteResult result, long started) =>
+        result switch
         {
-            case WriteResult.Done { Index: var index, Results: var results }:
-                await AnswerAsync(context, index, started, (json, asObjects) => WriteResults(json, request, results, asObjects))
-                    .ConfigureAwait(false);
-                break;
-            case WriteResult.NotDone { Failure: var failure }:
-                await FailAsync(
-                        context,
-                        request,
-                        AccessControl.Explain(failure, BearerToken.Of(context.Request), ClientAccess.Of(context).Recheck?.Invoke())
-                    )
-                    .ConfigureAwait(false);
-                break;
-            default:
-                throw new UnreachableException(result.GetType().Name);
-        }
-    }
+            WriteResult.Done { Index: var index, Results: var results } => AnswerAsync(context, index, started, (json, asObjects) =>
+                WriteResults(json, request, results, asObjects)
+            ),
+            WriteResult.NotDone { Failure: var failure } => FailAsync(
+                context,
+                request,
+                AccessControl.Explain(failure, BearerToken.Of(context.Request), ClientAccess.Of(context).Recheck?.Invoke())
+            ),
+            _ => throw new UnreachableException(result.GetType().Name),
+        };
 
     private void RecordRead(HttpContext context, QueryRequest request)
     {

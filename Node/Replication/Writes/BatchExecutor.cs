@@ -150,13 +150,7 @@ internal sealed class BatchExecutor(
         instruments.EntryCommitted(batch.ProposedAt);
         EndSpans("replicate", batch, batch.ProposedAt);
         var started = Stopwatch.GetTimestamp();
-        early.TrySend(batch.Index);
-        if (batch.Succeeded.Exists(s => s.Write.Command.Id.Node != self.Value))
-        {
-            // A follower waits for the commit index. A thread that passes it on may be waiting for this core (ADR 34).
-            Thread.Yield();
-        }
-
+        early.SendIfCommitted(batch.Index);
         try
         {
             databases.Commit(batch.Content);

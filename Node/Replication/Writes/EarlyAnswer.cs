@@ -43,26 +43,24 @@ internal sealed class EarlyAnswer(DatabaseSet databases, RaftStorage log, Applie
 
     /// <summary>Sends the answers if their entry is committed. If another thread is sending them, waits for it. Thread safe.</summary>
     /// <param name="committed">A committed index.</param>
-    /// <returns>Whether this call sent them.</returns>
-    public bool TrySend(LogIndex committed)
+    public void SendIfCommitted(LogIndex committed)
     {
         lock (_lock)
         {
             if (_prepared is not var (index, term, answer) || index > committed)
             {
-                return false;
+                return;
             }
 
             _prepared = null;
             if (log.TermAt(index) != term)
             {
                 // Another leader's entry has replaced it.
-                return false;
+                return;
             }
 
             waiter.Answer(index);
             answer();
-            return true;
         }
     }
 }

@@ -195,12 +195,7 @@ internal sealed class EntryApplier(
             return;
         }
 
-        if (early.TrySend(last.Entry.Index))
-        {
-            // The thread that sends the responses may be waiting for this core (ADR 34).
-            Thread.Yield();
-        }
-
+        early.SendIfCommitted(last.Entry.Index);
         databases.Commit(last.Batch);
         for (var i = 0; i < open.Count; i++)
         {

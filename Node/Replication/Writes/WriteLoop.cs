@@ -289,7 +289,7 @@ internal sealed class WriteLoop : IDisposable
     {
         if (_health.Current.CanServe)
         {
-            _early.TrySend(index);
+            _early.SendIfCommitted(index);
         }
 
         lock (_lock)
