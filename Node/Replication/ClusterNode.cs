@@ -285,7 +285,7 @@ public sealed class ClusterNode : BackgroundService
         string database,
         string sql,
         CancellationToken cancellationToken
-    ) => _reads.DescribeAsync(database, sql, cancellationToken);
+    ) => _reads.DescribeAsync(database, sql, Deadline.After(RequestTimeout), cancellationToken);
 
     /// <inheritdoc cref="ClientTransactions.Open"/>
     public ClientTransaction? OpenTransaction(TransactionOptions options, out Failure? failure) => _transactions.Open(options, out failure);

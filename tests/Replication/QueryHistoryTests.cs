@@ -1,4 +1,5 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Database.Statements;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
@@ -148,7 +149,7 @@ public sealed class QueryHistoryTests
     }
 
     [Fact]
-    public async Task A_query_does_not_wait_for_a_long_write_beyond_its_time_limit()
+    public async Task Queries_and_transactions_do_not_wait_for_a_long_write_beyond_their_time_limit()
     {
         const string Slow =
             "INSERT INTO t WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 1e9) SELECT max(i) FROM n";
@@ -165,9 +166,12 @@ public sealed class QueryHistoryTests
 
         var query = TestDatabase.Sql("SELECT 1 FROM queries");
         var result = await node.QueryAsync("history_query", query, new(IsStrong: false, default), new(TimeSpan.FromSeconds(0.1)), default);
+        using var transaction = node.OpenTransaction(new() { Database = "history_query", Mode = TransactionMode.ReadOnly }, out _)!;
+        var refusal = await transaction.BeginAsync(TimeSpan.FromSeconds(0.1), default);
 
-        // If the history was committed just before the write, the query does not wait at all.
+        // If the history was committed just before the write, they do not wait at all.
         write.IsCompleted.Should().BeFalse();
+        refusal?.Code.Should().Be(FailureCode.Timeout);
         (result as QueryResult.NotDone)?.Failure.Code.Should().Be(FailureCode.Timeout);
         await write;
     }

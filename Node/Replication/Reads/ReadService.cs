@@ -85,7 +85,15 @@ internal sealed class ReadService(
         }
 
         var index = applied.Index;
-        var (outcome, lease) = await ExecuteAsync(database, statement, limits, deadline, cancellationToken).ConfigureAwait(false);
+        var (outcome, lease) = await ReadAsync<ReadOutcome>(
+                database,
+                readers => readers.QueryAsync(statement, limits with { Time = deadline.Remaining }, cancellationToken),
+                refused => new ReadOutcome.Failed(refused),
+                goesOn: read => read is ReadOutcome.RowsBegun,
+                deadline,
+                cancellationToken
+            )
+            .ConfigureAwait(false);
         if (outcome is null || !health.Current.CanServe)
         {
             // The content was found to be bad in the meantime.
@@ -175,8 +183,9 @@ internal sealed class ReadService(
                         : reading.GoneUpTo is { } oldest ? new ChangesResult.Gone(oldest, ChangesGone(database, oldest, reading.IsOff))
                         : new ChangesResult.Read(reading.Pieces);
                 },
-                failure => new ChangesResult.NoDatabase(failure),
+                failure => failure.Code == FailureCode.Timeout ? new ChangesResult.NotDone(failure) : new ChangesResult.NoDatabase(failure),
                 goesOn: _ => false,
+                Deadline.After(options.RequestTimeout),
                 cancellationToken
             )
             .ConfigureAwait(false);
@@ -188,10 +197,11 @@ internal sealed class ReadService(
     public async Task<(StatementDescription? Description, Failure? Failure)> DescribeAsync(
         string database,
         string sql,
+        Deadline deadline,
         CancellationToken cancellationToken
     )
     {
-        var (snapshot, lease, failure) = await OpenSnapshotAsync(database, cancellationToken).ConfigureAwait(false);
+        var (snapshot, lease, failure) = await OpenSnapshotAsync(database, deadline, cancellationToken).ConfigureAwait(false);
         if (failure is not null)
         {
             return (null, failure);
@@ -206,6 +216,7 @@ internal sealed class ReadService(
 
     public async Task<(ReadSnapshot? Snapshot, DatabaseLease? Lease, Failure? Failure)> OpenSnapshotAsync(
         string database,
+        Deadline deadline,
         CancellationToken cancellationToken
     )
     {
@@ -218,10 +229,10 @@ internal sealed class ReadService(
             }
 
             await writes.Pacer.WaitForAnsweredAsync(cancellationToken).ConfigureAwait(false);
-            lease = await databases.LeaseAsync(database, cancellationToken).ConfigureAwait(false);
+            (lease, var refusal) = await LeaseAsync(database, deadline, cancellationToken).ConfigureAwait(false);
             if (lease is null)
             {
-                return (null, null, DatabaseSet.NoSuchDatabase(database));
+                return (null, null, refusal);
             }
 
             if (lease.Readers.BeginSnapshot(out var failure) is { } snapshot)
@@ -327,10 +338,9 @@ internal sealed class ReadService(
         }
     }
 
-    private async Task<(ReadOutcome? Outcome, DatabaseLease? Lease)> ExecuteAsync(
+    /// <summary>Keeps a database open for reading. Returns null and the reason if that is not possible.</summary>
+    private async Task<(DatabaseLease? Lease, Failure? Failure)> LeaseAsync(
         string database,
-        Statement statement,
-        ReadLimits limits,
         Deadline deadline,
         CancellationToken cancellationToken
     )
@@ -339,19 +349,13 @@ internal sealed class ReadService(
         using var timeout = database == DatabaseName.HistoryQuery.Value ? deadline.CancelAfter(cancellationToken) : null;
         try
         {
-            return await ReadAsync<ReadOutcome>(
-                    database,
-                    readers => readers.QueryAsync(statement, limits with { Time = deadline.Remaining }, cancellationToken),
-                    failure => new ReadOutcome.Failed(failure),
-                    goesOn: read => read is ReadOutcome.RowsBegun,
-                    timeout?.Token ?? cancellationToken
-                )
-                .ConfigureAwait(false);
+            var lease = await databases.LeaseAsync(database, timeout?.Token ?? cancellationToken).ConfigureAwait(false);
+            return (lease, lease is null ? DatabaseSet.NoSuchDatabase(database) : null);
         }
-        catch (OperationCanceledException) when (timeout is { IsCancellationRequested: true } && !cancellationToken.IsCancellationRequested)
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
             var detail = "The query exceeded its time limit while it waited for the newest rows of the history. Try again in a moment.";
-            return (new ReadOutcome.Failed(new(FailureCode.Timeout, detail)), null);
+            return (null, new(FailureCode.Timeout, detail));
         }
     }
 
@@ -412,8 +416,9 @@ internal sealed class ReadService(
     /// </summary>
     /// <param name="database">The database.</param>
     /// <param name="read">Reads.</param>
-    /// <param name="refuse">Creates the result for a missing database.</param>
+    /// <param name="refuse">Creates the result if the database cannot be read.</param>
     /// <param name="goesOn">Whether the result needs the database for longer.</param>
+    /// <param name="deadline">Limits the wait for the query history.</param>
     /// <param name="cancellationToken">Cancels the wait for the database.</param>
     /// <returns>The outcome is null if the file is damaged. The lease is set if the result still needs the database.</returns>
     private async Task<(T? Outcome, DatabaseLease? Lease)> ReadAsync<T>(
@@ -421,6 +426,7 @@ internal sealed class ReadService(
         Func<ReadPool, Task<T>> read,
         Func<Failure, T> refuse,
         Func<T, bool> goesOn,
+        Deadline deadline,
         CancellationToken cancellationToken
     )
         where T : class
@@ -431,10 +437,10 @@ internal sealed class ReadService(
             var isHandedOn = false;
             try
             {
-                lease = await databases.LeaseAsync(database, cancellationToken).ConfigureAwait(false);
+                (lease, var refusal) = await LeaseAsync(database, deadline, cancellationToken).ConfigureAwait(false);
                 if (lease is null)
                 {
-                    return (refuse(DatabaseSet.NoSuchDatabase(database)), null);
+                    return (refuse(refusal!), null);
                 }
 
                 var outcome = await read(lease.Readers).ConfigureAwait(false);

@@ -64,7 +64,7 @@ public sealed class ClientTransaction : IDisposable
         _options.Mode switch
         {
             TransactionMode.Immediate => (await AskAsync(null, Deadline.After(limit), cancellationToken).ConfigureAwait(false)).Failure,
-            TransactionMode.ReadOnly => await OpenSnapshotAsync(cancellationToken).ConfigureAwait(false),
+            TransactionMode.ReadOnly => await OpenSnapshotAsync(Deadline.After(limit), cancellationToken).ConfigureAwait(false),
             _ => null,
         };
 
@@ -97,7 +97,7 @@ public sealed class ClientTransaction : IDisposable
             return await AskAsync(statement, deadline, cancellationToken).ConfigureAwait(false);
         }
 
-        if (_reading is null && await OpenSnapshotAsync(cancellationToken).ConfigureAwait(false) is { } refusal)
+        if (_reading is null && await OpenSnapshotAsync(deadline, cancellationToken).ConfigureAwait(false) is { } refusal)
         {
             return new(null, refusal, IsOver: true);
         }
@@ -153,7 +153,9 @@ public sealed class ClientTransaction : IDisposable
             return (reading.Snapshot.Describe(statement.Sql, out var failure), failure);
         }
 
-        return await _owner.Reads.DescribeAsync(_options.Database, statement.Sql, cancellationToken).ConfigureAwait(false);
+        return await _owner
+            .Reads.DescribeAsync(_options.Database, statement.Sql, Deadline.After(limit), cancellationToken)
+            .ConfigureAwait(false);
     }
 
     /// <summary>Commits the transaction without an idempotency key.</summary>
@@ -236,11 +238,13 @@ public sealed class ClientTransaction : IDisposable
 
     private void Touch() => Idle = Deadline.After(_owner.Options.TransactionIdle);
 
-    private async Task<Failure?> OpenSnapshotAsync(CancellationToken cancellationToken)
+    private async Task<Failure?> OpenSnapshotAsync(Deadline deadline, CancellationToken cancellationToken)
     {
         Touch();
         End = Deadline.After(_owner.Options.TransactionTimeout);
-        var (snapshot, lease, refusal) = await _owner.Reads.OpenSnapshotAsync(_options.Database, cancellationToken).ConfigureAwait(false);
+        var (snapshot, lease, refusal) = await _owner
+            .Reads.OpenSnapshotAsync(_options.Database, deadline, cancellationToken)
+            .ConfigureAwait(false);
         if (refusal is not null)
         {
             return Lose(refusal);
