@@ -61,6 +61,15 @@ public sealed class ApplyPacerTests
     }
 
     [Fact]
+    public void An_entry_whose_clients_were_answered_is_not_delayed()
+    {
+        Apply(ApplyPacer.StreakMin);
+        _applied.Answer(_applied.Index.Next);
+
+        _pacer.DelayOf(_applied.Index.Next).Should().Be(TimeSpan.Zero);
+    }
+
+    [Fact]
     public async Task Reads_wait_for_delayed_entries()
     {
         Apply(ApplyPacer.StreakMin);

@@ -95,6 +95,28 @@ public sealed class FollowerApplyTests
         await cluster.CheckAsync();
     }
 
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    public async Task After_a_stop_the_files_contain_all_acknowledged_writes(int node)
+    {
+        await using var cluster = await TestCluster.StartAsync();
+        const int WriteCount = 20 * ApplyPacer.StreakMin;
+        for (var i = 0; i < WriteCount; i++)
+        {
+            (await cluster.InsertAsync(node, $"x{i}")).Should().BeOfType<WriteResult.Done>();
+        }
+
+        await cluster.StopAsync(node);
+
+        // Without other nodes, it cannot learn the commit index.
+        using (cluster.Network.Drop(letter => letter.To == node))
+        {
+            await cluster.StartAsync(node);
+            (await cluster.TokensAsync(node)).Should().HaveCount(WriteCount);
+        }
+    }
+
     private static DiskFault HoldDatabase(TestCluster cluster) =>
         DiskFault.Hold(Path.Combine(cluster.FolderOf(1).DatabasesPath, "main.db-wal"), FaultyCall.Write);
 

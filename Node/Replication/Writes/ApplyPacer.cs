@@ -32,7 +32,7 @@ internal sealed class ApplyPacer(AppliedIndexWaiter applied, Func<bool> hasOwnWr
         lock (_lock)
         {
             var remaining = Delay - time.GetElapsedTime(_appliedAt);
-            if (_streak < StreakMin || remaining <= TimeSpan.Zero || applied.IsAwaited(committed) || hasOwnWrites())
+            if (_streak < StreakMin || remaining <= TimeSpan.Zero || HasClients(committed))
             {
                 return TimeSpan.Zero;
             }
@@ -86,4 +86,7 @@ internal sealed class ApplyPacer(AppliedIndexWaiter applied, Func<bool> hasOwnWr
         await CatchUpAsync().ConfigureAwait(false);
         await applied.WaitForAsync(applied.Answered, cancellationToken).ConfigureAwait(false);
     }
+
+    /// <summary>Whether clients wait for the entries, or have just been answered.</summary>
+    private bool HasClients(LogIndex committed) => applied.IsAwaited(committed) || hasOwnWrites() || applied.Answered > applied.Index;
 }

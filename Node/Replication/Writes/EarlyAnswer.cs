@@ -15,6 +15,8 @@ internal sealed class EarlyAnswer(DatabaseSet databases, RaftStorage log, Applie
     // Held during the answers too: the write loop must not report later entries to PendingWrites before this one.
     private readonly Lock _lock = new();
     private (LogIndex Index, Term Term, Action Answer)? _prepared;
+    private LogIndex _answered;
+    private bool _isStopped;
 
     /// <summary>
     /// Stores the answers for the open entry, unless its commit to the databases could change the results. Called by the write loop.
@@ -28,7 +30,7 @@ internal sealed class EarlyAnswer(DatabaseSet databases, RaftStorage log, Applie
         var isFinal = !databases.MayRejectCommit && writes.All(w => w is { Operation: null, Interactive: null });
         lock (_lock)
         {
-            _prepared = isFinal ? (index, term, answer) : null;
+            _prepared = isFinal && !_isStopped ? (index, term, answer) : null;
         }
     }
 
@@ -38,6 +40,16 @@ internal sealed class EarlyAnswer(DatabaseSet databases, RaftStorage log, Applie
         lock (_lock)
         {
             _prepared = null;
+        }
+    }
+
+    /// <summary>Sends no more answers. Returns the last entry that was answered. Thread safe.</summary>
+    public LogIndex Stop()
+    {
+        lock (_lock)
+        {
+            (_isStopped, _prepared) = (true, null);
+            return _answered;
         }
     }
 
@@ -59,6 +71,7 @@ internal sealed class EarlyAnswer(DatabaseSet databases, RaftStorage log, Applie
                 return;
             }
 
+            _answered = index;
             waiter.Answer(index);
             answer();
         }

@@ -154,7 +154,7 @@ internal sealed class EntryApplier(
             }
 
             open.Add(Replay(entry, batch, previous: open.LastOrDefault()?.Batch));
-            var isAwaited = open[^1].Own.Count > 0 || applied.IsAwaited(entry.Index);
+            var isAwaited = open[^1].HasOwn || applied.IsAwaited(entry.Index);
             if (!mayShareCommits || isAwaited || !databases.MayShareCommit || Stopwatch.GetElapsedTime(open[0].Started) > _sharedTimeMax)
             {
                 Commit(open);
@@ -271,7 +271,7 @@ internal sealed class EntryApplier(
         }
 
         ReplayedEntry done = new(entry, batch, own, started);
-        if (own.Count > 0)
+        if (done.HasOwn)
         {
             early.Prepare(entry.Index, entry.Term, writes.Select(w => w.Command), () => Answer(done));
         }
@@ -341,5 +341,9 @@ internal sealed class EntryApplier(
     /// <param name="Batch">Its writes.</param>
     /// <param name="Own">The outcomes of writes that clients of this node still wait for.</param>
     /// <param name="Started">When its execution began, as a <see cref="Stopwatch"/> timestamp.</param>
-    private sealed record ReplayedEntry(Entry Entry, WriteBatch Batch, List<(WriteId Id, WriteOutcome Outcome)> Own, long Started);
+    private sealed record ReplayedEntry(Entry Entry, WriteBatch Batch, List<(WriteId Id, WriteOutcome Outcome)> Own, long Started)
+    {
+        /// <summary>Whether clients of this node waited for it. Another thread may be answering them.</summary>
+        public bool HasOwn { get; } = Own.Count > 0;
+    }
 }

@@ -17,7 +17,7 @@ namespace DistDb.Node.Replication.Writes;
 /// <summary>
 /// The only thread that writes the databases. On every node, it applies committed entries in order. The leader first executes clients'
 /// writes: many in one open SQLite transaction per database, each in its own savepoint. It proposes them as one log entry. When
-/// that entry is committed, it answers the clients and commits the SQLite transaction.
+/// that entry is committed, the clients are answered (<see cref="EarlyAnswer"/>), and it commits the SQLite transaction.
 /// <para>Only the log decides whether an open transaction is committed. If the entry at its index has the same term, it is the proposed
 /// entry. If it has another term, the transaction is rolled back and the entry is executed instead. The transaction is also rolled back
 /// when leadership is lost. If the next leader commits the entry after all, it is executed from the log like any other.</para>
@@ -60,7 +60,9 @@ internal sealed class WriteLoop : IDisposable
     private Entry? _received;
     private ReceivedSnapshot? _snapshot;
     private LogIndex? _overruleWanted;
-    private bool _stopping;
+
+    // Null until the node stops. Then the last entry that must still be applied, because clients may know it.
+    private LogIndex? _stopAfter;
 
     // Whether the loop sleeps at most until the end of a delay.
     private bool _isDelaying;
@@ -304,11 +306,13 @@ internal sealed class WriteLoop : IDisposable
         Wake();
     }
 
+    /// <summary>Ends <see cref="Run"/> as soon as the files contain all writes that this node has acknowledged.</summary>
     public void Stop()
     {
+        var answered = _early.Stop();
         lock (_lock)
         {
-            _stopping = true;
+            (_stopAfter, _committed) = (answered, LogIndex.Max(_committed, answered));
         }
 
         Wake();
@@ -536,14 +540,15 @@ internal sealed class WriteLoop : IDisposable
 
     private Work? FindWork(bool isDelayed)
     {
-        if (_databases.HistoryDueAtMs is { } dueAtMs && (_stopping || Environment.TickCount64 >= dueAtMs))
+        if (_databases.HistoryDueAtMs is { } dueAtMs && (_stopAfter is not null || Environment.TickCount64 >= dueAtMs))
         {
             return Work.FlushHistory;
         }
 
-        if (_stopping)
+        if (_stopAfter is { } last)
         {
-            return Work.Stop;
+            var mayApply = _replacer is { Repair: null, Reason: null } && ReplayResults.Divergence is null;
+            return mayApply && Applied.Index < last ? Work.Apply : Work.Stop;
         }
 
         if (_replacer.Repair is not null)

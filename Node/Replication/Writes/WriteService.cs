@@ -27,7 +27,7 @@ internal sealed class WriteService(
     private const long ResultBytesFree = 16 << 10;
 
     /// <summary>
-    /// Replicates a write. When the result is <see cref="WriteResult.Done"/>, a majority has it on disk and this node has applied it. If
+    /// Replicates a write. When the result is <see cref="WriteResult.Done"/>, a majority has it on disk and reads on this node see it. If
     /// other nodes fail in the meantime, this method waits for a new leader; the write is still executed only once.
     /// </summary>
     /// <param name="write">The write; its <see cref="WriteCommand.Id"/> is assigned here.</param>
