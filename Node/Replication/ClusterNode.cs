@@ -65,20 +65,7 @@ public sealed class ClusterNode : BackgroundService
         _reads = new(options, databases, raft, writes, applied, health, replica.Damage, availability, replica.Staleness, _meter);
         _writer = new(Id, options, resultBytesMax, replica.Pending, raft, writes, _reads, applied, availability, _meter);
         _tokens = new(options, cluster, writes, _writer, _reads, raft, health, availability, logger);
-        _transactions = new(
-            options,
-            databases,
-            replica.LeaderCalls,
-            _reads,
-            _writer,
-            writes,
-            raft,
-            applied,
-            replica.Directory,
-            transport,
-            _tokens,
-            availability
-        );
+        _transactions = new(options, databases, replica.LeaderCalls, _reads, _writer, applied, _tokens, availability);
         _recorder = options.RecordsReads ? new(_writer, options.TimeProvider, logger) : null;
         _verification = new(_writer, replica.Verifier, health, availability);
         _readiness = new(databases, raft, writes, applied, health, replica.Repair, replica.Receiver, _tokens, availability, logger);

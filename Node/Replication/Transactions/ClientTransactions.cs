@@ -3,11 +3,8 @@ using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication.Consensus;
-using DistDb.Node.Replication.Members;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
-using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Transactions;
 
@@ -18,11 +15,7 @@ internal sealed class ClientTransactions(
     TransactionClient leaderCalls,
     ReadService reads,
     WriteService writer,
-    WriteLoop writes,
-    RaftLoop raft,
     AppliedIndexWaiter applied,
-    MemberDirectory directory,
-    IPeerTransport transport,
     TokenDirectory tokens,
     NodeAvailability availability
 )
@@ -86,23 +79,9 @@ internal sealed class ClientTransactions(
                 $"The transaction was not begun: {availability.DescribeQuorum()} Begin it again when more nodes are up; reads still work."
             );
 
-    /// <summary>
-    /// The state of a client's node. A process that dies closes its connections, so without a connection half the time is enough.
-    /// </summary>
-    private OriginState StateOfOrigin(NodeId node)
-    {
-        var silenceMax = transport.StateOf(node).IsConnected ? options.OriginSilenceMax : options.OriginSilenceMax / 2;
-        return new(transport.IdentityOf(node)?.Incarnation ?? 0, raft.SilenceOf(node) >= silenceMax);
-    }
-
     /// <summary>Ends transactions that are past their deadline or whose token was revoked. Called every few dozen milliseconds.</summary>
     public void Sweep()
     {
-        if (raft.Leadership.IsLeader)
-        {
-            writes.SetOrigins(directory.Peers.ToDictionary(p => p, StateOfOrigin));
-        }
-
         // While this node does not know the tokens, the leader checks the writes of its clients.
         foreach (var (transaction, _) in _transactions)
         {

@@ -69,7 +69,6 @@ internal sealed class WriteLoop : IDisposable
 
     private LogIndex _checkpointTried;
     private long _compactAtMs = Environment.TickCount64 + CompactionLookMs;
-    private IReadOnlyDictionary<NodeId, OriginState> _origins = new Dictionary<NodeId, OriginState>();
 
     public WriteLoop(
         DatabaseSet databases,
@@ -102,7 +101,7 @@ internal sealed class WriteLoop : IDisposable
         _transactions = new(databases, _queue, options, _responder.Reply)
         {
             Tokens = () => Applied.Tokens,
-            OriginOf = node => Volatile.Read(ref _origins).GetValueOrDefault(node),
+            OriginOf = node => node == folder.Node ? default : OriginState.Of(node, transport, raft, options),
             NextTimeMs = () => clock.Next(databases.AppliedTimeMs),
             KeepsDamaged = damage.KeepsDamaged,
         };
@@ -240,9 +239,6 @@ internal sealed class WriteLoop : IDisposable
 
         Wake();
     }
-
-    /// <summary>At the leader, sets the state of the nodes whose clients have interactive transactions. Thread safe.</summary>
-    public void SetOrigins(IReadOnlyDictionary<NodeId, OriginState> origins) => Volatile.Write(ref _origins, origins);
 
     public void LeadershipChanged(Leadership leadership)
     {
