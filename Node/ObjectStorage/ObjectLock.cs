@@ -66,6 +66,9 @@ internal sealed class ObjectLock(ObjectStore store, string name, string holder)
     {
         private readonly ObjectLock _lock;
         private readonly CancellationTokenSource _end = new();
+
+        // Cancels requests. A running renewal must complete if it can, because the release needs its ETag.
+        private readonly CancellationTokenSource _deadline = new();
         private readonly Task _renewing;
         private string? _eTag;
 
@@ -77,6 +80,8 @@ internal sealed class ObjectLock(ObjectStore store, string name, string holder)
 
         public async ValueTask DisposeAsync()
         {
+            using var deadline = _deadline;
+            deadline.CancelAfter(_releaseTimeout);
             await _end.CancelAsync().ConfigureAwait(false);
             await _renewing.ConfigureAwait(false);
             _end.Dispose();
@@ -85,7 +90,6 @@ internal sealed class ObjectLock(ObjectStore store, string name, string holder)
                 return;
             }
 
-            using var deadline = new CancellationTokenSource(_releaseTimeout);
             try
             {
                 await _lock._store.TryWriteAsync(_lock._name, Content(Free), _eTag, deadline.Token).ConfigureAwait(false);
@@ -106,7 +110,7 @@ internal sealed class ObjectLock(ObjectStore store, string name, string holder)
                     try
                     {
                         _eTag = await _lock
-                            ._store.TryWriteAsync(_lock._name, Content(_lock._holder), _eTag, _end.Token)
+                            ._store.TryWriteAsync(_lock._name, Content(_lock._holder), _eTag, _deadline.Token)
                             .ConfigureAwait(false);
                     }
                     catch (ObjectStoreException)

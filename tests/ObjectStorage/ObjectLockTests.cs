@@ -64,6 +64,22 @@ public sealed class ObjectLockTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Lock_is_released_during_a_renewal()
+    {
+        var held = await EnterAsync(new(_store, "lock", "node-1"));
+        var gate = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        _server.ResponseGate = gate.Task;
+        await RenewAsync();
+
+        var releasing = held!.DisposeAsync();
+        gate.SetResult();
+        await releasing;
+
+        await using var taken = await EnterAsync(new(_store, "lock", "node-2"));
+        taken.Should().NotBeNull();
+    }
+
+    [Fact]
     public async Task Lock_of_a_dead_node_is_taken_over()
     {
         await _store.WriteAsync("lock", "node-1 0123"u8.ToArray(), CancellationToken.None);

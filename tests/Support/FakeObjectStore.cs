@@ -33,6 +33,9 @@ internal sealed class FakeObjectStore : IAsyncDisposable
     /// <summary>Chooses a fault for a request, given as method, path and query.</summary>
     public Func<string, ObjectStoreFault> Fault { get; set; } = _ => ObjectStoreFault.None;
 
+    /// <summary>Requests are executed, but get their response only when this has completed.</summary>
+    public Task ResponseGate { get; set; } = Task.CompletedTask;
+
     /// <summary>The number of unfinished uploads.</summary>
     public int UploadCount
     {
@@ -123,6 +126,7 @@ internal sealed class FakeObjectStore : IAsyncDisposable
         }
 
         var (status, answer) = fault == ObjectStoreFault.Unavailable ? (503, Error("SlowDown")) : Execute(context, content);
+        await ResponseGate;
         if (fault == ObjectStoreFault.LostResponse)
         {
             context.Abort();
