@@ -544,7 +544,9 @@ internal sealed class WriteLoop : IDisposable
         if (_stopAfter is { } last)
         {
             var mayApply = _replacer is { Repair: null, Reason: null } && ReplayResults.Divergence is null;
-            return mayApply && Applied.Index < last ? Work.Apply : Work.Stop;
+
+            // After an interrupted installation of a snapshot, the files are ahead of the applied state.
+            return mayApply && _databases.AppliedIndex < last.Value ? Work.Apply : Work.Stop;
         }
 
         if (_replacer.Repair is not null)
