@@ -228,7 +228,15 @@ internal sealed class ReadService(
                 return (null, null, availability.Unavailable());
             }
 
-            await writes.Pacer.WaitForAnsweredAsync(cancellationToken).ConfigureAwait(false);
+            await writes.Pacer.CatchUpAsync().ConfigureAwait(false);
+            if (
+                await WaitForFreshnessAsync(isStrong: false, applied.Answered, deadline, cancellationToken).ConfigureAwait(false) is
+                { } behind
+            )
+            {
+                return (null, null, behind);
+            }
+
             (lease, var refusal) = await LeaseAsync(database, deadline, cancellationToken).ConfigureAwait(false);
             if (lease is null)
             {
