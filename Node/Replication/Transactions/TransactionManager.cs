@@ -34,7 +34,7 @@ internal sealed class TransactionManager(
     /// <summary>Transactions that their clients ended, so that a late or repeated begin does not start them again.</summary>
     private readonly RecentEnds _endedByClient = new(options.TransactionsMax);
     private readonly Dictionary<Guid, LeaderTransaction> _all = [];
-    private readonly ConcurrentQueue<(NodeId From, TransactionRequest Request)> _inbox = new();
+    private readonly ConcurrentQueue<(NodeId From, ulong Incarnation, TransactionRequest Request)> _inbox = new();
     private readonly List<LeaderTransaction> _ready = [];
     private Term _term;
 
@@ -60,7 +60,7 @@ internal sealed class TransactionManager(
     public bool IsIdle => _inbox.IsEmpty && !HasTransactions;
 
     /// <summary>Queues a request. This node must be the leader.</summary>
-    public void Receive(NodeId from, TransactionRequest request) => _inbox.Enqueue((from, request));
+    public void Receive(NodeId from, TransactionRequest request) => _inbox.Enqueue((from, OriginOf(from).Incarnation, request));
 
     /// <summary>Discards the requests of a term that has ended.</summary>
     public void Clear() => _inbox.Clear();
@@ -74,7 +74,7 @@ internal sealed class TransactionManager(
         {
             if (next.Request.Term == term)
             {
-                Take(next.From, next.Request);
+                Take(next.From, next.Incarnation, next.Request);
             }
         }
 
@@ -201,7 +201,7 @@ internal sealed class TransactionManager(
         _ready.Clear();
     }
 
-    private void Take(NodeId from, TransactionRequest request)
+    private void Take(NodeId from, ulong incarnation, TransactionRequest request)
     {
         if ((_ended.Find(request.Transaction) ?? _endedByClient.Find(request.Transaction)) is { } reason)
         {
@@ -229,7 +229,7 @@ internal sealed class TransactionManager(
                 return;
             }
 
-            transaction = new(request.Transaction, from, start) { Incarnation = OriginOf(from).Incarnation };
+            transaction = new(request.Transaction, from, start) { Incarnation = incarnation };
             _all.Add(transaction.Id, transaction);
             queue.AddTurn(transaction, _term);
         }
