@@ -27,7 +27,11 @@ public sealed class BackupTests : IDisposable
                 cluster,
                 """{"command":"exec","database":"books","query":"INSERT INTO t VALUES (1), (x'00'), (NULL)"}"""
             );
-            rows = (await cluster[1].QueryAsync("SELECT count(*) FROM rows_drill")).Scalar.GetInt64();
+
+            // A backup contains what its node has applied. A strong read waits until that includes the writes above.
+            var count = await cluster[1]
+                .PostAsync("""{"query":"SELECT count(*) FROM rows_drill","command":"query","consistency":"strong"}""");
+            rows = count.Scalar.GetInt64();
 
             (await RunAsync(BackupTool.Create(), cluster[1], "--to", archive)).Should().Be((ExitCode.Success, ""));
         }
