@@ -296,7 +296,13 @@ if [[ $tls == no && $base_port != 8080 ]]; then
   addresses=$(plain_addresses | sed 's/[0-9]*=//g')
   printf 'To use the tools (distdb shell, status, ...):\n  export DISTDB_URL=%s\n' "$addresses"
 fi
-echo "Web console: $scheme://localhost:$base_port"
+# Builds keep the console in this folder.
+if [[ -e $root/obj/console/built ]]; then
+  echo "Web console: $scheme://localhost:$base_port"
+else
+  echo "There is no web console, because building it requires Node.js 20.19 or newer, with npm."
+  echo "To get it, install Node.js (https://nodejs.org/en/download), and run this script again."
+fi
 cat <<EOF
 Try it:
   curl $url/query$authorization -d '{"command":"query","query":"SELECT sqlite_version()"}'

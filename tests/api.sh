@@ -1,13 +1,12 @@
 #!/usr/bin/env bash
 # Checks the HTTP API with public tools: a linter for the OpenAPI document, and with a cluster of three nodes, a generated client, the
-# Postman collection, and Prometheus's check of the metrics. Requires npm with Node.js 20 or newer, and promtool (on Debian the package
+# Postman collection, and Prometheus's check of the metrics. Requires npm with Node.js 20.19 or newer, and promtool (on Debian the package
 # prometheus).
 set -euo pipefail
 . "$(dirname "$0")/free-port.sh"
 . "$(dirname "$0")/need.sh"
 cd "$(dirname "$0")/api-tools"
 
-command -v npm >/dev/null || { echo "tests/api.sh requires npm with Node.js 20 or newer." >&2; exit 1; }
 need promtool=prometheus
 need_npm_packages .
 export PATH=$PWD/node_modules/.bin:$PATH REDOCLY_TELEMETRY=off REDOCLY_SUPPRESS_UPDATE_NOTICE=true

@@ -5,11 +5,10 @@ set -euo pipefail
 . "$(dirname "$0")/need.sh"
 cd "$(dirname "$0")/console"
 
-command -v npm >/dev/null || { echo "tests/console.sh requires npm with Node.js 20.19 or newer." >&2; exit 1; }
+need_npm_packages .
 [ -n "${NATIVE_DISTDB:-}" ] || dotnet build ../../DistDb.csproj -c Release --nologo -v quiet
 need_chromium
 
 npm run check --silent --prefix ../../Node/Console
-need_npm_packages .
 npx tsc
 npx playwright test "$@"

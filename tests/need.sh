@@ -1,31 +1,52 @@
-# Sourced by other scripts: checks for required programs and packages.
+# Sourced by other scripts: finds required programs, and installs their Debian packages.
 
-# If programs are missing, fails and prints the command that installs them. With INSTALL_PACKAGES, as in CI, installs them.
-need() { # program=debian-package...
-  local pair missing=()
-  for pair in "$@"; do
-    PATH=$PATH:/usr/sbin:/sbin command -v "${pair%%=*}" >/dev/null || missing+=("${pair#*=}")
+has() { # program...
+  local program
+  for program in "$@"; do
+    PATH=$PATH:/usr/sbin:/sbin command -v "$program" >/dev/null || return
   done
-  ((${#missing[@]} > 0)) || return 0
-  if [[ -n ${INSTALL_PACKAGES:-} ]]; then
-    echo "Installing ${missing[*]} ..."
-    apt-get update -qq
-    DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
-  else
-    echo "$0 requires more packages. Run: apt-get install --no-install-recommends ${missing[*]}" >&2
-    exit 1
-  fi
 }
 
-# Sets CHROMIUM to the browser for tests. Prefers the headless shell, which needs much less processor time than the whole browser.
+has_npm() {
+  has node npm && node -e 'const [a, b] = process.versions.node.split("."); process.exit(a > 20 || (a == 20 && b >= 19) ? 0 : 1)'
+}
+
+# Installs the packages of missing programs, as root or with sudo if that needs no password. Otherwise prints the command, and fails.
+need() { # program=debian-package...
+  local pair missing=() as_root=()
+  for pair in "$@"; do
+    has "${pair%%=*}" || missing+=("${pair#*=}")
+  done
+  ((${#missing[@]} > 0)) || return 0
+  ((EUID == 0)) || as_root=(sudo -n)
+  if has apt-get && "${as_root[@]}" true 2>/dev/null; then
+    echo "Installing the Debian packages ${missing[*]} ..."
+    # An unrelated package source may be unreachable, so only the installation decides.
+    "${as_root[@]}" apt-get update -qq || true
+    if "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null; then
+      # The tests need only this package's promtool, but it also starts a server.
+      [[ " ${missing[*]} " != *" prometheus "* || ! -d /run/systemd/system ]] || "${as_root[@]}" systemctl disable --now prometheus
+      return 0
+    fi
+  fi
+  echo "Some tests require more packages. To install them, run as root: apt-get install --no-install-recommends ${missing[*]}" >&2
+  return 1
+}
+
+# The browser for tests. Prefers the headless shell, which needs much less processor time than the whole browser.
+find_chromium() {
+  echo "${CHROMIUM:-$(command -v chromium-headless-shell || command -v chromium || echo chromium-headless-shell)}"
+}
+
+# Sets CHROMIUM to the browser's path.
 need_chromium() {
-  CHROMIUM=${CHROMIUM:-$(command -v chromium-headless-shell || command -v chromium || echo chromium-headless-shell)}
-  need "$CHROMIUM=chromium-headless-shell"
-  CHROMIUM=$(command -v "$CHROMIUM")
+  need "$(find_chromium)=chromium-headless-shell"
+  CHROMIUM=$(command -v "$(find_chromium)")
   export CHROMIUM
 }
 
 # Installs the npm packages of a folder, unless they are up to date. npm writes its own lock file last.
 need_npm_packages() { # folder
+  has_npm || { echo "$0 requires npm with Node.js 20.19 or newer." >&2; return 1; }
   [[ $1/node_modules/.package-lock.json -nt $1/package-lock.json ]] || (cd "$1" && npm ci --silent --no-fund --no-audit --ignore-scripts)
 }

@@ -1,12 +1,10 @@
 #!/usr/bin/env bash
 # Tests backups and the log archive with real object stores and a cluster of two nodes: s3rver, which has neither conditional writes nor
-# checksums, and moto, if it is installed (pip install 'moto[server]'). Requires npm with Node.js 20 or newer.
+# checksums, and moto, if it is installed (pip install 'moto[server]'). Requires npm with Node.js 20.19 or newer.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . tests/free-port.sh
 . tests/need.sh
-
-command -v npm >/dev/null || { echo "tests/objects.sh requires npm with Node.js 20 or newer." >&2; exit 1; }
 
 fail() {
   echo "tests/objects.sh: $1" >&2
@@ -91,6 +89,4 @@ export DISTDB_BACKUP_TO=s3://distdb/backups DISTDB_ARCHIVE=s3://distdb/log DISTD
 test_store s3rver tests/object-stores/node_modules/.bin/s3rver -d "$folder/s3rver" -a 127.0.0.1 -p "$port" --configure-bucket distdb
 if command -v moto_server >/dev/null; then
   test_store moto moto_server -H 127.0.0.1 -p "$port"
-else
-  echo "Skipped moto, which is not installed."
 fi

@@ -1,13 +1,19 @@
 #!/usr/bin/env bash
-# Builds the project, runs all tests, and checks the formatting. Requires the .NET SDK 10, and reports other missing programs.
+# Builds the project, runs all tests, and checks the formatting. Requires the .NET SDK 10. Installs missing Debian packages
+# if it may; otherwise it skips their tests, and lists these at the end. With FAIL_IF_SKIPPED=yes, it then fails.
 # Usage: tests/run.sh [--quick | arguments of dotnet test]
 #   --quick  only unit tests and a few tests with a cluster; does not build the web console and the benchmarks
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . tests/need.sh
 
-has_npm() {
-  command -v npm >/dev/null && node -e 'process.exit(parseInt(process.versions.node) >= 20 ? 0 : 1)'
+# Returns whether the programs exist. Otherwise records that something is skipped.
+can_run() { # what program...
+  local program
+  for program in "${@:2}"; do
+    if [[ $program == Node.js ]]; then has_npm; else has "$program"; fi ||
+      { echo "$1: requires $program" >>"$logs/skipped"; return 1; }
+  done
 }
 
 # Runs two commands at once, and fails if one of them fails. The output of the second one is printed at the end.
@@ -36,6 +42,7 @@ build_solution() {
 }
 
 build_native() {
+  has clang || can_run "the native build" gcc || return 0
   packaging/native.sh --find || packaging/native.sh
 }
 
@@ -56,36 +63,37 @@ prepare_scripts() {
   done
 }
 
-run_script() { # name arguments...
-  "tests/$1.sh" "${@:2}" || { echo "tests/$1.sh failed." >&2; return 1; }
+run_script() { # name required-programs arguments...
+  # shellcheck disable=SC2086
+  can_run "tests/$1.sh" $2 || return 0
+  "tests/$1.sh" "${@:3}" || { echo "tests/$1.sh failed." >&2; return 1; }
 }
 
 test_console() {
-  ! has_npm || run_script console
+  run_script console "Node.js $(find_chromium)"
 }
 
 test_clients() {
-  local script result=0
-  run_script efcore --quick || result=1
-  run_script aspire || result=1
-  if has_npm; then
-    for script in api clients objects todo; do
-      run_script "$script" || result=1
-    done
-  else
-    echo "Skipped tests/api.sh, clients.sh, objects.sh, console.sh and todo.sh, which require npm with Node.js 20 or newer."
-  fi
+  local result=0
+  run_script efcore "" --quick || result=1
+  run_script aspire "" || result=1
+  run_script api "Node.js curl promtool" || result=1
+  run_script clients Node.js || result=1
+  run_script objects "Node.js curl" || result=1
+  run_script todo "Node.js $(find_chromium)" || result=1
   return "$result"
 }
 
-if (($# == 0)); then
-  need sqlite3=sqlite3 dnsmasq=dnsmasq-base
-  command -v clang >/dev/null || need gcc=build-essential
-  # Report the programs for the npm checks now, not after the build.
-  ! has_npm || { need promtool=prometheus; need_chromium; }
-else
-  need sqlite3=sqlite3
+has dotnet || { echo "The tests require the .NET SDK 10; see https://dotnet.microsoft.com/download" >&2; exit 1; }
+programs=(sqlite3=sqlite3)
+if [[ ${1:-} != --quick ]]; then
+  programs+=(curl=curl jq=jq openssl=openssl dnsmasq=dnsmasq-base)
+  has clang || programs+=(gcc=build-essential)
 fi
+if (($# == 0)) && has_npm; then
+  programs+=(promtool=prometheus "$(find_chromium)=chromium-headless-shell")
+fi
+need "${programs[@]}" || echo "Continuing without these tests."
 
 # These processes are too short for recompiling frequently used code.
 export DOTNET_TieredPGO=0 DOTNET_TC_CallCountThreshold=300
@@ -135,6 +143,16 @@ dotnet csharpier check . || {
 # Print the failures again at the end.
 sed -nE '/^  Failed /,/^(  (Passed|Skipped) |\[xUnit|Test Run )/{/^(  (Passed|Skipped) |\[xUnit|Test Run )/d;p}' "$log" |
   cut -c 1-400 | head -n 300
+
+# The test runner prints the reason in the line after a skipped test.
+sed -nE '/^\[xUnit.* \[SKIP\]$/{n;s/^\[[^]]*\] *//p}' "$log" | sort | uniq -c |
+  sed -E 's/^ *([0-9]+) (.)/\1 C# tests: \l\2/' >>"$logs/skipped"
+if [[ -s $logs/skipped ]]; then
+  echo "Skipped:"
+  sed 's/^/  /' "$logs/skipped"
+  has_npm || echo "Node.js must be version 20.19 or newer, with npm: https://nodejs.org/en/download"
+  [[ -z ${FAIL_IF_SKIPPED:-} ]] || { echo "With FAIL_IF_SKIPPED, this is a failure." >&2; status=1; }
+fi
 
 # Print a summary whose format does not depend on the version of the test runner.
 count() { sed -nE "s/^ *$1: *([0-9]+).*/\1/p" "$log" | tail -n 1; }

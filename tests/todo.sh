@@ -6,7 +6,6 @@ set -euo pipefail
 # The test uses the npm packages of the console's tests.
 cd "$(dirname "$0")/console"
 
-command -v npm >/dev/null || { echo "tests/todo.sh requires npm with Node.js 20.19 or newer." >&2; exit 1; }
 need_chromium
 dotnet build ../../samples/todo -c Release --nologo -v quiet
 need_npm_packages .

@@ -2,6 +2,7 @@ using System.IO.Compression;
 using System.Text.Json;
 using System.Text.RegularExpressions;
 using DistDb.Node.Api.WebConsole;
+using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Api;
 
@@ -31,8 +32,7 @@ public sealed partial class WebConsoleTests(ApiCluster api) : IClassFixture<ApiC
     {
         if (ConsoleFiles.Index is null)
         {
-            // The project was built without npm.
-            return;
+            throw new MissingPrerequisiteException("Node.js");
         }
 
         var nonces = new HashSet<string>();
@@ -57,7 +57,7 @@ public sealed partial class WebConsoleTests(ApiCluster api) : IClassFixture<ApiC
     {
         if (ConsoleFiles.Index is not { } index)
         {
-            return;
+            throw new MissingPrerequisiteException("Node.js");
         }
 
         var script = Script().Match(index).Value;

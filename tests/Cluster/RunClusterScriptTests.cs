@@ -118,6 +118,7 @@ public sealed partial class RunClusterScriptTests : IDisposable
     public async Task Script_creates_TLS_certificates_and_can_switch_back_to_HTTP()
     {
         var port = FreePorts.Find(2);
+        Prerequisites.Program("openssl");
         var (script, output) = Start("1", "--tls", "--base-port", $"{port}");
         await output.WaitForAsync("Ctrl-C stops all nodes.", _timeout.Token);
         var certificates = Path.Combine(_folder, "data", "tls");

@@ -1,6 +1,7 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
+using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Database;
 
@@ -158,7 +159,7 @@ public sealed class ComputedContentTests : IDisposable
 
     private Failure? Import(params string[] statements)
     {
-        using (var connection = Connection.OpenWriter(File, SqliteLibrary.Installed!))
+        using (var connection = Connection.OpenWriter(File, Prerequisites.InstalledSqlite))
         {
             Array.ForEach(statements, connection.RunInternal);
         }

@@ -1,5 +1,6 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
+using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Database;
 
@@ -104,10 +105,10 @@ public sealed partial class DatabaseSetTests
     {
         _set.Dispose();
         Directory.Delete(_folder.FullName, recursive: true);
-        _set = new(_folder.FullName, new() { Library = SqliteLibrary.Installed! });
+        _set = new(_folder.FullName, new() { Library = Prerequisites.InstalledSqlite });
         _set.Open(0);
         _set.Begin(NextStamp());
-        _set.SetClusterId(Guid.NewGuid(), SqliteLibrary.Installed!.Fingerprint);
+        _set.SetClusterId(Guid.NewGuid(), Prerequisites.InstalledSqlite.Fingerprint);
         _set.Commit();
     }
 }

@@ -3,6 +3,7 @@ using DistDb.Node.Raft;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
+using DistDb.Tests.Support;
 using static DistDb.Tests.Replication.TestCluster;
 
 namespace DistDb.Tests.Replication;
@@ -10,14 +11,14 @@ namespace DistDb.Tests.Replication;
 /// <summary>A cluster with the operating system's SQLite switches to the bundled library as soon as all nodes have it.</summary>
 public sealed class SqliteUpgradeTests
 {
-    private static readonly ReplicationOptions _old = Options with { SqliteLibraries = [SqliteLibrary.Installed!] };
+    private static readonly ReplicationOptions _old = Options with { SqliteLibraries = [Prerequisites.InstalledSqlite] };
 
     [Fact]
     public async Task Rolling_SQLite_upgrades_do_not_interrupt_writes()
     {
         var upgraded = new bool[3];
         await using var cluster = await StartAsync(node => upgraded[node] ? Options : _old);
-        cluster[0].SqliteVersion.Should().Be(SqliteLibrary.Installed!.Version);
+        cluster[0].SqliteVersion.Should().Be(Prerequisites.InstalledSqlite.Version);
         foreach (
             var sql in (string[])
                 [
@@ -45,7 +46,7 @@ public sealed class SqliteUpgradeTests
             await cluster.SettleAsync();
             if (upgraded.Contains(false))
             {
-                cluster[node].SqliteVersion.Should().Be(SqliteLibrary.Installed.Version, "not all nodes have the newer one");
+                cluster[node].SqliteVersion.Should().Be(Prerequisites.InstalledSqlite.Version, "not all nodes have the newer one");
             }
 
             (await cluster.InsertAsync(node, $"after {node} came back")).Should().BeOfType<WriteResult.Done>();
@@ -92,7 +93,7 @@ public sealed class SqliteUpgradeTests
             "it says why"
         );
         cluster.Messages.Should().ContainMatch("*(rowid = 1; rowid = 2)*p_rounded*(rowid = 1): CHECK constraint failed*");
-        cluster[0].SqliteVersion.Should().Be(SqliteLibrary.Installed!.Version);
+        cluster[0].SqliteVersion.Should().Be(Prerequisites.InstalledSqlite.Version);
         await DoAsync(cluster, "DELETE FROM p WHERE v = 1.0");
     }
 

@@ -1,11 +1,11 @@
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Transport;
+using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Replication;
 
@@ -524,7 +524,7 @@ public sealed class VerificationTests
     public async Task Commits_rejected_by_SQLite_on_all_nodes_undo_only_writes_to_that_database(int size)
     {
         await using var cluster = await TestCluster.StartAsync(
-            _ => _verified with { Raft = new(), SqliteLibraries = [SqliteLibrary.Installed!] },
+            _ => _verified with { Raft = new(), SqliteLibraries = [Prerequisites.InstalledSqlite] },
             size
         );
         await DoAsync("CREATE VIRTUAL TABLE f USING fts4(x)");

@@ -16,6 +16,11 @@ internal static class BashCommand
         params IEnumerable<(string Name, string Value)> environment
     )
     {
+        foreach (var program in ((string[])["curl", "jq", "openssl", "sqlite3"]).Intersect(command.Split([' ', '\n', '('])))
+        {
+            Prerequisites.Program(program);
+        }
+
         var start = new ProcessStartInfo("/bin/bash", ["-c", command + "\n"])
         {
             WorkingDirectory = folder,

@@ -3,6 +3,7 @@ namespace DistDb.Tests.Support;
 /// <summary>dnsmasq on a free loopback port. It knows only names in <c>.test</c>, and asks no other server.</summary>
 internal sealed class DnsServer : IDisposable
 {
+    private readonly string _program = Prerequisites.Program("dnsmasq");
     private readonly int _port = FreePorts.Find(1);
     private DistDbProcess? _process;
 
@@ -17,7 +18,7 @@ internal sealed class DnsServer : IDisposable
         _process = DistDbProcess.StartProgram(
             Path.GetTempPath(),
             new Dictionary<string, string>(),
-            "/usr/sbin/dnsmasq",
+            _program,
             [
                 .. "--no-daemon --conf-file=/dev/null --no-resolv --no-hosts --local=/test/ --bind-interfaces".Split(' '),
                 "--listen-address=127.0.0.1",

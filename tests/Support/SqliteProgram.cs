@@ -9,7 +9,7 @@ internal static class SqliteProgram
     /// <returns>The output.</returns>
     public static async Task<string> RunAsync(string databasePath, string script)
     {
-        var start = new ProcessStartInfo("sqlite3", ["-bail", databasePath])
+        var start = new ProcessStartInfo(Prerequisites.Program("sqlite3"), ["-bail", databasePath])
         {
             RedirectStandardInput = true,
             RedirectStandardOutput = true,
