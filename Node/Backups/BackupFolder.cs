@@ -57,8 +57,7 @@ internal sealed class BackupFolder(string path) : IBackupTarget
             await using (file.ConfigureAwait(false))
             {
                 await archive.WriteToAsync(file, cancellationToken).ConfigureAwait(false);
-                await file.FlushAsync(cancellationToken).ConfigureAwait(false);
-                RandomAccess.FlushToDisk(file.SafeFileHandle);
+                FileSync.Sync(file);
                 bytes = file.Length;
             }
 

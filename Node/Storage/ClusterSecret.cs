@@ -1,6 +1,7 @@
 using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using System.Text;
+using DistDb.Node.Database.Files;
 
 namespace DistDb.Node.Storage;
 
@@ -42,9 +43,10 @@ public static partial class ClusterSecret
         {
             Directory.CreateDirectory(dataFolder);
             var draft = Path.Combine(dataFolder, $".cluster.secret.{Guid.NewGuid():n}");
-            WritePrivate(draft, Convert.ToHexStringLower(RandomNumberGenerator.GetBytes(32)) + "\n");
             try
             {
+                WritePrivate(draft, Convert.ToHexStringLower(RandomNumberGenerator.GetBytes(32)) + "\n");
+
                 // This fails if another node was faster; its secret is then used. File.Move could replace that secret, even without
                 // "overwrite", so it is only for file systems without hard links.
                 if (CreateHardLink(draft, path) != 0 && !File.Exists(path))
@@ -56,6 +58,8 @@ public static partial class ClusterSecret
             {
                 File.Delete(draft);
             }
+
+            FolderSync.Flush(dataFolder);
         }
 
         return ReadFile(path);
@@ -71,7 +75,7 @@ public static partial class ClusterSecret
 
         using var file = new FileStream(path, options);
         file.Write(Encoding.ASCII.GetBytes(content));
-        file.Flush(flushToDisk: true);
+        FileSync.Sync(file);
     }
 
     [LibraryImport("libc", EntryPoint = "link", StringMarshalling = StringMarshalling.Utf8)]

@@ -1,5 +1,4 @@
-using System.Runtime.InteropServices;
-using DistDb.Node.Database.Native;
+using DistDb.Node.Database.Files;
 using Microsoft.Win32.SafeHandles;
 
 namespace DistDb.Node.Storage;
@@ -14,6 +13,8 @@ internal class DiskFile(string path) : IDisposable
         FileAccess.ReadWrite,
         FileShare.ReadWrite | FileShare.Delete
     );
+
+    private readonly string _path = path;
 
     /// <summary>The size in bytes.</summary>
     public long Length => RandomAccess.GetLength(_handle);
@@ -45,18 +46,7 @@ internal class DiskFile(string path) : IDisposable
     }
 
     /// <summary>Waits until all writes are on disk.</summary>
-    public virtual void Sync()
-    {
-        // FlushToDisk is fsync, which also waits for the modification time to be written.
-        if (!OperatingSystem.IsLinux())
-        {
-            RandomAccess.FlushToDisk(_handle);
-        }
-        else if (LibC.SyncData(_handle) != 0)
-        {
-            throw new IOException(Marshal.GetLastPInvokeErrorMessage());
-        }
-    }
+    public virtual void Sync() => FileSync.Sync(_handle, _path, onlyData: true);
 
     public void Dispose() => _handle.Dispose();
 }

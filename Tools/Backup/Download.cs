@@ -50,7 +50,7 @@ internal sealed class Download(string target, bool mayOverwrite, bool isArchive)
             await using (file.ConfigureAwait(false))
             {
                 bytes = await CopyAsync(response, body, file, onProgress, cancellation).ConfigureAwait(false);
-                file.Flush(flushToDisk: true);
+                Store(() => FileSync.Sync(file));
             }
 
             if ((isArchive ? await CheckArchiveAsync(part, cancellation).ConfigureAwait(false) : CheckDatabase(part)) is { } problem)
@@ -62,7 +62,8 @@ internal sealed class Download(string target, bool mayOverwrite, bool isArchive)
                 );
             }
 
-            File.Move(part, path, mayOverwrite);
+            Store(() => File.Move(part, path, mayOverwrite));
+            Store(() => FolderSync.Flush(Path.GetDirectoryName(path)!));
         }
         finally
         {
@@ -117,6 +118,19 @@ internal sealed class Download(string target, bool mayOverwrite, bool isArchive)
             && values.FirstOrDefault(v => v.StartsWith(Prefix, StringComparison.Ordinal)) is { } value
             ? Convert.FromBase64String(value[Prefix.Length..].TrimEnd(':'))
             : null;
+    }
+
+    /// <summary>Reports errors of the local disk as such. The caller would blame the node for an <see cref="IOException"/>.</summary>
+    private static void Store(Action write)
+    {
+        try
+        {
+            write();
+        }
+        catch (IOException e)
+        {
+            throw new ToolException($"The backup was not saved: {e.Message} Check the disk, or choose another one.", ExitCode.Failure);
+        }
     }
 
     private static FileStream Create(string path)

@@ -121,7 +121,7 @@ public static class DatabaseFile
     {
         // SQLite holds no locks on this file that closing it would release.
         using var log = File.OpenHandle(path + "-wal", FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite);
-        RandomAccess.FlushToDisk(log);
+        FileSync.Sync(log, path + "-wal");
     }
 
     /// <summary>

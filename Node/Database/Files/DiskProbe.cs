@@ -38,7 +38,7 @@ internal static class DiskProbe
         {
             using var file = new FileStream(probe, FileMode.Create, FileAccess.Write, FileShare.None, 1, FileOptions.DeleteOnClose);
             file.Write(new byte[ProbeBytes]);
-            file.Flush(flushToDisk: true);
+            FileSync.Sync(file);
             return true;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

@@ -10,7 +10,7 @@ internal static class DurableFile
     public static void Flush(string path)
     {
         using var handle = File.OpenHandle(path, FileMode.Open, FileAccess.ReadWrite);
-        RandomAccess.FlushToDisk(handle);
+        FileSync.Sync(handle, path);
     }
 
     /// <summary>Writes or replaces a file atomically. File and name are on disk when this returns.</summary>
@@ -21,7 +21,7 @@ internal static class DurableFile
         using (var file = new FileStream(draft, FileMode.Create, FileAccess.Write))
         {
             file.Write(Encoding.UTF8.GetBytes(text));
-            file.Flush(flushToDisk: true);
+            FileSync.Sync(file);
         }
 
         File.Move(draft, path, overwrite: true);

@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using DistDb.Node.Database.Native;
+using Microsoft.Win32.SafeHandles;
 
 namespace DistDb.Node.Database.Files;
 
@@ -18,30 +19,16 @@ internal static class FolderSync
         }
 
         const int ReadOnly = 0;
-        var file = LibC.Open(folder, ReadOnly);
-        if (file < 0)
-        {
-            throw Failed(folder);
-        }
-
-        try
-        {
-            if (LibC.Sync(file) != 0)
-            {
-                throw Failed(folder);
-            }
-        }
-        finally
-        {
-            _ = LibC.Close(file);
-        }
-    }
-
-    private static IOException Failed(string folder)
-    {
         const int NotFound = 2;
-        var error = Marshal.GetLastPInvokeError();
-        var message = $"The folder {folder} could not be synced: {Marshal.GetPInvokeErrorMessage(error)}.";
-        return error == NotFound ? new DirectoryNotFoundException(message) : new IOException(message);
+        var descriptor = LibC.Open(folder, ReadOnly);
+        if (descriptor < 0)
+        {
+            var error = Marshal.GetLastPInvokeError();
+            var message = $"The folder {folder} could not be synced: {Marshal.GetPInvokeErrorMessage(error)}.";
+            throw error == NotFound ? new DirectoryNotFoundException(message) : new IOException(message);
+        }
+
+        using var handle = new SafeFileHandle(descriptor, ownsHandle: true);
+        FileSync.Sync(handle, folder);
     }
 }

@@ -7,6 +7,16 @@ namespace DistDb.Node.Database.Native;
 /// </summary>
 internal static partial class LibC
 {
+    /// <summary>
+    /// Finds a function as a C program does. With "libc", .NET would bypass libraries in LD_PRELOAD, such as those that inject disk errors.
+    /// </summary>
+    private const string Process = "process";
+
+    static LibC() =>
+        NativeLibrary.SetDllImportResolver(typeof(LibC).Assembly, (name, _, _) =>
+            name == Process ? NativeLibrary.GetMainProgramHandle() : 0
+        );
+
     /// <summary>Splits a time into year, month and so on, in UTC.</summary>
     /// <param name="time">Pointer to the time, a <c>time_t</c>.</param>
     /// <param name="parts">Pointer to the result, a <c>struct tm</c>.</param>
@@ -20,14 +30,15 @@ internal static partial class LibC
     [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     public static partial int Open(string path, int flags);
 
-    [LibraryImport("libc", EntryPoint = "fsync", SetLastError = true)]
-    public static partial int Sync(int file);
+    [LibraryImport(Process, EntryPoint = "fsync", SetLastError = true)]
+    public static partial int Sync(SafeHandle file);
 
-    [LibraryImport("libc", EntryPoint = "fdatasync", SetLastError = true)]
+    [LibraryImport(Process, EntryPoint = "fdatasync", SetLastError = true)]
     public static partial int SyncData(SafeHandle file);
 
-    [LibraryImport("libc", EntryPoint = "close")]
-    public static partial int Close(int file);
+    /// <summary>Only for commands without an argument.</summary>
+    [LibraryImport("libc", EntryPoint = "fcntl", SetLastError = true)]
+    public static partial int Control(SafeHandle file, int command);
 
     /// <summary>The maximum number of open files and sockets of this process. .NET has already raised it as far as possible.</summary>
     /// <returns>Null if unknown.</returns>

@@ -223,7 +223,7 @@ internal sealed class SnapshotReceiver(
                     using var content = new FileStream(transfer.PathOf(part), FileMode.Open, FileAccess.ReadWrite);
 
                     // An earlier process may have written the whole file and stopped before this point.
-                    content.Flush(flushToDisk: true);
+                    FileSync.Sync(content);
                     hash.Add(content);
                 }
 
@@ -239,12 +239,21 @@ internal sealed class SnapshotReceiver(
                 return;
             }
 
-            Directory.Delete(transfer.Folder, recursive: true);
-            problem($"The snapshot from node {transfer.From} was damaged in transit and discarded; it will be requested again.");
+            problem($"The snapshot from node {transfer.From} was damaged in transit; it will be requested again.");
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            problem($"The snapshot from node {transfer.From} could not be read back: {e.Message} It will be requested again.");
+            problem($"The snapshot from node {transfer.From} could not be stored: {e.Message} It will be requested again.");
+        }
+
+        try
+        {
+            // The next transfer must not continue with these files: after a failed sync, a second one succeeds without writing them.
+            Directory.Delete(transfer.Folder, recursive: true);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            problem($"The unusable snapshot in {transfer.Folder} could not be deleted: {e.Message}");
         }
 
         Finished();
