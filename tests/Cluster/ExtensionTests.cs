@@ -44,6 +44,28 @@ public sealed class ExtensionTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Node_stops_repairing_itself_if_every_copy_is_bad_on_its_machine()
+    {
+        Dictionary<string, string> other = new() { [TestExtension.OtherMachine] = "yes" };
+        await using var cluster = TestCluster.Create(2, _ => ["--extensions", _folder.FullName], id => id == 2 ? other : []);
+        cluster.StartAll();
+        await cluster.WaitUntilReadyAsync();
+        foreach (var sql in (string[])["CREATE TABLE t (a)", "CREATE INDEX i ON t (steady(a))", "INSERT INTO t VALUES (steady())"])
+        {
+            (await cluster.Master.ExecAsync(sql)).Status.Should().Be(200);
+        }
+
+        await cluster.Master.VerifyAsync(repair: true);
+        await cluster.WaitUntilAsync("the node gives up", () =>
+            cluster[2].Log.Contains("stopped repairing itself", StringComparison.Ordinal)
+        );
+        cluster[2].Log.Split("the copy is installed").Should().HaveCount(3 + 1);
+        (await cluster[2].GetAsync("/status")).Text.Should().Contain("3 copies in a row were bad");
+        (await cluster[2].IsReadyAsync()).Should().BeFalse();
+        (await cluster[1].ExecAsync("INSERT INTO t VALUES (1)")).Status.Should().Be(200);
+    }
+
+    [Fact]
     public async Task Nodes_with_other_extensions_are_rejected()
     {
         await using var cluster = await TestCluster.StartAsync(nodeCount: 0, "--extensions", _folder.FullName);

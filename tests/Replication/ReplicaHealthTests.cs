@@ -47,6 +47,20 @@ public sealed class ReplicaHealthTests
     }
 
     [Fact]
+    public void Replica_is_beyond_repair_after_three_bad_copies_in_a_row()
+    {
+        const string Repair = "must be replaced, replaced";
+        After($"{Repair}, {Repair}, must be replaced").IsBeyondRepair.Should().BeFalse();
+        After($"{Repair}, {Repair}, {Repair}").IsBeyondRepair.Should().BeFalse();
+        After($"{Repair}, {Repair}, {Repair}, must be replaced").IsBeyondRepair.Should().BeTrue();
+        After($"{Repair}, {Repair}, found equal, {Repair}, must be replaced").IsBeyondRepair.Should().BeFalse();
+        After("replaced, replaced, replaced, must be replaced").IsBeyondRepair.Should().BeFalse();
+
+        static ReplicaHealth After(string events) =>
+            events.Split(", ").Aggregate(ReplicaHealth.Started(mustCompare: false), (health, name) => _events[name](health));
+    }
+
+    [Fact]
     public void The_documented_state_table_is_complete() =>
         Transitions.Should().HaveCount(Enum.GetValues<ContentState>().Length * _events.Count);
 

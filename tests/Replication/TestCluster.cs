@@ -385,7 +385,7 @@ internal sealed class TestCluster : IAsyncDisposable
     {
         var copy = Path.Combine(_folder.FullName, $"copy-{node.Id}");
         var library = SqliteLibrary.All.First(l => l.Version == node.SqliteVersion);
-        using var snapshot = DatabaseSnapshot.Open("main", DatabasePath(node.Id.Value), index: null, library);
+        using var snapshot = DatabaseSnapshot.Open("main", DatabasePath(node.Id.Value), index: null, new() { Library = library });
         snapshot.CopyTo(copy);
         return copy;
     }

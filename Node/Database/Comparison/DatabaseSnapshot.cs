@@ -38,12 +38,12 @@ public sealed class DatabaseSnapshot : IDisposable
     /// <param name="name">The database's name.</param>
     /// <param name="path">Its file.</param>
     /// <param name="index">The last entry that the file must include; null if unknown.</param>
-    /// <param name="library">The SQLite that has the file open; null for the bundled one.</param>
+    /// <param name="options">The SQLite that has the file open, and the extensions, whose functions indexes may call; null for defaults.</param>
     /// <exception cref="DatabaseTamperedException">The file is at another entry, so it was replaced.</exception>
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
-    public static DatabaseSnapshot Open(string name, string path, long? index, SqliteLibrary? library = null)
+    public static DatabaseSnapshot Open(string name, string path, long? index, DatabaseOptions? options = null)
     {
-        var connection = Connection.OpenReader(path, library);
+        var connection = Connection.OpenReader(path, options?.Library, extensions: options?.Extensions);
         try
         {
             VirtualTableModules.RemoveAll(connection.Sqlite, connection.Handle);

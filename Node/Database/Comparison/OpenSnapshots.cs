@@ -19,7 +19,7 @@ internal sealed class OpenSnapshots(DatabaseCache databases)
             foreach (var name in names)
             {
                 var expected = databases.Find(name)?.Writer.AppliedIndex;
-                opened.Add(DatabaseSnapshot.Open(name, databases.PathOf(name), expected, databases.Options.Library));
+                opened.Add(DatabaseSnapshot.Open(name, databases.PathOf(name), expected, databases.Options));
             }
 
             var snapshot = new ContentSnapshot(index, timeMs, opened, Forget);

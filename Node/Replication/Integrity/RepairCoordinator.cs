@@ -47,6 +47,10 @@ internal sealed partial class RepairCoordinator(
     /// <summary>Votes arrive at once if all nodes are up, so only longer waits are logged.</summary>
     private const long UndecidedTimeoutMs = 2000;
 
+    private static readonly string _beyondRepair =
+        $"This node has stopped repairing itself, because {ReplicaHealth.RepairCountMax} copies in a row were bad after their arrival. "
+        + "Check its disk and memory, and whether a SQLite extension computes other results on this machine. Then restart the node.";
+
     private NodeId? _donor;
     private long _handOverAtMs;
     private long _copyRefusedSinceMs;
@@ -221,7 +225,14 @@ internal sealed partial class RepairCoordinator(
     }
 
     /// <summary>The bad files were moved aside.</summary>
-    public void OnMovedAside(RepairTask task) => LogMovedAside(task.QuarantineFolder, task.MinIndex);
+    public void OnMovedAside(RepairTask task)
+    {
+        LogMovedAside(task.QuarantineFolder, task.MinIndex);
+        if (health.Current.IsBeyondRepair)
+        {
+            LogGivesUp(_beyondRepair, task.Reason);
+        }
+    }
 
     private static string Describe(VerificationResult result)
     {
@@ -244,7 +255,7 @@ internal sealed partial class RepairCoordinator(
     private void SweepRepair()
     {
         SweepLeadership();
-        if (writes.Repair is not { } repair)
+        if (writes.Repair is not { } repair || health.Current.IsBeyondRepair)
         {
             return;
         }
@@ -398,6 +409,7 @@ internal sealed partial class RepairCoordinator(
         (receiver.Progress, _donor) switch
         {
             _ when writes.Repair is null => "The bad file will be moved aside.",
+            _ when health.Current.IsBeyondRepair => _beyondRepair,
             ({ } progress, _) => string.Create(CultureInfo.InvariantCulture, $"{progress.Arrived} of {progress.Total} bytes have arrived."),
             (_, { } donor) => $"Requesting a copy from node {donor}.",
             _ => "No node with a good copy can be reached; retrying.",
@@ -426,6 +438,9 @@ internal sealed partial class RepairCoordinator(
         Message = "{Reason} This node rejects requests until its data is replaced with a copy from another node."
     )]
     private partial void LogRepairBegins(string reason);
+
+    [LoggerMessage(EventId = 435, Level = LogLevel.Error, Message = "{Advice} The last problem: {Reason}")]
+    private partial void LogGivesUp(string advice, string reason);
 
     [LoggerMessage(EventId = 425, Level = LogLevel.Information, Message = "Repair: transferring leadership first.")]
     private partial void LogHandsOver();

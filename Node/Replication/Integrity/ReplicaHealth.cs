@@ -6,6 +6,9 @@ namespace DistDb.Node.Replication.Integrity;
 /// </summary>
 internal sealed record ReplicaHealth
 {
+    /// <summary>One bad copy can be bad luck. After this many in a row, the cause is this node, and more copies only load the others.</summary>
+    public const int RepairCountMax = 3;
+
     /// <summary>What is known about the content.</summary>
     public ContentState State { get; private init; } = ContentState.Verified;
 
@@ -22,6 +25,12 @@ internal sealed record ReplicaHealth
     /// Whether a voter reports a different effect of an entry that is applied here, and no majority is known to agree with this replica.
     /// </summary>
     public bool IsDisputed { get; private init; }
+
+    /// <summary>The copies that have replaced bad content since a verification last found this replica equal.</summary>
+    public int RepairCount { get; private init; }
+
+    /// <summary>Whether the content is bad again after several repairs, so that this process requests no more copies.</summary>
+    public bool IsBeyondRepair => State == ContentState.BeingReplaced && RepairCount >= RepairCountMax;
 
     /// <summary>Whether clients are served at all.</summary>
     public bool CanServe => State != ContentState.BeingReplaced && Divergence is null;
@@ -45,7 +54,8 @@ internal sealed record ReplicaHealth
         new() { State = mustCompare ? ContentState.Unverified : ContentState.Verified };
 
     /// <summary>A verification found the content equal to a majority's.</summary>
-    public ReplicaHealth FoundEqual() => State == ContentState.BeingReplaced ? this : this with { State = ContentState.Verified };
+    public ReplicaHealth FoundEqual() =>
+        State == ContentState.BeingReplaced ? this : this with { State = ContentState.Verified, RepairCount = 0 };
 
     /// <summary>A verification found the content different from a majority's.</summary>
     public ReplicaHealth FoundDifferent() => State == ContentState.BeingReplaced ? this : this with { State = ContentState.Outvoted };
@@ -62,6 +72,7 @@ internal sealed record ReplicaHealth
         this with
         {
             State = mustCompare || State != ContentState.Verified ? ContentState.Unverified : ContentState.Verified,
+            RepairCount = RepairCount + (State == ContentState.BeingReplaced ? 1 : 0),
             Reason = null,
             Divergence = null,
         };
