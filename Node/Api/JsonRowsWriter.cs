@@ -16,9 +16,9 @@ internal sealed class JsonRowsWriter(IBufferWriter<byte> output, bool isPretty, 
 
     public void Begin(IReadOnlyList<string> columns, IReadOnlyList<string> types)
     {
-        _columns = columns;
+        _columns = asObjects ? ResultJson.KeysOf(columns) : columns;
         _json.WriteStartObject();
-        ResultJson.BeginRows(_json, columns, types);
+        ResultJson.BeginRows(_json, _columns, types);
     }
 
     public void Write(SqlValue[] row) => ResultJson.WriteRow(_json, _columns, row, asObjects);

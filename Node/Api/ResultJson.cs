@@ -25,13 +25,27 @@ internal static class ResultJson
     /// <summary>Writes the fields of a table of values into an open object.</summary>
     public static void WriteRows(Utf8JsonWriter json, RowSet rows, bool asObjects)
     {
-        BeginRows(json, rows.Columns, rows.Types);
+        var columns = asObjects ? KeysOf(rows.Columns) : rows.Columns;
+        BeginRows(json, columns, rows.Types);
         foreach (var row in rows.Rows)
         {
-            WriteRow(json, rows.Columns, row, asObjects);
+            WriteRow(json, columns, row, asObjects);
         }
 
         json.WriteEndArray();
+    }
+
+    /// <summary>
+    /// The keys of rows as objects. Parsers drop the values of repeated keys, so <c>id, id</c> becomes <c>id, id_2</c>. Names that occur
+    /// once are kept.
+    /// </summary>
+    public static IReadOnlyList<string> KeysOf(IReadOnlyList<string> columns)
+    {
+        HashSet<string> taken = [.. columns];
+        HashSet<string> seen = [];
+        return taken.Count == columns.Count ? columns : [.. columns.Select(name => seen.Add(name) ? name : Rename(name))];
+
+        string Rename(string name) => Enumerable.Range(2, columns.Count).Select(number => $"{name}_{number}").First(taken.Add);
     }
 
     /// <summary>Writes the fields before the rows, and begins the array of rows.</summary>

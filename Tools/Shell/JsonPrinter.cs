@@ -10,18 +10,14 @@ namespace DistDb.Tools.Shell;
 /// <summary>Prints rows as an array of JSON objects, with values in the nodes' format.</summary>
 internal sealed class JsonPrinter(TextWriter output) : RowsPrinter(output)
 {
-    /// <summary>Skips validation, because column names may be duplicated.</summary>
-    private static readonly JsonWriterOptions _options = new()
-    {
-        Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
-        SkipValidation = true,
-    };
+    private static readonly JsonWriterOptions _options = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
     private readonly ArrayBufferWriter<byte> _buffer = new();
+    private IReadOnlyList<string> _keys = [];
 
     public override void End() => Output.WriteLine(HasShown ? "]" : "[]");
 
-    protected override void Clear() { }
+    protected override void Clear() => _keys = ResultJson.KeysOf(Columns);
 
     protected override bool Take(SqlValue[] row)
     {
@@ -30,7 +26,7 @@ internal sealed class JsonPrinter(TextWriter output) : RowsPrinter(output)
         json.WriteStartObject();
         for (var i = 0; i < row.Length; i++)
         {
-            json.WritePropertyName(Columns[i]);
+            json.WritePropertyName(_keys[i]);
             SqlValueJson.Write(json, row[i]);
         }
 

@@ -54,6 +54,43 @@ public sealed class RowsWriterTests
     }
 
     [Theory]
+    [InlineData("id id", "id id_2")]
+    [InlineData("id ID id id", "id ID id_2 id_3")]
+    [InlineData("id id id_2 id_2", "id id_3 id_2 id_2_2")]
+    public void Objects_have_unique_keys(string columns, string keys)
+    {
+        var names = columns.Split(' ');
+        RowSet rows = new(
+            names,
+            names,
+            [
+                [.. names.Select((_, i) => SqlValue.From(i))],
+            ]
+        );
+        var output = new ArrayBufferWriter<byte>();
+        using (var json = new Utf8JsonWriter(output))
+        {
+            json.WriteStartObject();
+            ResultJson.WriteRows(json, rows, asObjects: true);
+            json.WriteEndObject();
+        }
+
+        var streamed = new ArrayBufferWriter<byte>();
+        using (var writer = new JsonRowsWriter(streamed, isPretty: false, asObjects: true))
+        {
+            writer.Begin(names, names);
+            writer.Write(rows.Rows[0]);
+            writer.End(index: 1, node: 0, elapsedMs: 0);
+        }
+
+        foreach (var response in (JsonElement[])[JsonElement.Parse(output.WrittenSpan), JsonElement.Parse(streamed.WrittenSpan)])
+        {
+            response.GetProperty("rows")[0].EnumerateObject().Select(p => p.Name).Should().Equal(keys.Split(' '));
+            response.GetProperty("columns").EnumerateArray().Select(c => c.GetString()).Should().Equal(keys.Split(' '));
+        }
+    }
+
+    [Theory]
     [InlineData("", false)]
     [InlineData("*/*", false)]
     [InlineData("application/json", false)]
