@@ -94,8 +94,7 @@ internal static class ChangesEndpoint
             if (await IsDoneAsync(reached, _timeout).ConfigureAwait(false))
             {
                 var next = node.NextChanges(_database);
-                var result = await node.ReadChangesAsync(_database, _position, end).ConfigureAwait(false);
-                switch (result)
+                switch (await ReadAsync().ConfigureAwait(false))
                 {
                     case ChangesResult.Read { Pieces: var pieces }:
                         await StartAsync(isFromNow).ConfigureAwait(false);
@@ -139,7 +138,7 @@ internal static class ChangesEndpoint
             {
                 // Before reading the changes, so that none are missed.
                 var next = node.NextChanges(_database);
-                switch (await node.ReadChangesAsync(_database, _position, end).ConfigureAwait(false))
+                switch (await ReadAsync().ConfigureAwait(false))
                 {
                     case ChangesResult.Read { Pieces: var pieces }:
                         if (!await SendAsync(pieces, next).ConfigureAwait(false))
@@ -165,6 +164,31 @@ internal static class ChangesEndpoint
                         return;
                 }
             }
+        }
+
+        /// <summary>
+        /// Reads the next changes. They end where a reported table is replaced, as in a migration that rebuilds it: the client has not seen
+        /// the new table's rows, and must read it again.
+        /// </summary>
+        private async Task<ChangesResult> ReadAsync()
+        {
+            var result = await node.ReadChangesAsync(_database, _position, end).ConfigureAwait(false);
+            var pieces = request.Tables.Count > 0 && result is ChangesResult.Read read ? read.Pieces : [];
+            for (var i = 0; i < pieces.Count; i++)
+            {
+                if (pieces[i].MayAlterTable && pieces[i].Read().Select(request.FindReplaced).OfType<string>().FirstOrDefault() is { } table)
+                {
+                    var index = pieces[i].Position.Index;
+                    var detail =
+                        $"Entry {index} renamed another table to \"{table}\", so the changes of its rows are not in this feed. "
+                        + "Read the table again, and continue from the index of that response.";
+                    return i > 0
+                        ? new ChangesResult.Read([.. pieces.Take(i)])
+                        : new ChangesResult.Gone(index, new(FailureCode.ChangesGone, detail));
+                }
+            }
+
+            return result;
         }
 
         /// <summary>Sends the next changes. If there are none, waits until there may be.</summary>

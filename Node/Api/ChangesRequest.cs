@@ -50,8 +50,13 @@ internal sealed record ChangesRequest(DatabaseName Database, IReadOnlyList<strin
     }
 
     /// <summary>Whether to report a change. Schema changes are always reported, because they may rename a table.</summary>
-    public bool Wants(Change change) =>
-        change.Table is null || Tables.Count == 0 || Tables.Contains(change.Table, StringComparer.OrdinalIgnoreCase);
+    public bool Wants(Change change) => change.Table is null || Wants(change.Table);
+
+    /// <summary>The reported table that a change replaces with one whose rows were not reported, or null.</summary>
+    public string? FindReplaced(Change change) =>
+        change is { NewName: { } table, Name: { } source } && Wants(table) && !Wants(source) ? table : null;
+
+    private bool Wants(string table) => Tables.Count == 0 || Tables.Contains(table, StringComparer.OrdinalIgnoreCase);
 
     private static string[] TablesOf(IQueryCollection query) => [.. query["table"].Where(t => !string.IsNullOrEmpty(t)).Select(t => t!)];
 

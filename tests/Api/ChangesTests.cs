@@ -157,6 +157,33 @@ public sealed class ChangesTests(ApiCluster api)
         (await NextAsync(anew)).Data.GetProperty("index").GetInt64().Should().Be(index);
     }
 
+    [Fact]
+    public async Task Feed_of_a_table_ends_when_another_table_takes_its_name()
+    {
+        await DoAsync("main", "CREATE DATABASE rebuilt");
+        var from = await DoAsync("rebuilt", "CREATE TABLE t (a)");
+        await DoAsync("rebuilt", "CREATE TABLE draft AS SELECT 1 AS a, 2 AS b");
+        await DoAsync("rebuilt", "ALTER TABLE draft RENAME a TO t");
+        var dropped = await DoAsync("rebuilt", "DROP TABLE t");
+        var renamed = await DoAsync("rebuilt", "ALTER TABLE main.draft RENAME /* back */ TO [T]");
+        var written = await DoAsync("rebuilt", "INSERT INTO t VALUES (3, 4)");
+        const string Feed = "/changes?database=rebuilt";
+
+        using var stream = await OpenAsync(Cluster.Master, $"{Feed}&table=t&from={from}");
+        var events = new[] { await NextAsync(stream), await NextAsync(stream), await NextAsync(stream), await NextAsync(stream) };
+        events.Select(e => e.Name).Should().Equal("change", "change", "change", "gone");
+        events[3].Data.GetProperty("oldest").GetInt64().Should().Be(renamed);
+        (await RefusedAsync(Cluster.Master, $"{Feed}&table=t&from={dropped}")).Should().Be((HttpStatusCode.Gone, "changes_gone"));
+
+        using var resumed = await OpenAsync(Cluster.Master, $"{Feed}&table=t&from={renamed}");
+        (await NextAsync(resumed)).Data.GetProperty("index").GetInt64().Should().Be(written);
+        foreach (var tables in (string[])["", "&table=t&table=draft", "&table=other"])
+        {
+            using var unaffected = await OpenAsync(Cluster.Master, $"{Feed}{tables}&from={dropped}");
+            (await NextAsync(unaffected)).Name.Should().Be("change");
+        }
+    }
+
     [Theory]
     [InlineData("/changes?database=nowhere", HttpStatusCode.NotFound, "no_such_database")]
     [InlineData("/changes?database=history_query", HttpStatusCode.BadRequest, "bad_request")]

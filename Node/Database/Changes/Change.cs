@@ -1,4 +1,5 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Database.Statements;
 
 namespace DistDb.Node.Database.Changes;
 
@@ -31,4 +32,7 @@ public sealed record Change(int Write, string? WriteId, string Operation, string
 
     /// <summary>For a schema change: the statement.</summary>
     public string? Sql { get; init; }
+
+    /// <summary>For <c>ALTER TABLE ... RENAME TO</c>: the table's new name; otherwise null.</summary>
+    public string? NewName => Statement == "ALTER TABLE" ? AlterTable.Parse(Sql!).NewName : null;
 }

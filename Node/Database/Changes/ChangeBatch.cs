@@ -25,6 +25,9 @@ public sealed record ChangeBatch(ChangePosition Position, int Number, long TimeM
 {
     internal const byte Layout = 1;
 
+    /// <summary>False if the piece certainly contains no <c>ALTER TABLE</c>. Much faster than <see cref="Read"/>.</summary>
+    public bool MayAlterTable => Bytes.Span.IndexOf("ALTER TABLE"u8) >= 0;
+
     /// <summary>The changes in this piece, in order of execution.</summary>
     /// <exception cref="InvalidDataException">The bytes are damaged, or a later version wrote them.</exception>
     public List<Change> Read()

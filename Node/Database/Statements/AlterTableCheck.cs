@@ -35,7 +35,8 @@ internal sealed class AlterTableCheck
     {
         _connection = connection;
         _compiler = new(connection);
-        (_table, _renamedColumn, _addedColumn) = Parse(sql);
+        var statement = AlterTable.Parse(sql);
+        (_table, _renamedColumn, _addedColumn) = (statement.Table, statement.RenamedColumn, statement.AddedColumn);
         _before = SchemaObject.ReadAll(_connection);
         _brokenBefore = [.. _compiler.FindBroken(_before, HasTime).Select(b => b.Object.Rowid)];
         _withTextsBefore = FindQuotedTexts(_before, _brokenBefore);
@@ -51,7 +52,8 @@ internal sealed class AlterTableCheck
     /// <exception cref="StorageFailedException">The schema cannot be read.</exception>
     public static Failure? FindCapturedName(Connection connection, string sql)
     {
-        var (table, renamed, added) = Parse(sql);
+        var statement = AlterTable.Parse(sql);
+        var (table, renamed, added) = (statement.Table, statement.RenamedColumn, statement.AddedColumn);
         if ((added ?? renamed?.To) is not { } column)
         {
             return null;
@@ -247,47 +249,6 @@ internal sealed class AlterTableCheck
                 + "create it again afterwards.",
             SqliteErrors.Error
         );
-
-    private static (string Table, (string From, string To)? RenamedColumn, string? AddedColumn) Parse(string sql)
-    {
-        var tokens = new SqlTokens(sql);
-        while (!tokens.TakeKeyword("TABLE"))
-        {
-            tokens.Take();
-        }
-
-        var table = tokens.Take().Text;
-        if (tokens.TakeSymbol('.'))
-        {
-            table = tokens.Take().Text;
-        }
-
-        if (tokens.TakeKeyword("ADD"))
-        {
-            if (tokens.IsKeyword("CONSTRAINT") || tokens.IsKeyword("CHECK"))
-            {
-                return (table, null, null);
-            }
-
-            tokens.TakeKeyword("COLUMN");
-            return (table, null, tokens.Take().Text);
-        }
-
-        if (!tokens.TakeKeyword("RENAME") || tokens.TakeKeyword("TO"))
-        {
-            return (table, null, null);
-        }
-
-        // The keyword COLUMN is optional.
-        var column = tokens.Take().Text;
-        if (!tokens.TakeKeyword("TO"))
-        {
-            column = tokens.Take().Text;
-            tokens.TakeKeyword("TO");
-        }
-
-        return (table, (column, tokens.Take().Text), null);
-    }
 
     private bool IsAltered(SchemaObject item) => item.Type == "table" && item.Name.Equals(_table, StringComparison.OrdinalIgnoreCase);
 
