@@ -1,6 +1,7 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Reads;
+using DistDb.Node.Database.Statements;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Reads;
 
@@ -14,7 +15,7 @@ internal sealed class DatabaseCatalog(ClusterNode node)
 {
     private const string TablesSql = $"""
         SELECT name, type FROM pragma_table_list
-        WHERE schema = 'main' AND type <> 'shadow' AND name NOT LIKE 'sqlite\_%' ESCAPE '\'
+        WHERE schema = 'main' AND name NOT IN ({StoredTables.Shadows}) AND name NOT LIKE 'sqlite\_%' ESCAPE '\'
             AND substr(name, 1, 8) <> '{InternalSchema.Prefix}' COLLATE NOCASE
         ORDER BY name
         """;

@@ -14,14 +14,11 @@ internal sealed record DumpObject(string Type, string Name, string Table, string
 /// <param name="Name">Its name.</param>
 /// <param name="Columns">Columns to read and insert, as SQL: all columns that are not generated, and the rowid if no column contains
 /// it.</param>
-internal sealed record DumpTable(string Name, IReadOnlyList<string> Columns);
-
-/// <summary>The module of a virtual table.</summary>
-/// <param name="Name">The module's name in lower case.</param>
-/// <param name="Content">For full-text tables, the external content table; empty for none, null if the full-text table stores its own
-/// content.</param>
-/// <param name="LanguageId">For fts4, the hidden column with each row's language, or null.</param>
-internal sealed record DumpModule(string Name, string? Content, string? LanguageId);
+internal sealed record DumpTable(string Name, IReadOnlyList<string> Columns)
+{
+    /// <summary>For some of <see cref="Columns"/>, the function whose result must be inserted instead of the plain value.</summary>
+    public IReadOnlyDictionary<string, string> Converters { get; init; } = new Dictionary<string, string>();
+}
 
 /// <summary>The schema of a database, in an order in which the objects can be created.</summary>
 internal sealed class DumpSchema
@@ -29,10 +26,10 @@ internal sealed class DumpSchema
     /// <summary>
     /// Lists the schema objects. It is also part of the query for the rows, to check that both belong to the same commit.
     /// </summary>
-    public const string ObjectsSql = """
+    public const string ObjectsSql = $"""
         SELECT m.type, m.name, m.tbl_name, m.sql, m.rootpage = 0 FROM sqlite_master AS m
         WHERE m.sql IS NOT NULL AND m.name NOT LIKE 'sqlite\_%' ESCAPE '\' AND substr(m.tbl_name, 1, 8) <> '_distdb_' COLLATE NOCASE
-            AND m.tbl_name NOT IN (SELECT name FROM pragma_table_list WHERE schema = 'main' AND type = 'shadow')
+            AND m.tbl_name NOT IN ({Node.Database.Statements.StoredTables.Shadows})
         """;
 
     private const string ColumnsSql = """
@@ -105,27 +102,23 @@ internal sealed class DumpSchema
         return new(table, rowId is null ? [.. names] : [rowId, .. names]);
     }
 
-    /// <summary>Parses the module of a virtual table and the options that affect a dump.</summary>
-    public static DumpModule ModuleOf(DumpObject table)
+    /// <summary>Selects the columns of a table of sqlite-vec, which takes a plain blob for a vector of floats.</summary>
+    public DumpTable ColumnsOfVectors(string table, VirtualTableDefinition definition)
     {
-        var tokens = new SqlTokens(table.Sql);
-        while (!tokens.AtEnd && !tokens.IsKeyword("USING"))
+        Dictionary<string, string> converters = [];
+        foreach (var tokens in definition.Arguments.Select(argument => new SqlTokens(argument)))
         {
-            tokens.Take();
-        }
-
-        tokens.TakeKeyword("USING");
-        var module = new DumpModule(tokens.Take().Text.ToLowerInvariant(), null, null);
-        while (!tokens.AtEnd)
-        {
-            var option = tokens.Take().Text.ToLowerInvariant();
-            if (option is "content" or "languageid" && tokens.TakeSymbol('='))
+            var (column, type) = (SqlName.Quote(tokens.Take().Text), tokens.Take().Text.ToLowerInvariant());
+            if (type is "int8" or "i8" or "bit")
             {
-                var value = tokens.Take().Text;
-                module = option == "content" ? module with { Content = value } : module with { LanguageId = value };
+                converters[column] = type == "bit" ? "vec_bit" : "vec_int8";
             }
         }
 
-        return module;
+        // Its rowid is an ordinary column.
+        return ColumnsOf(table, withRowId: false) with
+        {
+            Converters = converters,
+        };
     }
 }

@@ -1,5 +1,6 @@
 using System.Globalization;
 using DistDb.Node.Commands;
+using DistDb.Node.Database.Statements;
 using DistDb.Tools.Backup;
 
 namespace DistDb.Tools.Shell;
@@ -27,9 +28,9 @@ internal sealed class ShellCommands
     private const int DepthMax = 20;
 
     /// <summary>Excludes objects that belong to SQLite, the cluster or a virtual table.</summary>
-    private const string OwnObjects = """
+    private const string OwnObjects = $"""
         name NOT LIKE 'sqlite\_%' ESCAPE '\' AND substr(tbl_name, 1, 8) <> '_distdb_' COLLATE NOCASE
-            AND tbl_name NOT IN (SELECT name FROM pragma_table_list WHERE schema = 'main' AND type = 'shadow')
+            AND tbl_name NOT IN ({StoredTables.Shadows})
         """;
 
     private readonly ShellSession _session;
@@ -125,8 +126,8 @@ internal sealed class ShellCommands
             $"""
             SELECT name, type AS kind, (SELECT group_concat(name, ', ') FROM pragma_table_xinfo(list.name) WHERE hidden <> 1) AS columns
             FROM pragma_table_list AS list
-            WHERE schema = 'main' AND type <> 'shadow' AND name NOT LIKE 'sqlite\_%' ESCAPE '\' AND substr(name, 1, 8) <> '_distdb_' COLLATE NOCASE
-                AND name LIKE ?
+            WHERE schema = 'main' AND name NOT IN ({StoredTables.Shadows}) AND name NOT LIKE 'sqlite\_%' ESCAPE '\'
+                AND substr(name, 1, 8) <> '_distdb_' COLLATE NOCASE AND name LIKE ?
             ORDER BY name
             """,
             cancellation,

@@ -94,24 +94,35 @@ internal sealed class SqlDump(ShellSession session, TextWriter output) : IRowsSi
         List<string> configured = [];
         foreach (var table in _schema.VirtualTables)
         {
-            var module = DumpSchema.ModuleOf(table);
-            switch (module)
+            var definition = VirtualTableDefinition.Parse(table.Sql);
+            switch (definition)
             {
-                case { Name: "fts3" or "fts4" or "fts5", Content.Length: > 0 }:
+                case { IsFullText: true, Content.Length: > 0 }:
                     rebuilt.Add(table.Name);
                     break;
-                case { Name: "fts3" or "fts4" or "fts5", Content: null } or { Name: "geopoly" }:
-                    tables.Add(_schema.ColumnsOf(table.Name, withRowId: true, module.LanguageId));
+                case { IsFullText: true, Content: null } or { Module: "geopoly" }:
+                    tables.Add(_schema.ColumnsOf(table.Name, withRowId: true, definition.Options("languageid").LastOrDefault()));
                     break;
-                case { Name: "rtree" or "rtree_i32" }:
-                    tables.Add(_schema.ColumnsOf(table.Name, withRowId: false));
-                    break;
-                case { Name: "fts3" or "fts4" or "fts5" }:
+                case { IsFullText: true }:
                     session.Warn($"The table {table.Name} is contentless (content=''), so its rows are not in the dump.");
                     break;
+                case { Module: "rtree" or "rtree_i32" }:
+                    tables.Add(_schema.ColumnsOf(table.Name, withRowId: false));
+                    break;
+                case { Module: "vec0" }:
+                    tables.Add(_schema.ColumnsOfVectors(table.Name, definition));
+                    break;
+                case { Module: "fts3tokenize" or "fts4aux" or "fts5vocab" }:
+                    // They store nothing.
+                    break;
+                default:
+                    throw new ShellException(
+                        $"The table {table.Name} uses the module {definition.Module}, whose rows cannot be written as SQL. "
+                            + "Nothing was dumped; use .backup instead."
+                    );
             }
 
-            if (module.Name == "fts5")
+            if (definition.Module == "fts5")
             {
                 configured.Add(table.Name);
             }
@@ -282,20 +293,25 @@ internal sealed class SqlDump(ShellSession session, TextWriter output) : IRowsSi
 
         // SQLite treats an INSERT of several rows as a SELECT, which may not have that many columns.
         var isWide = table.Columns.Count > ColumnsOfSelect;
-        if (_insert.Length > StatementChars || (_insert.Length > 0 && (isWide || _insertTable != position)))
+
+        // A SELECT may also lose the subtype that a converter gives its result.
+        if (_insert.Length > StatementChars || isWide || table.Converters.Count > 0 || _insertTable != position)
         {
             EndInsert();
         }
 
         _insertTable = position;
         _insert.Append(_insert.Length == 0 ? start + "\n(" : ",\n(");
-        _insert.AppendJoin(", ", row.Skip(1).Take(Math.Min(table.Columns.Count, ColumnsOfSelect)).Select(LiteralOf));
+        _insert.AppendJoin(", ", row.Skip(1).Take(Math.Min(table.Columns.Count, ColumnsOfSelect)).Select(ValueOf));
         if (isWide)
         {
             _insert.Append(", ").Append(row[ColumnsOfSelect + 1].Text);
         }
 
         _insert.Append(')');
+
+        string ValueOf(SqlValue value, int column) =>
+            table.Converters.TryGetValue(table.Columns[column], out var function) ? $"{function}({LiteralOf(value)})" : LiteralOf(value);
     }
 
     private void EndInsert()

@@ -91,6 +91,10 @@ internal static class RoundTripSchemas
                 INSERT INTO plain4 (docid, title, body, lid) VALUES (7, 'one two', 'x', 0), (9, 'drei', 'y', 2);
                 CREATE VIRTUAL TABLE external4 USING fts4(content="articles", text);
                 INSERT INTO external4 (external4) VALUES ('rebuild');
+                CREATE VIRTUAL TABLE no_options3 USING fts3(a, content="articles", languageid=b);
+                INSERT INTO no_options3 VALUES ('these are', 'all', 'columns');
+                CREATE VIRTUAL TABLE abbreviated5 USING fts5(text, cont=articles, content_r=id);
+                INSERT INTO abbreviated5 (abbreviated5) VALUES ('rebuild');
                 CREATE VIRTUAL TABLE plain3 USING fts3(body, tokenize=porter);
                 INSERT INTO plain3 VALUES ('running');
                 CREATE VIRTUAL TABLE contentless5 USING fts5(body, content = '');

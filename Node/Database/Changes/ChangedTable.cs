@@ -49,7 +49,7 @@ internal sealed class ChangedTable
     public static List<ChangedTable> LoadAll(Connection connection)
     {
         List<(string Name, bool HasRowid)> names = [];
-        using (var list = connection.CreateInternal($"{StoredTables.All} AND name COLLATE NOCASE NOT IN ({StoredTables.ShadowNames})"))
+        using (var list = connection.CreateInternal($"{StoredTables.All} AND name NOT IN ({StoredTables.UndeclaredShadows})"))
         {
             while (list.Step())
             {
@@ -60,12 +60,20 @@ internal sealed class ChangedTable
             }
         }
 
+        var virtualTables = connection.ReadTexts("SELECT name || '_' FROM main.sqlite_master WHERE type = 'table' AND rootpage = 0");
+        names.RemoveAll(t =>
+            virtualTables.Exists(v => t.Name.StartsWith(v, StringComparison.OrdinalIgnoreCase)) && IsShadow(connection, t.Name)
+        );
         using var columns = connection.CreateInternal("SELECT name, type, pk, hidden FROM pragma_table_xinfo(?1)");
 
         // If the primary key is not the rowid, it has an index. The type is not enough: INTEGER PRIMARY KEY DESC is not the rowid.
         using var keyIndex = connection.CreateInternal("SELECT 1 FROM pragma_index_list(?1) WHERE origin = 'pk'");
         return names.ConvertAll(t => Load(t.Name, t.HasRowid, connection.Library.CountsAllColumns, columns, keyIndex));
     }
+
+    /// <summary>Whether a module declares an existing table as its own. SQLite then reserves the name; otherwise this does nothing.</summary>
+    private static bool IsShadow(Connection connection, string table) =>
+        connection.FindCompileError($"CREATE TABLE IF NOT EXISTS main.{SqlName.Quote(table)} (a)") is not null;
 
     private static ChangedTable Load(string name, bool hasRowid, bool countsAllColumns, InternalStatement list, InternalStatement keyIndex)
     {

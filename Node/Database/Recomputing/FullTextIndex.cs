@@ -12,29 +12,26 @@ internal sealed class FullTextIndex
     private readonly Connection _connection;
     private readonly string _table;
     private readonly string _module;
-    private readonly List<string> _unindexed = [];
+    private readonly List<string> _unindexed;
 
-    // The external table with the text; null if the index stores it, and empty if nothing does.
-    private string? _content;
+    // The external table with the text; null if the index stores it.
+    private readonly string? _content;
 
-    private FullTextIndex(Connection connection, string table, string module) =>
-        (_connection, _table, _module) = (connection, table, module);
+    private FullTextIndex(Connection connection, string table, VirtualTableDefinition definition)
+    {
+        (_connection, _table, _module, _content) = (connection, table, definition.Module, definition.Content);
+        var unindexed =
+            _module == "fts5" ? definition.Arguments.Select(UnindexedColumn).OfType<string>() : definition.Options("notindexed");
+        _unindexed = [.. unindexed.Select(SqlName.Quote)];
+    }
 
     private string Name => SqlName.Quote(_table);
 
     /// <summary>Returns null if the object is not a full-text index, or if its text is not stored.</summary>
-    public static FullTextIndex? Find(Connection connection, SchemaObject table)
-    {
-        var tokens = new SqlTokens(table.Sql);
-        var module = table.IsVirtual && tokens.SkipPast("USING") ? tokens.Take().Text.ToLowerInvariant() : "";
-        var index = new FullTextIndex(connection, table.Name, module);
-        if (module is "fts4" or "fts5")
-        {
-            tokens.TakeList().ForEach(index.ReadArgument);
-        }
-
-        return module is "fts3" or "fts4" or "fts5" && index._content != "" ? index : null;
-    }
+    public static FullTextIndex? Find(Connection connection, SchemaObject table) =>
+        table.IsVirtual && VirtualTableDefinition.Parse(table.Sql) is { IsFullText: true, Content: not "" } definition
+            ? new(connection, table.Name, definition)
+            : null;
 
     /// <summary>Rebuilds the index in the open transaction, if it may be outdated.</summary>
     /// <returns>A warning, or null.</returns>
@@ -97,27 +94,12 @@ internal sealed class FullTextIndex
             || Exists($"SELECT 1 FROM main.{Name} WHERE 1 IN ({string.Join(", ", tests)})");
     }
 
-    private void ReadArgument(string text)
+    /// <summary>The column that an argument of FTS5 declares as UNINDEXED, or null.</summary>
+    private static string? UnindexedColumn(string argument)
     {
-        var tokens = new SqlTokens(text);
+        var tokens = new SqlTokens(argument);
         var name = tokens.Take().Text;
-        if (_module == "fts5" && tokens.IsKeyword("UNINDEXED"))
-        {
-            _unindexed.Add(SqlName.Quote(name));
-        }
-        else if (tokens.TakeSymbol('='))
-        {
-            var value = tokens.Current.Kind is SqlTokenKind.Text or SqlTokenKind.Name ? tokens.Current.Text : tokens.TakeRest();
-            if (name.Equals("notindexed", StringComparison.OrdinalIgnoreCase))
-            {
-                _unindexed.Add(SqlName.Quote(value));
-            }
-            else if ("content".StartsWith(name, StringComparison.OrdinalIgnoreCase))
-            {
-                // FTS5 accepts abbreviated names of options.
-                _content = value;
-            }
-        }
+        return tokens.IsKeyword("UNINDEXED") ? name : null;
     }
 
     /// <summary>Runs a command of the module. Only with rank 1 does the integrity check of FTS5 read external content.</summary>

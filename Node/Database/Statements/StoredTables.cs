@@ -12,7 +12,22 @@ internal static class StoredTables
         FROM main.sqlite_master AS t WHERE type = 'table' AND rootpage <> 0
         """;
 
-    /// <summary>Selects the possible names of virtual tables' shadow tables.</summary>
+    /// <summary>
+    /// Selects the shadow tables that their extension does not declare as such, so that SQLite takes them for ordinary tables
+    /// (findings/sqlite-vec-vector-tables-are-not-shadow.sh).
+    /// </summary>
+    public const string UndeclaredShadows = """
+        SELECT t.name FROM sqlite_master AS v CROSS JOIN sqlite_master AS t
+        WHERE v.type = 'table' AND v.rootpage = 0 AND v.sql LIKE '%USING%vec0%' AND t.name GLOB '*[0-9][0-9]'
+            AND t.name = v.name || '_vector_chunks' || substr(t.name, -2)
+        """;
+
+    /// <summary>Selects all shadow tables. Only for clients' queries, which have a time limit.</summary>
+    public const string Shadows = $"""
+        SELECT name FROM pragma_table_list WHERE schema = 'main' AND type = 'shadow' UNION ALL {UndeclaredShadows}
+        """;
+
+    /// <summary>Selects the possible names of the shadow tables of SQLite's own modules.</summary>
     public const string ShadowNames = """
         SELECT v.name || '_' || s.value AS name
         FROM (VALUES
