@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Runtime.InteropServices;
 using System.Text;
 using DistDb.Node.Database.Changes;
@@ -93,6 +92,8 @@ internal sealed unsafe class Connection : IDisposable
             SchemaTable.Register(library, _handle);
             UnistrFunction.Register(Sqlite, _handle);
             SoundexFunction.Register(library, _handle);
+            MathFunctions.Register(Sqlite, _handle);
+            Bm25Function.Register(this);
             DecimalFunctions.Register(Sqlite, _handle);
             RegexpFunction.Register(Sqlite, _handle, GCHandle.ToIntPtr(_self));
             ConnectionCallbacks.Install(Sqlite, _handle, GCHandle.ToIntPtr(_self));
@@ -113,9 +114,7 @@ internal sealed unsafe class Connection : IDisposable
                 // 8 MiB. The operating system caches the same pages, so more was not measurably faster.
                 RunInternal("PRAGMA cache_size = -8192");
 
-                // A checkpoint delays the write that triggers it. With SQLite's default of 1,000 pages, that is more than one write in a
-                // hundred. The number is random, so that not all nodes do it at the same entry: then no majority would be fast.
-                RunInternal(string.Create(CultureInfo.InvariantCulture, $"PRAGMA wal_autocheckpoint = {Random.Shared.Next(3_000, 5_000)}"));
+                ConnectionCallbacks.InstallWalHook(Sqlite, _handle, GCHandle.ToIntPtr(_self));
 
                 // 64 MiB: after a burst of writes, SQLite truncates its log file to this size.
                 RunInternal("PRAGMA journal_size_limit = 67108864");
@@ -154,6 +153,9 @@ internal sealed unsafe class Connection : IDisposable
     /// write must be rolled back and this flag cleared.
     /// </summary>
     public bool ReservedRowidUsed { get; set; }
+
+    /// <summary>On a writer: the pages in the write-ahead log after the last commit. SQLite does no checkpoints by itself.</summary>
+    public int WalPageCount { get; set; }
 
     public nint Handle => _handle;
 

@@ -90,7 +90,8 @@ public sealed partial class LayeringTests
     /// </summary>
     private static readonly Dictionary<string, string[]> MayUseBeside = new()
     {
-        ["Node/Database/Native"] = [],
+        ["Node/Database/Numerics"] = [],
+        ["Node/Database/Native"] = ["Numerics"],
         ["Node/Database/Statements"] = ["Native"],
         ["Node/Database/Recomputing"] = ["Statements"],
         ["Node/Database/Files"] = ["Native", "Statements", "Recomputing"],

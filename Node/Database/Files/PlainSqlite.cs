@@ -36,6 +36,7 @@ internal static class PlainSqlite
             var handle = connection.Handle!.DangerousGetHandle();
             UnistrFunction.Register(SqliteLibrary.Bundled.Api, handle);
             SoundexFunction.Register(SqliteLibrary.Bundled, handle);
+            MathFunctions.Register(SqliteLibrary.Bundled.Api, handle);
             return connection;
         }
         catch

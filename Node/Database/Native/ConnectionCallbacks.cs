@@ -29,6 +29,17 @@ internal static unsafe class ConnectionCallbacks
     public static void InstallPreupdate(Sqlite3 sqlite, nint database, nint connection, bool isOn) =>
         _ = sqlite.sqlite3_preupdate_hook(database, isOn ? &RowChanging : null, connection);
 
+    /// <summary>Has SQLite set <see cref="Connection.WalPageCount"/>. This also turns its automatic checkpoints off.</summary>
+    public static void InstallWalHook(Sqlite3 sqlite, nint database, nint connection) =>
+        _ = sqlite.sqlite3_wal_hook(database, &Committed, connection);
+
+    [UnmanagedCallersOnly]
+    private static int Committed(nint context, nint database, byte* schema, int pages)
+    {
+        Target(context).WalPageCount = pages;
+        return Sqlite3.Ok;
+    }
+
     [UnmanagedCallersOnly]
     private static void RowChanging(nint context, nint database, int action, byte* schema, byte* table, long oldRowid, long newRowid)
     {

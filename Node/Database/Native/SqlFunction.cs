@@ -55,7 +55,7 @@ internal static unsafe class SqlFunction
     /// <param name="arguments">Number of arguments.</param>
     /// <param name="flags">At least <see cref="Flags"/> or <see cref="OnlyInStatements"/>.</param>
     /// <param name="context">The result of <see cref="Sqlite3.sqlite3_user_data"/> in the function.</param>
-    /// <param name="function">A static method.</param>
+    /// <param name="function">A static method, or a delegate that all connections share.</param>
     public static void Register(
         Sqlite3 sqlite,
         nint database,

@@ -4,6 +4,7 @@ using unsafe AuthorizeCallback = delegate* unmanaged<nint, int, byte*, byte*, by
 using unsafe CollationCallback = delegate* unmanaged<nint, int, byte*, int, byte*, int>;
 using unsafe PreupdateCallback = delegate* unmanaged<nint, nint, int, byte*, byte*, long, long, void>;
 using unsafe UpdateCallback = delegate* unmanaged<nint, int, byte*, byte*, long, void>;
+using unsafe WalCallback = delegate* unmanaged<nint, nint, byte*, int, int>;
 
 namespace DistDb.Node.Database.Native;
 
@@ -181,6 +182,11 @@ internal sealed unsafe class Sqlite3(nint library)
         int*,
         int>)Export(library, nameof(sqlite3_wal_checkpoint_v2));
 
+    public readonly delegate* unmanaged<nint, WalCallback, nint, nint> sqlite3_wal_hook = (delegate* unmanaged<
+        nint,
+        WalCallback,
+        nint,
+        nint>)Export(library, nameof(sqlite3_wal_hook));
     public readonly delegate* unmanaged<nint, byte*, nint, byte*, nint> sqlite3_backup_init = (delegate* unmanaged<
         nint,
         byte*,
@@ -268,6 +274,10 @@ internal sealed unsafe class Sqlite3(nint library)
         nameof(sqlite3_value_type)
     );
 
+    public readonly delegate* unmanaged<nint, int> sqlite3_value_numeric_type = (delegate* unmanaged<nint, int>)Export(
+        library,
+        nameof(sqlite3_value_numeric_type)
+    );
     public readonly delegate* unmanaged<nint, double> sqlite3_value_double = (delegate* unmanaged<nint, double>)Export(
         library,
         nameof(sqlite3_value_double)
@@ -309,6 +319,10 @@ internal sealed unsafe class Sqlite3(nint library)
         nameof(sqlite3_result_int64)
     );
 
+    public readonly delegate* unmanaged<nint, double, void> sqlite3_result_double = (delegate* unmanaged<nint, double, void>)Export(
+        library,
+        nameof(sqlite3_result_double)
+    );
     public readonly delegate* unmanaged<nint, nint, void> sqlite3_result_value = (delegate* unmanaged<nint, nint, void>)Export(
         library,
         nameof(sqlite3_result_value)
@@ -424,6 +438,13 @@ internal sealed unsafe class Sqlite3(nint library)
         nint,
         int>)Export(library, nameof(sqlite3_bind_blob64));
 
+    public readonly delegate* unmanaged<nint, int, void*, byte*, nint, int> sqlite3_bind_pointer = (delegate* unmanaged<
+        nint,
+        int,
+        void*,
+        byte*,
+        nint,
+        int>)Export(library, nameof(sqlite3_bind_pointer));
     public readonly delegate* unmanaged<nint, int> sqlite3_column_count = (delegate* unmanaged<nint, int>)Export(
         library,
         nameof(sqlite3_column_count)
@@ -531,6 +552,13 @@ internal sealed unsafe class Sqlite3(nint library)
     {
         using var utc = new UtcScope();
         return _step(statement);
+    }
+
+    /// <summary>How often SQLite has compiled a statement again, usually because the schema had changed.</summary>
+    public int RecompileCount(nint statement)
+    {
+        const int StatusReprepare = 5;
+        return sqlite3_stmt_status(statement, StatusReprepare, 0);
     }
 
     /// <summary>Compiles a statement; see <c>sqlite3_prepare_v3</c>.</summary>
