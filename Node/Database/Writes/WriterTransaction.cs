@@ -15,6 +15,12 @@ internal sealed class WriterTransaction(Connection connection) : IDisposable
     private readonly InternalStatement _rollback = connection.CreateInternal("ROLLBACK");
     private readonly InternalStatement _readDataVersion = connection.CreateInternal("PRAGMA data_version");
 
+    /// <summary>
+    /// The pages in the write-ahead log at which a commit also does a checkpoint, which delays it. With SQLite's default of 1,000, that is
+    /// more than one write in a hundred. It is random, so that not all nodes do it at the same entry: then no majority would be fast.
+    /// </summary>
+    private readonly int _checkpointPages = Random.Shared.Next(3_000, 5_000);
+
     private long? _dataVersion;
     private bool _isOpen;
 
@@ -53,6 +59,12 @@ internal sealed class WriterTransaction(Connection connection) : IDisposable
     {
         _commit.Run();
         _isOpen = false;
+
+        // SQLite's automatic checkpoints would ignore a failed sync.
+        if (connection.WalPageCount >= _checkpointPages)
+        {
+            _ = connection.Checkpoint();
+        }
     }
 
     /// <summary>Rolls it back, unless SQLite has already done that by itself, for example because the disk is full.</summary>
