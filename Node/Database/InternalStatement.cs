@@ -22,6 +22,9 @@ internal sealed unsafe class InternalStatement(Connection connection, string sql
 
     public int ColumnCount => _sqlite.sqlite3_column_count(Handle);
 
+    /// <inheritdoc cref="Sqlite3.RecompileCount"/>
+    public int RecompileCount => _sqlite.RecompileCount(Handle);
+
     public InternalStatement Bind(int position, long value)
     {
         return Bound(_sqlite.sqlite3_bind_int64(Handle, position, value));

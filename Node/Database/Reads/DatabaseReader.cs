@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Changes;
 using DistDb.Node.Database.Statements;
@@ -20,6 +21,10 @@ internal sealed class DatabaseReader : IDisposable
     private readonly StatementCache _statements;
     private readonly StatementRunner _runner;
     private readonly long _resultBytesMax;
+
+    /// <summary>Always has one row. While it is on that row, the connection keeps its snapshot.</summary>
+    private readonly InternalStatement _pin;
+    private int _schemaGeneration;
     private InternalStatement? _readChangesState;
     private InternalStatement? _readChanges;
 
@@ -29,6 +34,7 @@ internal sealed class DatabaseReader : IDisposable
         _connection = Connection.OpenReader(path, options.Library, foreignKeys, options.BusyTimeout, options.Extensions);
         _statements = new(_connection, options.StatementCacheSize);
         _runner = new(_connection);
+        _pin = _connection.CreateInternal("SELECT max(rowid) FROM sqlite_schema");
         _resultBytesMax = options.ResultBytesMax;
     }
 
@@ -50,7 +56,7 @@ internal sealed class DatabaseReader : IDisposable
             _connection.ForgetSchema();
         }
 
-        if (!_statements.TryGet(statement.Sql, out var prepared, out var failure))
+        if (!TryCompile(statement.Sql, out var prepared, out var failure))
         {
             return new ReadOutcome.Failed(failure);
         }
@@ -107,13 +113,16 @@ internal sealed class DatabaseReader : IDisposable
     {
         _connection.Limit.Clear();
         statement.Release();
+        _pin.Reset();
     }
 
     /// <summary>Returns a statement's parameters and columns, or null and the reason if it cannot be compiled.</summary>
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
     public StatementDescription? Describe(string sql, out Failure? failure)
     {
-        return _statements.TryGet(sql, out var prepared, out failure) ? StatementDescription.Of(prepared) : null;
+        var description = TryCompile(sql, out var prepared, out failure) ? StatementDescription.Of(prepared) : null;
+        _pin.Reset();
+        return description;
     }
 
     /// <summary>Begins a read transaction.</summary>
@@ -178,6 +187,7 @@ internal sealed class DatabaseReader : IDisposable
     {
         _readChangesState?.Dispose();
         _readChanges?.Dispose();
+        _pin.Dispose();
         _statements.Dispose();
         _connection.Dispose();
     }
@@ -188,6 +198,39 @@ internal sealed class DatabaseReader : IDisposable
             sql.Contains("integrity_check", StringComparison.OrdinalIgnoreCase)
             || sql.Contains("quick_check", StringComparison.OrdinalIgnoreCase)
         );
+
+    /// <summary>
+    /// Takes a snapshot, and compiles a statement against its schema. If this succeeds, the snapshot lasts until <see cref="_pin"/> is reset.
+    /// SQLite alone notices a changed schema only when a statement reads a table, and after some errors. Until then, it rejects valid
+    /// statements, and returns old columns, plans and views.
+    /// </summary>
+    private bool TryCompile(string sql, [NotNullWhen(true)] out PreparedStatement? statement, [NotNullWhen(false)] out Failure? failure)
+    {
+        statement = null;
+        try
+        {
+            _ = _pin.Step();
+            if (_pin.RecompileCount is var generation && generation != _schemaGeneration)
+            {
+                _statements.Clear();
+                _schemaGeneration = generation;
+            }
+
+            return _statements.TryGet(sql, out statement, out failure);
+        }
+        catch (StorageFailedException e) when (e.SqliteCode == SqliteErrors.Interrupt)
+        {
+            failure = SqliteErrors.Interrupted;
+            return false;
+        }
+        finally
+        {
+            if (statement is null)
+            {
+                _pin.Reset();
+            }
+        }
+    }
 
     private ReadOutcome BeginRead(PreparedStatement statement, StatementParameters parameters, ReadLimits limits)
     {

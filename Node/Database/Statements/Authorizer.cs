@@ -28,6 +28,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
     private StatementSummary? _rowSummary;
     private bool _selects;
     private string? _pragma;
+    private StatementContext _context;
 
     /// <summary>
     /// Set while the writer compiles a statement that describes the schema for a client and is not logged. Then it may use what a reader
@@ -35,18 +36,20 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
     /// </summary>
     public bool IsDescribing { get; set; }
 
-    /// <summary>Set while a PRAGMA is compiled that sets a value which is already in effect.</summary>
-    public bool MaySetPragma { get; set; }
-
     /// <summary>Set while internal statements run. They may do anything.</summary>
     public bool Bypass { get; set; }
 
     /// <summary>Why the last statement was rejected, as a sentence for the client; null if it was not.</summary>
     public string? Refusal { get; private set; }
 
+    /// <summary>The context of the last compiled statement, for <see cref="BeginStep"/>.</summary>
+    public StatementContext Context => _context;
+
     /// <summary>Must be called before a statement is compiled.</summary>
-    public void BeginPrepare()
+    /// <param name="maySetPragma">See <see cref="StatementContext.MaySetPragma"/>.</param>
+    public void BeginPrepare(bool maySetPragma)
     {
+        _context = new(maySetPragma, IsAlterTable: false);
         _preparing = true;
         _schema = _rows = _statistics = _asked = _selects = false;
         _schemaSummary = _rowSummary = null;
@@ -110,8 +113,8 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
         return _rows ? StatementKind.RowWrite : StatementKind.Schema;
     }
 
-    /// <summary>Must be called before a statement is executed, to clear the previous rejection.</summary>
-    public void BeginStep() => Refusal = null;
+    /// <summary>Must be called before a statement is executed, because SQLite may compile it again. Clears the last rejection.</summary>
+    public void BeginStep(StatementContext context = default) => (_context, Refusal) = (context, null);
 
     /// <summary>
     /// Decides about an operation. The arguments are UTF-8 and empty if SQLite passes none. Their meaning depends on the action.
@@ -157,7 +160,12 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
             case AuthorizerAction.Function when IsReplacedInNewConstraint(second):
                 return Refuse(
                     $"ALTER TABLE cannot add a constraint that calls {Text(second)}(): its result for the existing rows may differ "
-                        + "between replicas. Use a constraint that depends only on the row."
+                        + "between replicas. "
+                        + (
+                            MathFunctions.Contains(Text(second))
+                                ? "Create a new table with the constraint, and copy the rows."
+                                : "Use a constraint that depends only on the row."
+                        )
                 );
 
             case AuthorizerAction.Function:
@@ -291,7 +299,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
         var use = PragmaRules.UseOf(name);
 
         // During execution, this comes only from ALTER TABLE, which checks the rows for a new constraint.
-        var isConstraintCheck = !_preparing && Is(pragma, "quick_check"u8);
+        var isConstraintCheck = !_preparing && _context.IsAlterTable && Is(pragma, "quick_check"u8);
         if (
             forWrites
             && !IsDescribing
@@ -303,7 +311,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
         }
 
         var isSetting = use is PragmaUse.Read or PragmaUse.Report or PragmaUse.Transaction;
-        if (use == PragmaUse.None || (isSetting && !argument.IsEmpty && !MaySetPragma))
+        if (use == PragmaUse.None || (isSetting && !argument.IsEmpty && !_context.MaySetPragma))
         {
             return Refuse(
                 $"PRAGMA {name} is not available{(use == PragmaUse.None ? "" : " with a value")}. Available: {PragmaRules.List}."
@@ -329,12 +337,12 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
         {
             _schema = true;
             _schemaSummary ??= new(NameOf(action), Text(name));
+            _context = _context with { IsAlterTable = _schemaSummary.Operation == NameOf(AuthorizerAction.AlterTable) };
         }
     }
 
     /// <summary>Whether this is the table with which <c>ALTER TABLE</c> checks the rows for a new constraint.</summary>
-    private bool IsAlterTableCheck(ReadOnlySpan<byte> table) =>
-        Is(table, "pragma_quick_check"u8) && _schemaSummary?.Operation == NameOf(AuthorizerAction.AlterTable);
+    private bool IsAlterTableCheck(ReadOnlySpan<byte> table) => _context.IsAlterTable && Is(table, "pragma_quick_check"u8);
 
     /// <summary>
     /// Whether <c>ALTER TABLE</c> calls a function that writers replace. To check the rows for a new constraint, SQLite uses its built-in
@@ -342,8 +350,13 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
     /// </summary>
     private bool IsReplacedInNewConstraint(ReadOnlySpan<byte> function) =>
         _preparing
-        && _schemaSummary?.Operation == NameOf(AuthorizerAction.AlterTable)
-        && (Is(function, "random"u8) || Is(function, "randomblob"u8) || OwnStateFunctions.Contains(Text(function)));
+        && _context.IsAlterTable
+        && (
+            Is(function, "random"u8)
+            || Is(function, "randomblob"u8)
+            || OwnStateFunctions.Contains(Text(function))
+            || MathFunctions.Contains(Text(function))
+        );
 
     private static string NameOf(AuthorizerAction action) =>
         action switch

@@ -6,8 +6,6 @@ namespace DistDb.Node.Database.Statements;
 /// <summary>A client's statement, compiled and classified.</summary>
 internal sealed unsafe class PreparedStatement : IDisposable
 {
-    private const int StatusReprepare = 5;
-
     private readonly Sqlite3 _sqlite;
     private string?[]? _parameterNames;
     private ResultColumn[] _columns = [];
@@ -35,6 +33,9 @@ internal sealed unsafe class PreparedStatement : IDisposable
     /// <summary>The parts of the client's text that were replaced.</summary>
     public IReadOnlyList<SchemaListing.Replacement> Replacements { get; init; } = [];
 
+    /// <summary>What the authorizer allows it.</summary>
+    public StatementContext Context { get; init; }
+
     /// <summary>Whether the cache keeps it.</summary>
     public bool IsKept { get; }
 
@@ -51,7 +52,7 @@ internal sealed unsafe class PreparedStatement : IDisposable
     {
         get
         {
-            var version = _sqlite.sqlite3_stmt_status(Handle, StatusReprepare, 0);
+            var version = _sqlite.RecompileCount(Handle);
             if (version != _columnsVersion)
             {
                 _columns = ReadColumns();

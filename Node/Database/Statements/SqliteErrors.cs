@@ -51,6 +51,10 @@ internal static class SqliteErrors
     private const int Misuse = 21;
     private const int Authorization = 23;
 
+    /// <summary>The error for a statement that was interrupted.</summary>
+    public static Failure Interrupted { get; } =
+        new(FailureCode.Timeout, "The statement exceeded its time limit and was stopped; narrow it, or create an index for it.", Interrupt);
+
     /// <summary>Whether an error is about the statement or the file's content, not about the disk or the memory.</summary>
     public static bool BlamesStatement(int code) =>
         code == CorruptVirtualTable || (code & 0xff) is Error or Internal or TooBig or Constraint or Mismatch;
@@ -69,11 +73,7 @@ internal static class SqliteErrors
         {
             _ when code == CorruptVirtualTable => new(FailureCode.SqlError, message, code),
             Constraint => new(FailureCode.Constraint, message, code),
-            Interrupt => new(
-                FailureCode.Timeout,
-                "The statement exceeded its time limit and was stopped; narrow it, or create an index for it.",
-                code
-            ),
+            Interrupt => Interrupted,
             TooBig => new(
                 FailureCode.TooLarge,
                 $"{message}: a value, row or SQL text can have at most {DatabaseOptions.ValueBytesMax} bytes.",

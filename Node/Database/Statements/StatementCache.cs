@@ -95,7 +95,8 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
 
         var setsSameValue = false;
         IReadOnlyList<SchemaListing.Replacement> replacements = [];
-        if (Pragma.Parse(sql) is { } pragma)
+        var pragma = Pragma.Parse(sql);
+        if (pragma is not null)
         {
             failure = PragmaRules.Apply(pragma, connection, ref sql, out setsSameValue);
             if (failure is not null)
@@ -109,7 +110,6 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
         }
 
         var authorizer = connection.Authorizer;
-        authorizer.MaySetPragma = setsSameValue;
         var bytes = Encoding.UTF8.GetBytes(sql + "\0");
         int code;
         nint handle;
@@ -118,7 +118,7 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
         fixed (byte* text = bytes)
         {
             authorizer.Bypass = false;
-            authorizer.BeginPrepare();
+            authorizer.BeginPrepare(setsSameValue);
             code = connection.Sqlite.Prepare(connection.Handle, text, bytes.Length, Sqlite3.PreparePersistent, out handle, out var tail);
             kind = authorizer.EndPrepare(
                 handle != 0 && connection.Sqlite.sqlite3_stmt_readonly(handle) != 0,
@@ -150,7 +150,10 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
         // SQLite compiles VACUUM without asking the authorizer. It changes no rows, and this node executes it itself.
         kind = isVacuum ? StatementKind.RowWrite : kind;
         var summary = isVacuum ? StatementSummary.Vacuum : authorizer.Summarize(kind);
-        statement = new(connection.Sqlite, handle, kind, summary, isKept: sql.Length <= CachedLengthMax) { Replacements = replacements };
+
+        // The rules for a PRAGMA depend on the current settings, and SQLite compiles it for each execution anyway.
+        var isKept = pragma is null && sql.Length <= CachedLengthMax;
+        statement = new(connection.Sqlite, handle, kind, summary, isKept) { Replacements = replacements, Context = authorizer.Context };
         return true;
     }
 

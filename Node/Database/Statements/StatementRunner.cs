@@ -39,7 +39,7 @@ internal sealed unsafe class StatementRunner(Connection connection)
 
         connection.ReservedRowidUsed = false;
         connection.Capture?.Prepare();
-        BeginSteps();
+        BeginSteps(statement);
         try
         {
             failure = Step(statement, collectRows, out var rows);
@@ -73,7 +73,7 @@ internal sealed unsafe class StatementRunner(Connection connection)
     public Failure? Fetch(PreparedStatement statement, [NotNull] ref RowCollector? rows, Func<RowCollector, bool> isEnough, out bool isDone)
     {
         isDone = false;
-        BeginSteps();
+        BeginSteps(statement);
         try
         {
             int code;
@@ -97,9 +97,9 @@ internal sealed unsafe class StatementRunner(Connection connection)
         }
     }
 
-    private void BeginSteps()
+    private void BeginSteps(PreparedStatement statement)
     {
-        connection.Authorizer.BeginStep();
+        connection.Authorizer.BeginStep(statement.Context);
         connection.Authorizer.Bypass = false;
         connection.Limit.Arm();
     }
