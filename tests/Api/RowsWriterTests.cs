@@ -53,6 +53,14 @@ public sealed class RowsWriterTests
         Written(output => new JsonRowsWriter(output, isPretty, asObjects)).Should().Be(Encoding.UTF8.GetString(atOnce.WrittenSpan));
     }
 
+    /// <summary>.NET 10.0.12 prints 2^-25 and 2^-958 as their neighbours (findings/dotnet-double-text-does-not-round-trip.sh).</summary>
+    [Fact]
+    public void Powers_of_two_are_written_exactly()
+    {
+        var powers = Enumerable.Range(-1074, 2098).SelectMany(exponent => (double[])[Math.ScaleB(1, exponent), Math.ScaleB(-1, exponent)]);
+        powers.Where(x => SqlValueJson.ReadNumber(Encoding.UTF8.GetBytes(SqlValueJson.RealText(x))).Real != x).Should().BeEmpty();
+    }
+
     [Theory]
     [InlineData("id id", "id id_2")]
     [InlineData("id ID id id", "id ID id_2 id_3")]

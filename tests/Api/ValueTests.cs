@@ -33,6 +33,7 @@ public sealed class ValueTests(ApiCluster api) : IAsyncLifetime
     [InlineData("1e2", "100.0", "real")]
     [InlineData("-0.0", "-0.0", "real")]
     [InlineData("0.1", "0.1", "real")]
+    [InlineData("2.9802322387695312e-8", "2.9802322387695312E-08", "real")]
     [InlineData("5e-324", "5E-324", "real")]
     [InlineData("1.7976931348623157e308", "1.7976931348623157E+308", "real")]
     [InlineData("9223372036854775808.0", "9.223372036854776E+18", "real")]
