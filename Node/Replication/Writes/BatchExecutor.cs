@@ -182,7 +182,7 @@ internal sealed class BatchExecutor(
             transactions.Committed(write.Command);
         }
 
-        if (batch.WaitingCount is null)
+        if (!batch.IsAnswered)
         {
             AnswerSucceeded(batch);
         }
@@ -190,7 +190,7 @@ internal sealed class BatchExecutor(
         applied.ReachTerm(batch.Term);
         AnswerUnlogged(batch);
         applied.AnnounceVerifications(batch.Succeeded.Select(s => s.Write.Command));
-        _pacer.Committed(batch.Succeeded.Count, batch.WaitingCount!.Value, Stopwatch.GetElapsedTime(batch.BegunAt));
+        _pacer.Committed(batch.Succeeded.Count, batch.WaitingCount, Stopwatch.GetElapsedTime(batch.BegunAt));
     }
 
     /// <summary>Rolls back the open batch, because leadership was lost or the proposal came too late.</summary>
@@ -560,6 +560,7 @@ internal sealed class BatchExecutor(
     {
         // Counted before the answers, because their clients send the next writes at once.
         batch.WaitingCount = queue.Size.Writes;
+        batch.IsAnswered = true;
         foreach (var (write, outcome) in batch.Succeeded.Where(s => s.Write.Command.Id.Node == self.Value))
         {
             pending.Applied(write.Command.Id, batch.Index, outcome.Results);

@@ -28,8 +28,11 @@ internal sealed class OpenBatch(LogIndex index, Term term)
     /// <summary>When it was proposed, as a <see cref="Stopwatch"/> timestamp.</summary>
     public long ProposedAt { get; set; }
 
-    /// <summary>The number of writes that waited for the next batch when this one was answered; null until then.</summary>
-    public int? WaitingCount { get; set; }
+    /// <summary>Whether the clients of <see cref="Succeeded"/> have been answered.</summary>
+    public bool IsAnswered { get; set; }
+
+    /// <summary>The number of writes that waited for the next batch when this one was answered.</summary>
+    public int WaitingCount { get; set; }
 
     /// <summary>Whether the proposal was rejected, so that the log does not contain it. Set by the Raft loop.</summary>
     public bool IsRefused
