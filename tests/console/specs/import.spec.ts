@@ -135,6 +135,14 @@ test('creates a database from a SQLite file, and asks before replacing one', asy
   await cluster.send({ command: 'drop_db', database: 'stock' })
 })
 
+test('warns before it imports a file in WAL mode', async ({ page, cluster }) => {
+  const buffer = await (await page.request.get(`${cluster.url(0)}/backup/main`)).body()
+  await open(page, cluster.url(0), 'data')
+  await drop(page, 'app.db', buffer.fill(2, 18, 20))
+  await expect(page.getByRole('dialog').getByRole('alert')).toContainText('app.db-wal')
+  await expectAccessible(page)
+})
+
 test('warns about a view of an imported file that does not compile', async ({ page, cluster }) => {
   await cluster.send({ command: 'create_db', database: 'legacy' })
   await cluster.send({ command: 'exec', database: 'legacy', query: 'CREATE VIEW numbered AS SELECT rowid FROM (SELECT 1)' })

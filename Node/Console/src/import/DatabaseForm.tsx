@@ -1,13 +1,14 @@
-import { Autocomplete, Text, TextInput } from '@mantine/core'
+import { Alert, Autocomplete, Code, Text, TextInput } from '@mantine/core'
 import { notifications } from '@mantine/notifications'
-import { useState } from 'react'
+import { useEffect, useState } from 'react'
 import { FileError, UnreachableError } from '../api/errors'
 import { formatBytes } from '../format'
+import { AlertIcon } from '../icons'
 import { useConnection } from '../state/cluster'
 import { hrefOf } from '../state/route'
 import { ImportFrame, type ImportFormProps } from './ImportForm'
 import { addSql, importSql } from './importSql'
-import { nameFrom } from './kind'
+import { isInWalMode, nameFrom } from './kind'
 
 const validName = /^[A-Za-z0-9_-]{1,64}$/
 
@@ -19,6 +20,10 @@ export function DatabaseForm({ kind, ...props }: ImportFormProps & { kind: 'sqli
   const connection = useConnection()
   const [name, setName] = useState(() => nameFrom(file).replace(/[^a-z0-9_]/g, '_'))
   const [confirmed, setConfirmed] = useState('')
+  const [isWal, setWal] = useState(false)
+  useEffect(() => {
+    void isInWalMode(file).then(setWal)
+  }, [file])
   const existing = databases.find(d => d.name.toLowerCase() === name.toLowerCase())
   const isReplacing = existing !== undefined && kind === 'sqlite'
   const isAdding = existing !== undefined && kind === 'sql'
@@ -55,6 +60,11 @@ export function DatabaseForm({ kind, ...props }: ImportFormProps & { kind: 'sqli
       progressTitle={kind === 'sql' ? 'Importing' : 'Uploading'}
       run={run}
     >
+      {kind === 'sqlite' && isWal && (
+        <Alert color="yellow" role="alert" icon={<AlertIcon />} title="The newest rows may be missing">
+          This file is in WAL mode. If <Code>{file.name}-wal</Code> is next to it, use <Code>distdb import</Code>, which reads both files.
+        </Alert>
+      )}
       <Autocomplete
         label="Database"
         description={

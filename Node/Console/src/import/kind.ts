@@ -9,6 +9,12 @@ export async function kindOf(file: File): Promise<FileKind> {
   return begin === sqliteHeader ? 'sqlite' : /\.sql$/i.test(file.name) ? 'sql' : 'csv'
 }
 
+/** Whether a SQLite file is in WAL mode, so that its newest rows may be in another file. */
+export async function isInWalMode(file: File): Promise<boolean> {
+  const readVersionAt = 19
+  return new Uint8Array(await file.slice(readVersionAt, readVersionAt + 1).arrayBuffer())[0] === 2
+}
+
 /** A name for a database or table, from the name of a file: `Sales 2024.csv` becomes `sales_2024`. */
 export function nameFrom({ name }: File): string {
   const base = name.replace(/\.[^.]*$/, '').toLowerCase()
