@@ -95,7 +95,7 @@ internal sealed class DatabaseCatalog(ClusterNode node)
                 null when rows.Count == 0 => null,
                 null => new(name.Text, kind, [.. rows.Select(ToColumn)], Problem: null),
                 FailureCode.NoSuchDatabase => null,
-                FailureCode.SqlError => new(name.Text, kind, [], failure.Detail),
+                FailureCode.SqlError or FailureCode.Forbidden => new(name.Text, kind, [], failure.Detail),
                 _ => throw new RequestRejectedException(failure),
             };
         }

@@ -165,7 +165,7 @@ internal sealed class Download(string target, bool mayOverwrite, bool isArchive)
             using var connection = PlainSqlite.Open(path, SqliteOpenMode.ReadOnly);
 
             // Do not check index entries: the cluster may have computed them with another version of SQLite.
-            return PlainSqlite.FindDamage(connection, countMax: 1, checksIndexEntries: false) is [] ? null : "SQLite found damage";
+            return IntegrityReport.Of(connection, checksIndexEntries: false).Damage is [] ? null : "SQLite found damage";
         }
         catch (SqliteException e)
         {

@@ -16,9 +16,6 @@ public sealed class DatabaseSnapshot : IDisposable
 
     private const int DamageLinesMax = 5;
 
-    /// <summary>Enough that violated constraints, which are listed too, do not hide damage.</summary>
-    private const int CheckLinesMax = 10_000;
-
     private readonly Connection _connection;
 
     // Held while the connection is used.
@@ -270,26 +267,22 @@ public sealed class DatabaseSnapshot : IDisposable
     private string? Check()
     {
         List<string> lines = [];
-        using var check = _connection.CreateInternal($"PRAGMA integrity_check({CheckLinesMax})");
-        while (check.Step())
+        try
         {
-            if (check.Text(0) is var line && line != "ok" && !IsAboutRules(line) && lines.Count < DamageLinesMax)
+            using var check = _connection.CreateInternal($"PRAGMA integrity_check({IntegrityReport.LinesMax})");
+            while (check.Step())
             {
-                lines.Add(line.Replace('\n', ' '));
+                if (check.Text(0) is var line && line != "ok" && !IntegrityReport.IsAboutRules(line) && lines.Count < DamageLinesMax)
+                {
+                    lines.Add(line.Replace('\n', ' '));
+                }
             }
+        }
+        catch (StorageFailedException e) when (e.IsInternalError && e.SqliteCode == SqliteErrors.Error)
+        {
+            // ALTER TABLE can add a generated column that fails for the existing rows. That ends the check, but is not damage.
         }
 
         return lines.Count == 0 ? null : string.Join("; ", CollectionsMarshal.AsSpan(lines));
     }
-
-    /// <summary>
-    /// Whether a problem is a row that violates a constraint, which statements can cause (a CHECK that uses random()). All replicas have
-    /// such rows, and the file is not damaged.
-    /// </summary>
-    private static bool IsAboutRules(string line) =>
-        line.StartsWith("CHECK constraint failed in ", StringComparison.Ordinal)
-        || line.StartsWith("NULL value in ", StringComparison.Ordinal)
-        || line.StartsWith("TEXT value in ", StringComparison.Ordinal)
-        || line.StartsWith("NUMERIC value in ", StringComparison.Ordinal)
-        || (line.StartsWith("non-", StringComparison.Ordinal) && line.Contains(" value in ", StringComparison.Ordinal));
 }

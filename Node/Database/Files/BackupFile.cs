@@ -19,12 +19,13 @@ internal static class BackupFile
     /// <param name="copy">The result of <see cref="Comparison.DatabaseSnapshot.CopyTo"/>.</param>
     /// <param name="path">The file to create.</param>
     /// <param name="description">The description to store in it.</param>
+    /// <param name="extensions">The extensions that the database may use; null for none.</param>
     /// <exception cref="StorageFailedException">A file could not be read or written.</exception>
-    public static void Write(string copy, string path, BackupDescription description)
+    public static void Write(string copy, string path, BackupDescription description, SqliteExtensions? extensions = null)
     {
         try
         {
-            using (var connection = PlainSqlite.Open(copy))
+            using (var connection = PlainSqlite.Open(copy, extensions: extensions))
             {
                 PlainSqlite.Run(connection, "PRAGMA journal_mode = DELETE");
                 PlainSqlite.Run(connection, "PRAGMA synchronous = OFF");
@@ -44,9 +45,7 @@ internal static class BackupFile
                 }
 
                 PlainSqlite.Run(connection, "COMMIT");
-
-                // Unlike a plain VACUUM, this keeps every rowid.
-                PlainSqlite.Run(connection, "VACUUM INTO $file", path);
+                PlainSqlite.Rewrite(connection, path);
             }
 
             DatabaseFile.Delete(copy);

@@ -26,8 +26,19 @@ public static class DatabaseFile
     {
         var signature = "SQLite format 3\0"u8;
         Span<byte> start = stackalloc byte[signature.Length];
-        using var file = File.OpenRead(path);
+        using var file = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite);
         return start[..file.ReadAtLeast(start, start.Length, throwOnEndOfStream: false)].SequenceEqual(signature);
+    }
+
+    /// <summary>Whether a SQLite file is in WAL mode, so that its newest rows may be in another file.</summary>
+    /// <exception cref="IOException">The file cannot be read.</exception>
+    public static bool IsInWalMode(string path)
+    {
+        const int ReadVersionAt = 19;
+        const int Wal = 2;
+        using var file = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite);
+        file.Position = ReadVersionAt;
+        return file.ReadByte() == Wal;
     }
 
     /// <summary>The last log entry that a closed database file includes.</summary>
@@ -171,7 +182,7 @@ public static class DatabaseFile
                 PlainSqlite.Run(connection, sql);
             }
 
-            PlainSqlite.Run(connection, "ATTACH $file AS source", source);
+            PlainSqlite.Attach(connection, source, "source");
             PlainSqlite.Run(connection, "BEGIN");
             foreach (var table in InternalTables(connection, "source"))
             {

@@ -11,8 +11,12 @@ namespace DistDb.Node.Database.Files;
 /// Checks a SQLite file from outside, which will become a database's content on every node. Nothing in it is trusted. The whole file is
 /// read, its schema must be one that clients' statements could have created, and file properties (page size, free pages, journal mode) are
 /// set as in all files of the cluster.
+/// <para>
+/// A backup by DistDb is rejected only if it is damaged, or could stop a node. Clients can create rows and definitions that fail the other
+/// checks, for example with foreign keys turned off, or by dropping a table that another one uses.
+/// </para>
 /// </summary>
-internal static class ImportedFile
+internal sealed class ImportedFile
 {
     private const int PageBytes = 4096;
     private const int HeaderBytes = 100;
@@ -23,9 +27,10 @@ internal static class ImportedFile
     private const string FindOtherColumns = """
         SELECT f.name FROM main.sqlite_master AS f JOIN scratch.sqlite_master AS s ON s.type = f.type AND s.name = f.name
         WHERE f.type = 'table' AND f.rootpage <> 0 AND f.sql <> s.sql AND (
-            (SELECT group_concat(name || ' ' || pk) FROM pragma_table_xinfo(f.name, 'main'))
-                IS NOT (SELECT group_concat(name || ' ' || pk) FROM pragma_table_xinfo(f.name, 'scratch'))
-            OR EXISTS (SELECT 1 FROM pragma_index_info(f.name, 'main')) <> EXISTS (SELECT 1 FROM pragma_index_info(f.name, 'scratch')))
+            (SELECT group_concat(name || ' ' || pk) FROM temp.pragma_table_xinfo(f.name, 'main'))
+                IS NOT (SELECT group_concat(name || ' ' || pk) FROM temp.pragma_table_xinfo(f.name, 'scratch'))
+            OR EXISTS (SELECT 1 FROM temp.pragma_index_info(f.name, 'main'))
+                <> EXISTS (SELECT 1 FROM temp.pragma_index_info(f.name, 'scratch')))
         """;
 
     private static readonly string[] _systemTables =
@@ -37,11 +42,23 @@ internal static class ImportedFile
         "CREATE TABLE sqlite_stat4(tbl,idx,neq,nlt,ndlt,sample)",
     ];
 
+    private readonly string _path;
+    private readonly SqliteExtensions _extensions;
+    private readonly List<string> _warnings;
+    private readonly bool _isBackup;
+
+    private ImportedFile(string path, SqliteExtensions extensions, List<string> warnings) =>
+        (_path, _extensions, _warnings, _isBackup) = (path, extensions, warnings, BackupFile.Describe(path) is not null);
+
+    private static string OtherValues =>
+        $"SQLite {SqliteLibrary.Bundled.Version} may compute other values than the version that wrote the file. "
+        + "Correct the rows or the constraint.";
+
     /// <summary>Checks a file and prepares it.</summary>
     /// <param name="path">The file, which is changed.</param>
     /// <param name="foreignKeys">Whether the database will enforce foreign keys, so that the file must not violate them.</param>
     /// <param name="extensions">The extensions that the database may use.</param>
-    /// <param name="warnings">Receives the <see cref="RecomputeReport.Warnings"/>.</param>
+    /// <param name="warnings">Receives the problems that do not prevent the import.</param>
     /// <param name="cancellationToken">Cancels between two steps; the longest is SQLite's integrity check.</param>
     /// <returns>Why the file is rejected, or null.</returns>
     /// <exception cref="IOException">The disk failed, or is full.</exception>
@@ -52,17 +69,14 @@ internal static class ImportedFile
         SqliteExtensions extensions,
         List<string> warnings,
         CancellationToken cancellationToken
-    )
-    {
-        if (RefusalOfHeader(path) is { } strange)
-        {
-            return strange;
-        }
+    ) => RefusalOfHeader(path) ?? new ImportedFile(path, extensions, warnings).Check(foreignKeys, cancellationToken);
 
-        var rewritten = path + ".rewritten";
+    private Failure? Check(bool foreignKeys, CancellationToken cancellationToken)
+    {
+        var rewritten = _path + ".rewritten";
         try
         {
-            using (var connection = Open(path))
+            using (var connection = Open())
             {
                 PlainSqlite.Run(connection, "PRAGMA cell_size_check = ON");
 
@@ -73,62 +87,55 @@ internal static class ImportedFile
                 }
             }
 
-            using (var connection = Open(path))
+            using (var connection = Open())
             {
                 cancellationToken.ThrowIfCancellationRequested();
 
                 // The file may be a copy of a node's file, or a backup.
                 DatabaseFile.DropInternals(connection);
 
-                if ((RefusalOfSystemTables(connection) ?? RefusalOfSchema(connection, path, extensions, cancellationToken)) is { } refusal)
+                if ((RefusalOfSystemTables(connection) ?? RefusalOfSchema(connection, cancellationToken)) is { } refusal)
                 {
                     return refusal;
                 }
             }
 
-            if (Recompute(path, extensions, warnings) is { } violations)
+            var violations = Recompute();
+            if (violations.Count > 0 && RefusalOfRows(string.Join(' ', violations.Take(ProblemsTold)), OtherValues) is { } violated)
             {
-                return violations;
+                return violated;
             }
 
             cancellationToken.ThrowIfCancellationRequested();
-            using (var connection = Open(path))
+            using (var connection = Open())
             {
-                if (RefusalOfDamage(connection, checksIndexEntries: true) is { } damage)
+                // An index that could not be recomputed has its old entries.
+                if (violations.Count == 0 && RefusalOfDamage(connection, checksIndexEntries: true) is { } damage)
                 {
                     return damage;
                 }
             }
 
             cancellationToken.ThrowIfCancellationRequested();
-            using (var connection = Open(path))
+            using (var connection = Open())
             {
-                if (
-                    foreignKeys
-                    && PlainSqlite.Texts(connection, "SELECT \"table\" || ' (to ' || parent || ')' FROM pragma_foreign_key_check LIMIT 1")
-                        is [var violation]
-                )
+                if (foreignKeys && RefusalOfForeignKeys(connection) is { } orphans)
                 {
-                    return Refuse(
-                        FailureCode.Constraint,
-                        $"The table {violation} violates a foreign key. Correct its rows, or load the file into a "
-                            + "database that ignores foreign keys: CREATE DATABASE name WITH foreign_keys = off."
-                    );
+                    return orphans;
                 }
 
                 cancellationToken.ThrowIfCancellationRequested();
 
-                // This also removes free pages, which may contain anything. A plain VACUUM would change the rowids of tables without an
-                // INTEGER PRIMARY KEY.
+                // This also removes free pages, which may contain anything.
                 PlainSqlite.Run(connection, "PRAGMA journal_mode = DELETE");
                 PlainSqlite.Run(connection, $"PRAGMA page_size = {PageBytes}");
                 PlainSqlite.Run(connection, "PRAGMA auto_vacuum = INCREMENTAL");
                 DatabaseFile.Delete(rewritten);
-                PlainSqlite.Run(connection, "VACUUM INTO $file", rewritten);
+                PlainSqlite.Rewrite(connection, rewritten);
             }
 
-            File.Move(rewritten, path, overwrite: true);
-            return RefusalOfHeader(path);
+            File.Move(rewritten, _path, overwrite: true);
+            return RefusalOfHeader(_path);
         }
         catch (SqliteException e) when ((e.SqliteErrorCode & 0xff) is SqliteErrors.Full)
         {
@@ -149,13 +156,13 @@ internal static class ImportedFile
     }
 
     /// <summary>Opens an untrusted file that no other program uses.</summary>
-    private static SqliteConnection Open(string path)
+    private SqliteConnection Open()
     {
-        var connection = PlainSqlite.Open(path);
+        var connection = PlainSqlite.Open(_path, extensions: _extensions);
         try
         {
             // trusted_schema stays on, as in Connection, because SQLite 3.38 to 3.40 would reject JSON functions in the schema. It protects
-            // against functions with side effects, and this connection has none.
+            // against functions with side effects, and this connection has only those that clients can call too.
             PlainSqlite.Run(connection, "PRAGMA locking_mode = EXCLUSIVE");
             PlainSqlite.Run(connection, "PRAGMA ignore_check_constraints = ON");
             return connection;
@@ -167,30 +174,83 @@ internal static class ImportedFile
         }
     }
 
-    private static Failure? RefusalOfDamage(SqliteConnection connection, bool checksIndexEntries) =>
-        PlainSqlite.FindDamage(connection, ProblemsTold, checksIndexEntries) switch
+    private Failure? RefusalOfDamage(SqliteConnection connection, bool checksIndexEntries) =>
+        IntegrityReport.Of(connection, checksIndexEntries) switch
         {
-            [] => null,
-            var problems when problems.All(p => p.StartsWith("NULL value in ", StringComparison.Ordinal)) => RefuseViolations(
-                $"Rows violate NOT NULL: {string.Join("; ", problems.Distinct())}."
+            { Damage: [_, ..] damage } => Refuse(
+                FailureCode.BadRequest,
+                $"SQLite found damage in the file: {string.Join("; ", damage.Take(ProblemsTold))}."
             ),
-            var problems => Refuse(FailureCode.BadRequest, $"SQLite found damage in the file: {string.Join("; ", problems)}."),
+            { InvalidRows: [_, ..] rows } => RefusalOfRows(
+                $"Rows {(rows.TrueForAll(IsNullValue) ? "violate NOT NULL" : "are invalid")}: "
+                    + $"{string.Join("; ", rows.Take(ProblemsTold))}.",
+                OtherValues
+            ),
+            _ => null,
         };
 
+    private static bool IsNullValue(string problem) => problem.StartsWith("NULL value in ", StringComparison.Ordinal);
+
     /// <summary>Recomputes stored values, because the file may be from another version of SQLite with other results.</summary>
-    private static Failure? Recompute(string path, SqliteExtensions extensions, List<string> warnings)
+    /// <returns>The <see cref="RecomputeReport.Violations"/>.</returns>
+    private List<string> Recompute()
     {
-        using var connection = Connection.OpenWriter(path, foreignKeys: false, extensions: extensions);
+        using var connection = Connection.OpenWriter(_path, foreignKeys: false, extensions: _extensions);
         connection.OwnSchema = [];
         connection.RunInternal("BEGIN");
         var report = new ComputedContent(connection).Recompute();
-        if (report.Violations.Count > 0)
+        _warnings.AddRange(report.Warnings);
+        connection.RunInternal("COMMIT");
+        return report.Violations;
+    }
+
+    private Failure? RefusalOfForeignKeys(SqliteConnection connection)
+    {
+        foreach (var table in Schema(connection).Where(o => o is { Type: "table", IsVirtual: false }).Select(o => o.Name))
         {
-            return RefuseViolations(string.Join(' ', report.Violations.Take(ProblemsTold)));
+            try
+            {
+                var parents = PlainSqlite.Read(connection, $"PRAGMA foreign_key_check({SqlName.Quote(table)})", row => row.GetString(2));
+                if (
+                    parents.FirstOrDefault() is { } parent
+                    && RefusalOfRows(
+                        $"The table {table} (to {parent}) violates a foreign key.",
+                        "Correct its rows, or load the file into a database that ignores foreign keys: CREATE DATABASE name WITH "
+                            + "foreign_keys = off."
+                    )
+                        is { } refusal
+                )
+                {
+                    return refusal;
+                }
+            }
+            catch (SqliteException e) when (e.SqliteErrorCode == SqliteErrors.Error)
+            {
+                // CREATE TABLE accepts a parent key that is not unique, or does not exist.
+                _warnings.Add(
+                    $"The foreign keys of the table {SqlName.Quote(table)} cannot be checked ({e.Message.TrimEnd('.')}). "
+                        + "Writes that use them fail until you correct them."
+                );
+            }
         }
 
-        warnings.AddRange(report.Warnings);
-        connection.RunInternal("COMMIT");
+        return null;
+    }
+
+    /// <summary>Rejects invalid rows. In a backup, they are only a warning, because the database had them too.</summary>
+    private Failure? RefusalOfRows(string problem, string advice)
+    {
+        if (!_isBackup)
+        {
+            return Refuse(FailureCode.Constraint, $"{problem} {advice}");
+        }
+
+        var warning = $"{problem} The rows are restored as they are in the backup.";
+        if (!_warnings.Contains(warning))
+        {
+            _warnings.Add(warning);
+        }
+
         return null;
     }
 
@@ -225,18 +285,13 @@ internal static class ImportedFile
     /// Checks every definition by the rules for clients' statements, by executing it in a scratch file. The shadow tables that virtual
     /// tables create there replace the definitions in the file, because wrong ones could make the virtual table fail.
     /// </summary>
-    private static Failure? RefusalOfSchema(
-        SqliteConnection connection,
-        string path,
-        SqliteExtensions extensions,
-        CancellationToken cancellationToken
-    )
+    private Failure? RefusalOfSchema(SqliteConnection connection, CancellationToken cancellationToken)
     {
-        var scratch = path + ".schema";
+        var scratch = _path + ".schema";
         DatabaseFile.Delete(scratch);
         try
         {
-            using (var writer = DatabaseWriter.Open(scratch, new() { Extensions = extensions }, keepsHistory: false, foreignKeys: false))
+            using (var writer = DatabaseWriter.Open(scratch, new() { Extensions = _extensions }, keepsHistory: false, foreignKeys: false))
             {
                 // SQLite reads the schema again after each write, so there are only two writes.
                 var schema = Schema(connection);
@@ -269,7 +324,7 @@ internal static class ImportedFile
                 writer.Commit();
             }
 
-            PlainSqlite.Run(connection, "ATTACH $file AS scratch", scratch);
+            PlainSqlite.Attach(connection, scratch, "scratch");
             if (PlainSqlite.Texts(connection, FindOtherColumns) is [var table, ..])
             {
                 return Refuse(
@@ -278,14 +333,13 @@ internal static class ImportedFile
                 );
             }
 
-            PlainSqlite.Run(connection, "PRAGMA writable_schema = ON");
             PlainSqlite.Run(
                 connection,
                 "UPDATE main.sqlite_master AS f SET sql = s.sql FROM scratch.sqlite_master AS s WHERE s.type = "
                     + "f.type AND s.name = f.name AND s.sql <> f.sql"
             );
-            PlainSqlite.Run(connection, "PRAGMA writable_schema = RESET");
             PlainSqlite.Run(connection, "DETACH scratch");
+            PlainSqlite.Run(connection, "PRAGMA writable_schema = RESET");
             return PlainSqlite.Texts(connection, SchemaFault.Find) is [var fault, ..]
                 ? Refuse(FailureCode.BadRequest, SchemaFault.Explain(fault))
                 : null;
@@ -296,28 +350,39 @@ internal static class ImportedFile
         }
     }
 
-    /// <summary>Executes definitions as one write.</summary>
-    private static Failure? RefusalOf(DatabaseWriter writer, List<Definition> schema, int ordinal)
+    /// <summary>Executes definitions as one write. Those of a backup that fail are left out, and stay unchanged in the file.</summary>
+    private Failure? RefusalOf(DatabaseWriter writer, List<Definition> schema, int ordinal)
     {
-        if (schema.Count == 0)
+        while (schema.Count > 0)
         {
-            return null;
+            var command = new WriteCommand
+            {
+                IsTransaction = true,
+                Statements = [.. schema.Select(o => new Statement(o.Sql, StatementParameters.None))],
+            };
+            if (
+                writer.Execute(command, ordinal, new(MayChangeSchema: true), Timeout.InfiniteTimeSpan)
+                is not WriteOutcome.Failed { Failure: var failure }
+            )
+            {
+                break;
+            }
+
+            var failed = schema[failure.StatementIndex ?? 0];
+            var isReserved = failed.Name.StartsWith(InternalSchema.Prefix, StringComparison.OrdinalIgnoreCase);
+            var lacksModule = failed.IsVirtual && failure.Code == FailureCode.Forbidden;
+            if (!_isBackup || isReserved || lacksModule || writer.TransactionLost)
+            {
+                return Refuse(
+                    FailureCode.BadRequest,
+                    $"The {failed.Type} {SqlName.Quote(failed.Name)} is not supported: {failure.Detail.TrimEnd('.')}."
+                );
+            }
+
+            schema.Remove(failed);
         }
 
-        var command = new WriteCommand
-        {
-            IsTransaction = true,
-            Statements = [.. schema.Select(o => new Statement(o.Sql, StatementParameters.None))],
-        };
-        return
-            writer.Execute(command, ordinal, new(MayChangeSchema: true), Timeout.InfiniteTimeSpan)
-                is WriteOutcome.Failed { Failure: var failure }
-            ? Refuse(
-                FailureCode.BadRequest,
-                $"The {schema[failure.StatementIndex ?? 0].Type} "
-                    + $"{SqlName.Quote(schema[failure.StatementIndex ?? 0].Name)} is not supported: {failure.Detail.TrimEnd('.')}."
-            )
-            : null;
+        return null;
     }
 
     /// <summary>Checks the tables that SQLite itself creates, which no client's statement can.</summary>
@@ -352,13 +417,6 @@ internal static class ImportedFile
 
         return schema;
     }
-
-    private static Failure RefuseViolations(string violations) =>
-        Refuse(
-            FailureCode.Constraint,
-            $"{violations} SQLite {SqliteLibrary.Bundled.Version} may compute other values than the version that wrote the file. "
-                + "Correct the rows or the constraint."
-        );
 
     private static Failure Refuse(FailureCode code, string reason) => new(code, $"{reason} Nothing was changed.");
 

@@ -1,5 +1,5 @@
+using DistDb.Node.Commands;
 using DistDb.Node.Database.Native;
-using DistDb.Node.Database.Statements;
 using Microsoft.Data.Sqlite;
 using SQLitePCL;
 
@@ -12,7 +12,14 @@ namespace DistDb.Node.Database.Files;
 internal static class PlainSqlite
 {
     /// <summary>Opens a file, or creates it.</summary>
-    public static SqliteConnection Open(string path, SqliteOpenMode mode = SqliteOpenMode.ReadWriteCreate)
+    /// <param name="path">The file.</param>
+    /// <param name="mode">Whether it may be changed and created.</param>
+    /// <param name="extensions">The extensions to load, for their functions and collations in the schema; null for none.</param>
+    public static SqliteConnection Open(
+        string path,
+        SqliteOpenMode mode = SqliteOpenMode.ReadWriteCreate,
+        SqliteExtensions? extensions = null
+    )
     {
         SqliteLibrary.Initialize();
         var connection = new SqliteConnection(
@@ -37,6 +44,9 @@ internal static class PlainSqlite
             UnistrFunction.Register(SqliteLibrary.Bundled.Api, handle);
             SoundexFunction.Register(SqliteLibrary.Bundled, handle);
             MathFunctions.Register(SqliteLibrary.Bundled.Api, handle);
+            Configure(connection, SqliteConfig.LoadExtension, 1);
+            extensions?.AddTo(SqliteLibrary.Bundled.Api, handle);
+            Configure(connection, SqliteConfig.LoadExtension, 0);
             return connection;
         }
         catch
@@ -62,33 +72,61 @@ internal static class PlainSqlite
     }
 
     /// <summary>Returns the first column of a query's rows, without a time limit.</summary>
-    public static List<string> Texts(SqliteConnection connection, string sql)
+    public static List<string> Texts(SqliteConnection connection, string sql) => [.. Read(connection, sql, row => row.GetString(0))];
+
+    /// <summary>Reads a query's rows one by one, without a time limit.</summary>
+    public static IEnumerable<T> Read<T>(SqliteConnection connection, string sql, Func<SqliteDataReader, T> read)
     {
         using var command = Command(connection, sql);
         using var rows = command.ExecuteReader();
-        List<string> texts = [];
         while (rows.Read())
         {
-            texts.Add(rows.GetString(0));
+            yield return read(rows);
         }
+    }
 
-        return texts;
+    /// <summary>Writes a copy without free pages. Unlike a plain VACUUM, this keeps the rowids of tables without a primary key.</summary>
+    public static void Rewrite(SqliteConnection connection, string path)
+    {
+        DeclareMissingFunctions(connection);
+        Run(connection, "VACUUM INTO $file", path);
     }
 
     /// <summary>
-    /// Returns the problems that SQLite finds in a file's ordinary tables. The connection cannot use virtual tables afterwards.
+    /// Adds a function that always fails for each unknown one in a table or index. Otherwise, SQLite neither checks nor copies the file.
+    /// The function may belong to an extension, and <c>ALTER TABLE</c> accepts any name in a generated column.
     /// </summary>
-    /// <param name="connection">The file.</param>
-    /// <param name="countMax">The maximum number of problems.</param>
-    /// <param name="checksIndexEntries">Whether to recompute all index entries and compare them.</param>
-    public static List<string> FindDamage(SqliteConnection connection, int countMax, bool checksIndexEntries)
+    public static void DeclareMissingFunctions(SqliteConnection connection)
     {
-        VirtualTableModules.RemoveAll(SqliteLibrary.Bundled.Api, connection.Handle!.DangerousGetHandle());
-        return
-            Texts(connection, $"PRAGMA {(checksIndexEntries ? "integrity_check" : "quick_check")}({countMax})") is var found
-            && found is ["ok"]
-            ? []
-            : found;
+        var known = Texts(connection, "PRAGMA function_list").ToHashSet(StringComparer.OrdinalIgnoreCase);
+        foreach (var sql in Texts(connection, "SELECT sql FROM sqlite_master WHERE rootpage <> 0 AND sql IS NOT NULL"))
+        {
+            for (var tokens = new SqlTokens(sql); !tokens.AtEnd; )
+            {
+                // This also finds tables, types and keywords. Functions with their names do no harm.
+                if (
+                    tokens.Take() is { Kind: SqlTokenKind.Word or SqlTokenKind.Name, Text: var name }
+                    && tokens.TakeSymbol('(')
+                    && known.Add(name)
+                )
+                {
+                    // It fails only for names that are too long for a function.
+                    _ = raw.sqlite3_create_function(connection.Handle, name, -1, raw.SQLITE_DETERMINISTIC, null, (context, _, _) =>
+                        raw.sqlite3_result_error(context, $"unknown function: {name}()")
+                    );
+                }
+            }
+        }
+    }
+
+    /// <summary>
+    /// Attaches a file to read its tables. SQLite rejects the schema of an attached file if a view or trigger contains <c>main.</c>, so
+    /// this turns <c>writable_schema</c> on, which skips such objects.
+    /// </summary>
+    public static void Attach(SqliteConnection connection, string path, string schema)
+    {
+        Run(connection, "PRAGMA writable_schema = ON");
+        Run(connection, $"ATTACH $file AS {schema}", path);
     }
 
     private static void Configure(SqliteConnection connection, int option, int value)

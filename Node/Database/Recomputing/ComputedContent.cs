@@ -11,17 +11,19 @@ namespace DistDb.Node.Database.Recomputing;
 /// <param name="connection">The database.</param>
 internal sealed class ComputedContent(Connection connection)
 {
+    // "temp." selects SQLite's pragma_ functions even if a user's table or view has the same name.
+
     /// <summary>Selects the generated columns of a table.</summary>
-    public const string FindGeneratedColumns = "SELECT name FROM pragma_table_xinfo(?1) WHERE hidden IN (2, 3)";
+    public const string FindGeneratedColumns = "SELECT name FROM temp.pragma_table_xinfo(?1) WHERE hidden IN (2, 3)";
 
     private const string FindIndexes = """
-        SELECT i.name FROM pragma_index_list(?1) AS i
+        SELECT i.name FROM temp.pragma_index_list(?1) AS i
         WHERE i.partial OR EXISTS (
-            SELECT 1 FROM pragma_index_xinfo(i.name) AS c LEFT JOIN pragma_table_xinfo(?1) AS g ON g.cid = c.cid
+            SELECT 1 FROM temp.pragma_index_xinfo(i.name) AS c LEFT JOIN temp.pragma_table_xinfo(?1) AS g ON g.cid = c.cid
             WHERE c.cid = -2 OR g.hidden IN (2, 3))
         """;
 
-    private const string FindStoredColumns = "SELECT name FROM pragma_table_xinfo(?1) WHERE hidden = 3";
+    private const string FindStoredColumns = "SELECT name FROM temp.pragma_table_xinfo(?1) WHERE hidden = 3";
 
     private readonly List<SchemaObject> _schema = SchemaObject.ReadAll(connection);
     private readonly SchemaCompiler _compiler = new(connection);

@@ -13,7 +13,7 @@ internal sealed class ViolationFinder(Connection connection, SchemaObject table)
 
     /// <summary>The table without its indexes, which may have old entries. NOT INDEXED has no effect on tables WITHOUT ROWID.</summary>
     private string Source =>
-        field ??= connection.ReadTexts("SELECT name FROM pragma_index_list(?1) WHERE origin = 'pk'", table.Name) is [var primaryKey]
+        field ??= connection.ReadTexts("SELECT name FROM temp.pragma_index_list(?1) WHERE origin = 'pk'", table.Name) is [var primaryKey]
             ? $"main.{SqlName.Quote(table.Name)} INDEXED BY {SqlName.Quote(primaryKey)}"
             : $"main.{SqlName.Quote(table.Name)} NOT INDEXED";
 
@@ -24,7 +24,7 @@ internal sealed class ViolationFinder(Connection connection, SchemaObject table)
             SELECT ifnull(
                 group_concat(printf('%Q || quote(%s)', quoted || ' = ', quoted), ' || '' AND '' || '),
                 '''rowid = '' || _rowid_')
-            FROM (SELECT printf('"%w"', name) AS quoted FROM pragma_table_xinfo(?1) WHERE pk > 0 ORDER BY pk)
+            FROM (SELECT printf('"%w"', name) AS quoted FROM temp.pragma_table_xinfo(?1) WHERE pk > 0 ORDER BY pk)
             """,
             table.Name
         )[0];
@@ -44,7 +44,7 @@ internal sealed class ViolationFinder(Connection connection, SchemaObject table)
     {
         // SQLite would optimize IS NULL away for these columns.
         var notNull = connection
-            .ReadTexts("SELECT name FROM pragma_table_xinfo(?1) WHERE hidden = 2 AND \"notnull\"", table.Name)
+            .ReadTexts("SELECT name FROM temp.pragma_table_xinfo(?1) WHERE hidden = 2 AND \"notnull\"", table.Name)
             .Select(c => ($"NOT NULL constraint failed: {c}", $"typeof({SqlName.Quote(c)}) = 'null'"));
         foreach (
             var (problem, condition) in ChecksOf(table)
@@ -71,7 +71,7 @@ internal sealed class ViolationFinder(Connection connection, SchemaObject table)
         var items = tokens.TakeList();
         var filter = tokens.TakeKeyword("WHERE") ? tokens.TakeRest() : "1";
         List<string> terms = [];
-        using (var columns = connection.CreateInternal("SELECT name, coll FROM pragma_index_xinfo(?1) WHERE key").Bind(1, index))
+        using (var columns = connection.CreateInternal("SELECT name, coll FROM temp.pragma_index_xinfo(?1) WHERE key").Bind(1, index))
         {
             while (columns.Step())
             {
@@ -126,7 +126,7 @@ internal sealed class ViolationFinder(Connection connection, SchemaObject table)
         List<string> rows = [];
         _ = connection.Attempt(() =>
             rows = connection.ReadTexts(
-                "SELECT printf('%s refers to \"%w\"', ifnull('rowid = ' || rowid, 'a row'), parent) FROM pragma_foreign_key_check(?1)",
+                "SELECT printf('%s refers to \"%w\"', ifnull('rowid = ' || rowid, 'a row'), parent) FROM temp.pragma_foreign_key_check(?1)",
                 table.Name
             )
         );

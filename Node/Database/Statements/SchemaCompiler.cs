@@ -83,5 +83,5 @@ internal sealed class SchemaCompiler(Connection connection)
 
     /// <summary>The quoted names of a table's columns, except for hidden and generated ones.</summary>
     public IEnumerable<string> ColumnsOf(string table) =>
-        connection.ReadTexts("SELECT name FROM pragma_table_xinfo(?1) WHERE hidden = 0", table).Select(SqlName.Quote);
+        connection.ReadTexts("SELECT name FROM temp.pragma_table_xinfo(?1) WHERE hidden = 0", table).Select(SqlName.Quote);
 }
