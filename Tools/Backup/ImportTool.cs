@@ -81,9 +81,13 @@ public static class ImportTool
                 }
 
                 using var folder = new TemporaryFolder();
-                if (!DatabaseFile.HasSignature(path))
+                var made = folder.NewPath();
+                if (DatabaseFile.HasSignature(path))
                 {
-                    var made = folder.NewPath();
+                    SqliteSource.Copy(path, made);
+                }
+                else
+                {
                     var size = new FileInfo(path).Length;
                     await TransferProgress
                         .ShowAsync(parsed.InvocationConfiguration.Error, $"Reading {Path.GetFileName(path)}", async progress =>
@@ -92,11 +96,10 @@ public static class ImportTool
                             return true;
                         })
                         .ConfigureAwait(false);
-                    path = made;
                 }
 
                 await new Upload(settings, parsed.InvocationConfiguration, parsed.GetValue(replace))
-                    .SendAsync(parsed.GetValue(database)!, path, cancellation)
+                    .SendAsync(parsed.GetValue(database)!, made, cancellation)
                     .ConfigureAwait(false);
                 return ExitCode.Success;
             }
