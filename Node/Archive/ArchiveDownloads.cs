@@ -12,9 +12,9 @@ internal sealed class ArchiveDownloads(string folder) : IDisposable
 {
     private readonly Dictionary<string, ObjectStore> _stores = [];
 
-    /// <summary>Lists the segments of an archive. Their path is the local one, where <see cref="Require"/> saves them.</summary>
+    /// <summary>Lists the files of an archive, with the local paths where <see cref="Require"/> saves them.</summary>
     /// <exception cref="IOException">The archive cannot be read, or its location is invalid.</exception>
-    public IEnumerable<ArchiveSegment> List(string archive)
+    public IEnumerable<string> List(string archive)
     {
         var location = ObjectLocation.TryParse(archive)
             ?? throw new ObjectStoreException($"\"{archive}\" is not valid; use s3://bucket/prefix");
@@ -22,7 +22,7 @@ internal sealed class ArchiveDownloads(string folder) : IDisposable
         var place = Path.Combine(folder, $"{_stores.Count}");
         _stores.Add(place, store);
         var names = store.ListAsync(ArchiveSegment.NameStart, CancellationToken.None).GetAwaiter().GetResult();
-        return ArchiveSegment.Find(names.Select(n => Path.Combine(place, n)));
+        return names.Select(n => Path.Combine(place, n));
     }
 
     /// <summary>Downloads a segment, unless it is already there or does not belong to an object store.</summary>

@@ -77,7 +77,7 @@ internal sealed record ArchivePlan(string Database, long Index, long TimeMs, Lis
 
         if (!isReached)
         {
-            RequireEnd(log, index, timeMs, target);
+            RequireEnd(log, backup, index, timeMs, target);
         }
 
         return new(backup.Database, index, timeMs, loads) { Added = added, Dropped = dropped };
@@ -94,8 +94,16 @@ internal sealed record ArchivePlan(string Database, long Index, long TimeMs, Lis
         entry.Kind == Raft.EntryKind.Command ? LogCommandCodec.Decode(entry.Data.Span) as WriteBatch : null;
 
     /// <summary>Checks that the target is the last archived entry, because the archive has nothing after it.</summary>
-    private static void RequireEnd(ArchivedLog log, long index, long timeMs, PointInTimeTarget target)
+    private static void RequireEnd(ArchivedLog log, BackupDescription backup, long index, long timeMs, PointInTimeTarget target)
     {
+        var idleUntilMs = log
+            .Ends.Append(target.CurrentEnd)
+            .Max(e => e?.ClusterId == backup.ClusterId && e?.Index <= index ? e.TimeMs : (long?)null);
+        if (target.TimeMs <= idleUntilMs)
+        {
+            return;
+        }
+
         if (log.FirstAfter(new(index + 1)) is { } first)
         {
             throw new PointInTimeException(
@@ -110,11 +118,12 @@ internal sealed record ArchivePlan(string Database, long Index, long TimeMs, Lis
 
         if (target.Index is not null || target.TimeMs > timeMs)
         {
+            var idle = idleUntilMs > timeMs ? $" Nothing was written until {PointInTimeTarget.Describe(idleUntilMs.Value)}." : "";
             throw new PointInTimeException(
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"The archive ends at {PointInTime.Describe(index, timeMs)}, before {target}. Choose an earlier "
-                        + $"point, add the archives of other nodes, or wait until the next segments are complete."
+                    $"The archive ends at {PointInTime.Describe(index, timeMs)}, before {target}.{idle} Choose an earlier "
+                        + $"point or \"last\", add the archives of other nodes, or wait until the next segments are complete."
                 )
             );
         }

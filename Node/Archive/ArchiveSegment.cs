@@ -24,10 +24,10 @@ internal sealed partial record ArchiveSegment(string Path, Guid ClusterId, NodeI
 
     /// <summary>The name of a segment's file.</summary>
     public static string NameOf(Guid clusterId, NodeId node, LogIndex first, LogIndex last) =>
-        $"{Prefix(clusterId, node)}{first}-{last}.db";
+        $"{NameStartOf(clusterId, node)}{first}-{last}.db";
 
     /// <summary>The name of a segment's file until it is closed.</summary>
-    public static string DraftNameOf(Guid clusterId, NodeId node) => Prefix(clusterId, node) + "next.db" + DraftSuffix;
+    public static string DraftNameOf(Guid clusterId, NodeId node) => NameStartOf(clusterId, node) + "next.db" + DraftSuffix;
 
     /// <summary>All segments in a folder, in no particular order.</summary>
     /// <exception cref="IOException">The folder cannot be read.</exception>
@@ -46,7 +46,8 @@ internal sealed partial record ArchiveSegment(string Path, Guid ClusterId, NodeI
             new(long.Parse(name.Groups["last"].Value, CultureInfo.InvariantCulture))
         );
 
-    private static string Prefix(Guid clusterId, NodeId node) => $"{NameStart}{clusterId:n}-node{node}-";
+    /// <summary>The start of the names of a node's files.</summary>
+    public static string NameStartOf(Guid clusterId, NodeId node) => $"{NameStart}{clusterId:n}-node{node}-";
 
     [GeneratedRegex(
         @"^distdb-log-(?<cluster>[0-9a-f]{32})-node(?<node>\d{1,4})-(?<first>\d{1,18})-(?<last>\d{1,18})\.db$",

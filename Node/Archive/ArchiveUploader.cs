@@ -27,6 +27,7 @@ internal sealed class ArchiveUploader(string folder, Func<ObjectStore> open, Tim
     private StoreFeatures? _features;
     private long? _failureReportedAt;
     private long _uploadedIndex;
+    private string? _uploadedEnd;
 
     /// <summary>Creates an uploader for an archive in an object store; null if the archive is a folder.</summary>
     public static ArchiveUploader? Create(LogArchiveOptions options, TimeProvider time) =>
@@ -98,6 +99,7 @@ internal sealed class ArchiveUploader(string folder, Func<ObjectStore> open, Tim
                 _uploaded.Remove(segment.Path);
             }
 
+            await UploadEndAsync(cancellationToken).ConfigureAwait(false);
             if (_failureReportedAt is not null)
             {
                 _failureReportedAt = null;
@@ -117,6 +119,30 @@ internal sealed class ArchiveUploader(string folder, Func<ObjectStore> open, Tim
 
             return false;
         }
+    }
+
+    /// <summary>Replaces this node's <see cref="LogEnd"/> in the store.</summary>
+    private async Task UploadEndAsync(CancellationToken cancellationToken)
+    {
+        var name = Path.GetFileName(
+            Directory.GetFiles(folder).Where(f => LogEnd.TryParse(f) is not null).MaxBy(f => LogEnd.TryParse(f)!.TimeMs)
+        );
+        if (name is null || name == _uploadedEnd)
+        {
+            return;
+        }
+
+        _store ??= open();
+        await _store.WriteAsync(name, [], cancellationToken).ConfigureAwait(false);
+        foreach (var earlier in await _store.ListAsync(LogEnd.NameStartOf(name), cancellationToken).ConfigureAwait(false))
+        {
+            if (earlier != name)
+            {
+                await _store.DeleteAsync(earlier, cancellationToken).ConfigureAwait(false);
+            }
+        }
+
+        _uploadedEnd = name;
     }
 
     private async Task UploadAsync(ArchiveSegment segment, CancellationToken cancellationToken)

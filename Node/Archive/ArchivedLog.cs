@@ -23,6 +23,9 @@ internal sealed class ArchivedLog
     /// <summary>The fingerprints of the SQLite libraries that executed the entries, from the segments read so far.</summary>
     public HashSet<string> SqliteFingerprints { get; } = [];
 
+    /// <summary>The times at which the nodes confirmed where the log ended.</summary>
+    public IReadOnlyList<LogEnd> Ends { get; private init; } = [];
+
     /// <summary>Finds a cluster's segments.</summary>
     /// <param name="folders">The folders to search, also in object stores.</param>
     /// <param name="clusterId">The cluster.</param>
@@ -30,12 +33,12 @@ internal sealed class ArchivedLog
     /// <exception cref="PointInTimeException">There are none.</exception>
     public static ArchivedLog Open(IReadOnlyList<string> folders, Guid clusterId, ArchiveDownloads downloads)
     {
-        List<ArchiveSegment> all = [];
+        List<string> files = [];
         foreach (var folder in folders)
         {
             try
             {
-                all.AddRange(ObjectLocation.IsLocation(folder) ? downloads.List(folder) : ArchiveSegment.List(folder));
+                files.AddRange(ObjectLocation.IsLocation(folder) ? downloads.List(folder) : Directory.GetFiles(folder));
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException)
             {
@@ -43,9 +46,10 @@ internal sealed class ArchivedLog
             }
         }
 
+        var all = ArchiveSegment.Find(files).ToList();
         var own = all.Where(p => p.ClusterId == clusterId).OrderBy(p => p.First).ToList();
         var names = string.Join(" and ", folders);
-        return own.Count > 0 ? new(clusterId, own, downloads)
+        return own.Count > 0 ? new(clusterId, own, downloads) { Ends = [.. files.Select(LogEnd.TryParse).OfType<LogEnd>()] }
             : all.Count == 0
                 ? throw new PointInTimeException(
                     $"No log archive (distdb-log-*.db) was found in {names}. Use the folder given to a node's --archive option."

@@ -43,6 +43,7 @@ internal sealed class LogArchiver(
     private long? _failedAt;
     private long? _failureToldAt;
     private long _archivedIndex;
+    private LogEnd? _writtenEnd;
 
     /// <summary>The folder.</summary>
     public string Folder { get; } = Path.GetFullPath(options.Folder);
@@ -53,6 +54,9 @@ internal sealed class LogArchiver(
         get => new(Interlocked.Read(ref _archivedIndex));
         private set => Interlocked.Exchange(ref _archivedIndex, value.Value);
     }
+
+    /// <summary>The last confirmed end of the log. It is stored once the archive reaches it. Set it on the thread of the sweeps.</summary>
+    public (LogIndex Index, long TimeMs)? ConfirmedEnd { get; set; }
 
     /// <summary>Called with the first entry when a new archive is started.</summary>
     public Action<LogIndex> Began { get; set; } = _ => { };
@@ -89,6 +93,8 @@ internal sealed class LogArchiver(
             {
                 Close();
             }
+
+            WriteEnd(id, isLast);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or SqliteException)
         {
@@ -174,6 +180,20 @@ internal sealed class LogArchiver(
                     Close();
                 }
             }
+        }
+    }
+
+    private void WriteEnd(Guid id, bool isLast)
+    {
+        if (
+            ConfirmedEnd is var (index, timeMs)
+            && index <= ArchivedIndex
+            && (isLast || _writtenEnd?.Index != index.Value || timeMs - _writtenEnd.TimeMs >= options.Interval.TotalMilliseconds)
+        )
+        {
+            var end = new LogEnd(id, index.Value, timeMs);
+            end.WriteTo(Folder, node);
+            _writtenEnd = end;
         }
     }
 

@@ -21,6 +21,9 @@ public readonly partial record struct PointInTimeTarget
     /// <summary>The time, if specified, in milliseconds since 1970 UTC.</summary>
     public long? TimeMs { get; }
 
+    /// <summary>Where the log of a running cluster ends now, which its archive shows only later; null if unknown.</summary>
+    internal LogEnd? CurrentEnd { get; init; }
+
     /// <summary>The state after an entry.</summary>
     public static PointInTimeTarget At(long index) => new(index, null);
 
@@ -53,14 +56,24 @@ public readonly partial record struct PointInTimeTarget
         }
 
         // Require a time zone: a time without one is ambiguous.
-        return Times().IsMatch(at) && DateTimeOffset.TryParse(at, CultureInfo.InvariantCulture, out var time)
+        var parts = Times().Match(at).Groups;
+        var zone = parts["hours"].Success ? $"{parts["hours"]}:{parts["minutes"].Value.PadLeft(2, '0')}" : "Z";
+        var seconds = $"{parts["seconds"].Value.PadLeft(2, '0')}.{parts["ms"].Value.PadRight(3, '0')}";
+        return
+            parts[0].Success
+            && DateTimeOffset.TryParse($"{parts["date"]}T{parts["time"]}:{seconds}{zone}", CultureInfo.InvariantCulture, out var time)
             ? At(time)
             : throw new SettingsException(
                 $"\"{at}\" is not a valid --at. Use a time with a zone (2026-01-31T12:00:00Z, "
-                    + $"2026-01-31T13:00:00.250+01:00), an entry's number, or \"last\"."
+                    + $"2026-01-31 13:00:00.25+01), an entry's number, or \"last\"."
             );
     }
 
-    [GeneratedRegex(@"^\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d(\.\d{1,3})?)?(Z|[+-]\d\d:\d\d)$", RegexOptions.CultureInvariant)]
+    // ISO 8601, and the formats of PostgreSQL, date and git. Entries have milliseconds, so further digits are ignored.
+    [GeneratedRegex(
+        @"^(?<date>\d{4}-\d\d-\d\d)[T ](?<time>\d\d:\d\d)(:(?<seconds>\d\d)([.,](?<ms>\d{1,3})\d*)?)?"
+            + @" ?(Z|UTC|GMT|(?<hours>[+-]\d\d)(:?(?<minutes>\d\d))?)$",
+        RegexOptions.CultureInvariant | RegexOptions.IgnoreCase
+    )]
     private static partial Regex Times();
 }

@@ -1,6 +1,7 @@
 using DistDb.Node.Archive;
 using DistDb.Node.Database;
 using DistDb.Node.Raft;
+using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Storage;
@@ -14,6 +15,7 @@ internal sealed partial class LogArchiving : IDisposable
 
     private readonly RaftStorage _storage;
     private readonly ILogger _logger;
+    private readonly TimeProvider _time;
     private readonly LogArchiver _archiver;
     private readonly ArchiveUploader? _uploader;
 
@@ -28,7 +30,7 @@ internal sealed partial class LogArchiving : IDisposable
         ILogger logger
     )
     {
-        (_storage, _logger) = (storage, logger);
+        (_storage, _time, _logger) = (storage, time, logger);
         _archiver = new(
             options,
             self,
@@ -64,7 +66,9 @@ internal sealed partial class LogArchiving : IDisposable
     public LogIndex StoredIndex => _uploader?.UploadedIndex ?? ArchivedIndex;
 
     /// <summary>Archives what is applied, until cancelled.</summary>
-    public async Task RunAsync(CancellationToken cancellationToken)
+    /// <param name="raft">Confirms where the log ends.</param>
+    /// <param name="cancellationToken">Ends the loop.</param>
+    public async Task RunAsync(RaftLoop raft, CancellationToken cancellationToken)
     {
         var uploading = _uploader?.RunAsync(cancellationToken) ?? Task.CompletedTask;
         using var timer = new PeriodicTimer(_interval);
@@ -72,6 +76,7 @@ internal sealed partial class LogArchiving : IDisposable
         {
             while (await timer.WaitForNextTickAsync(cancellationToken).ConfigureAwait(false))
             {
+                await ConfirmEndAsync(raft, cancellationToken).ConfigureAwait(false);
                 _archiver.Sweep();
                 if (uploading.IsFaulted)
                 {
@@ -102,6 +107,20 @@ internal sealed partial class LogArchiving : IDisposable
     {
         _archiver.Dispose();
         _uploader?.Dispose();
+    }
+
+    private async Task ConfirmEndAsync(RaftLoop raft, CancellationToken cancellationToken)
+    {
+        using var timeout = Deadline.After(_interval).CancelAfter(cancellationToken);
+        var nowMs = _time.GetUtcNow().ToUnixTimeMilliseconds();
+        try
+        {
+            _archiver.ConfirmedEnd = (await raft.ReadIndexAsync(timeout.Token).ConfigureAwait(false), nowMs);
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            // Without a majority, this node cannot know whether the others write.
+        }
     }
 
     [LoggerMessage(

@@ -32,7 +32,7 @@ internal sealed partial class ReplicaLoops(Replica replica, ReplicationOptions o
         List<Task> all = [raft, writes, SweepAsync(sweep, stop.Token)];
         if (replica.Archiver is { } archiver)
         {
-            all.Add(archiver.RunAsync(stop.Token));
+            all.Add(archiver.RunAsync(replica.Raft, stop.Token));
         }
 
         var removed = replica.Members.Removed;

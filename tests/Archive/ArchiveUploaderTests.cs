@@ -39,6 +39,19 @@ public sealed class ArchiveUploaderTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task End_of_the_log_replaces_the_earlier_one()
+    {
+        foreach (var timeMs in (int[])[1000, 2000])
+        {
+            using var uploader = Open();
+            new LogEnd(_cluster, 5, timeMs).WriteTo(_folder.FullName, new(0));
+            await uploader.FinishAsync();
+        }
+
+        _server.Keys.Select(LogEnd.TryParse).Should().Equal(new LogEnd(_cluster, 5, 2000));
+    }
+
+    [Fact]
     public async Task Outage_delays_the_upload_and_loses_nothing()
     {
         using var uploader = Open();

@@ -145,6 +145,33 @@ public sealed class PointInTimeTests : IDisposable
     }
 
     [Fact]
+    public void Time_after_the_last_entry_is_restored_if_the_log_ended_there()
+    {
+        Sql("main", "CREATE TABLE t(a)");
+        var backup = BackUp("main");
+        Sql("main", "INSERT INTO t VALUES (1)");
+        _archiver.ConfirmedEnd = (_log.LastIndex, _timeMs + 1000);
+        _archiver.Sweep(isLast: true);
+
+        // The next entry is not archived, so the time after it is not covered.
+        _timeMs += 2000;
+        Sql("main", "INSERT INTO t VALUES (2)");
+        _archiver.ConfirmedEnd = (_log.LastIndex, _timeMs + 1000);
+        _archiver.Sweep();
+
+        Rows(Rebuild(backup, AtMs(_timeMs - 1000)).Path).Should().Be(1);
+        Refusal(backup, AtMs(_timeMs - 999)).Should().Contain($"Nothing was written until {Time(_timeMs - 1000)}.");
+        Refusal(backup, AtMs(_timeMs) with { CurrentEnd = new(_cluster, _log.LastIndex.Value, _timeMs) })
+            .Should()
+            .StartWith("The archive ends");
+        Refusal(backup, AtMs(_timeMs) with { CurrentEnd = new(Guid.NewGuid(), 1, _timeMs) }).Should().StartWith("The archive ends");
+
+        _archiver.Sweep(isLast: true);
+        Rows(Rebuild(backup, AtMs(_timeMs + 1000)).Path).Should().Be(2);
+        Directory.GetFiles(Place("archive"), "*-end-*").Should().ContainSingle();
+    }
+
+    [Fact]
     public void Dropped_and_recreated_databases_can_both_be_restored()
     {
         Operate(new CreateDatabaseOperation("a", false, ForeignKeys: false));
