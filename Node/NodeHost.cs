@@ -427,7 +427,7 @@ internal static partial class NodeHost
                 ? new BackupBucket(location, $"node-{node.Id}", () => ObjectStore.Open(location, TimeProvider.System))
                 : new BackupFolder(options.Target),
             () => node.IsReady,
-            (folder, token) => BackupArchive.CollectAsync(node, folder, token),
+            (folder, token) => BackupArchive.CollectAsync(node, isStrong: true, folder, token),
             node.Transfers.Folder,
             TimeProvider.System,
             provider.GetRequiredService<ILogger<BackupSchedule>>()

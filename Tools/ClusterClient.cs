@@ -202,18 +202,23 @@ public sealed class ClusterClient : IDisposable
     /// <summary>Streams a backup of one or all databases. The timeout applies to the first byte, and then between bytes.</summary>
     /// <param name="node">The node.</param>
     /// <param name="database">The database, or null for an archive of all.</param>
+    /// <param name="consistency"><c>strong</c> for all acknowledged writes, or <c>local</c> for what the node has.</param>
     /// <param name="take">Reads the body; called once. Its callback restarts the timeout.</param>
     /// <param name="cancellation">Cancels the operation.</param>
     /// <exception cref="NodeException">The request failed, or the connection was lost.</exception>
     internal Task<T> GetBackupAsync<T>(
         Uri node,
         string? database,
+        string consistency,
         Func<HttpResponseMessage, Stream, Action, CancellationToken, Task<T>> take,
         CancellationToken cancellation
     ) =>
         SendAsync(
             node,
-            new(HttpMethod.Get, new Uri(node, database is null ? "/backup" : "/backup/" + Uri.EscapeDataString(database))),
+            new(
+                HttpMethod.Get,
+                new Uri(node, $"/backup{(database is null ? "" : "/" + Uri.EscapeDataString(database))}?consistency={consistency}")
+            ),
             (response, stream, timeoutSource) => take(response, stream, () => timeoutSource.CancelAfter(_timeout), timeoutSource.Token),
             cancellation
         );

@@ -164,7 +164,9 @@ internal sealed class AccessControl(
             mode,
             tokens ?? TokenSet.Empty,
             BearerToken.Of(context.Request),
-            rule.Needed ?? TokenRole.Read,
+            mode == AccessMode.Unknown && rule.IsLocalRead?.Invoke(context.Request) == true
+                ? TokenRole.Read
+                : rule.Needed ?? TokenRole.Read,
             node.Now
         );
         if (access is not null && rule.Needed is not null && connections.AddClient(context) is { } full)

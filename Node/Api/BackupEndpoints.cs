@@ -22,28 +22,33 @@ internal static class BackupEndpoints
     private const string SqliteType = "application/vnd.sqlite3";
     private const string TarType = "application/x-tar";
 
+    private const string WalWarning =
+        "The file is in WAL mode. If a file that ends in -wal is next to it, the newest rows are missing; 'distdb import' reads both.";
+
     /// <summary>Bytes to read from a request before the disk space is checked again.</summary>
     private const int PieceBytes = 1 << 20;
 
     public static void Map(IEndpointRouteBuilder routes)
     {
-        routes.MapGet("/backup", GetAllAsync).Needs(TokenRole.Admin);
-        routes.MapGet("/backup/{database}", GetAsync).Needs(TokenRole.Admin);
+        routes.MapGet("/backup", GetAllAsync).Needs(TokenRole.Admin, IsLocal);
+        routes.MapGet("/backup/{database}", GetAsync).Needs(TokenRole.Admin, IsLocal);
         routes.MapPost("/restore/{database}", RestoreAsync).Needs(TokenRole.Admin);
     }
 
     private static Task<IResult> GetAsync(string database, HttpContext context, ClusterNode node, TransferGate gate) =>
         TransferAsync(context, node, gate, async folder =>
         {
-            var name = ReadName(database);
-            var (made, failure) = await node.Transfers.BackUpAsync([name.Value], folder, context.RequestAborted).ConfigureAwait(false);
+            var (name, isStrong) = (ReadName(database), IsStrong(context.Request));
+            var (made, failure) = await node
+                .Transfers.BackUpAsync(name.Value, isStrong, folder, context.RequestAborted)
+                .ConfigureAwait(false);
             if (failure is not null || made.Count == 0)
             {
                 return Problem.ToResult(failure ?? DatabaseSet.NoSuchDatabase(name.Value));
             }
 
             var path = DatabaseFile.PathIn(folder, name.Value);
-            Describe(context.Response, node, SqliteType, FileNameOf(made[0], name.Value, "db"), made[0].Index);
+            Describe(context.Response, node, SqliteType, BackupName.OfDatabase(made[0]), made[0].Index);
             context.Response.ContentLength = new FileInfo(path).Length;
 
             // RFC 9530. The client can check that the file is complete.
@@ -56,13 +61,15 @@ internal static class BackupEndpoints
     private static Task<IResult> GetAllAsync(HttpContext context, ClusterNode node, TransferGate gate) =>
         TransferAsync(context, node, gate, async folder =>
         {
-            var (archive, failure) = await BackupArchive.CollectAsync(node, folder, context.RequestAborted).ConfigureAwait(false);
+            var (archive, failure) = await BackupArchive
+                .CollectAsync(node, IsStrong(context.Request), folder, context.RequestAborted)
+                .ConfigureAwait(false);
             if (archive is null)
             {
                 return Problem.ToResult(failure!);
             }
 
-            Describe(context.Response, node, TarType, FileNameOf(archive.Databases[0], "distdb", "tar"), archive.Index);
+            Describe(context.Response, node, TarType, BackupName.Of(archive.Databases[0]).ToString(), archive.Index);
             await archive.WriteToAsync(context.Response.Body, context.RequestAborted).ConfigureAwait(false);
             return Results.Empty;
         });
@@ -99,9 +106,18 @@ internal static class BackupEndpoints
                 return Problem.ToResult(unfit);
             }
 
-            var foreignKeys = wanted ?? BackupFile.Describe(path)?.ForeignKeys ?? true;
+            List<string> warnings = DatabaseFile.IsInWalMode(path) ? [WalWarning] : [];
+            var backup = BackupFile.Describe(path);
+            var foreignKeys = wanted ?? backup?.ForeignKeys ?? true;
             var hasForeignKeys = node.Databases.Contains(name.Value) ? node.HasForeignKeys(name.Value) : foreignKeys;
-            List<string> warnings = [];
+            if (backup is not null && hasForeignKeys != foreignKeys)
+            {
+                warnings.Add(
+                    $"The database \"{name}\" still {(hasForeignKeys ? "enforces" : "ignores")} foreign keys. To get the backup's setting, "
+                        + "restore it as a new database."
+                );
+            }
+
             if (
                 await Task.Run(
                         () => ImportedFile.Prepare(path, hasForeignKeys, node.Extensions, warnings, context.RequestAborted),
@@ -267,8 +283,18 @@ internal static class BackupEndpoints
             ),
         };
 
-    private static string FileNameOf(BackupDescription backup, string name, string extension) =>
-        BackupName.Format(name, DateTimeOffset.FromUnixTimeMilliseconds(backup.TimeMs), backup.Index, extension);
+    private static bool IsLocal(HttpRequest request) => request.Query["consistency"] == "local";
+
+    private static bool IsStrong(HttpRequest request) =>
+        request.Query["consistency"].ToString() switch
+        {
+            "" or "strong" => true,
+            "local" => false,
+            var text => throw new RequestRejectedException(
+                FailureCode.BadRequest,
+                $"Unknown consistency \"{text}\"; use \"local\" or \"strong\". Nothing was done."
+            ),
+        };
 
     private static void Describe(HttpResponse response, ClusterNode node, string type, string fileName, long index)
     {

@@ -54,17 +54,22 @@ public static class PointInTime
     /// that were dropped.
     /// </summary>
     /// <param name="folder">The backups, each as <c>&lt;database&gt;.db</c>; all of one log entry, and including <c>main</c>.</param>
-    /// <param name="archive">The log archive; a folder, or a location in an object store.</param>
+    /// <param name="only">The only database to roll forward, or null for all. It is an error if it was dropped.</param>
+    /// <param name="archives">The log archives; folders, or locations in object stores.</param>
     /// <param name="target">The point in time.</param>
     /// <param name="extensions">The extensions that the nodes had loaded.</param>
+    /// <param name="progress">Receives the progress of each database regularly; may be null.</param>
     /// <param name="cancellationToken">Cancels the operation between two entries.</param>
+    /// <returns>The databases that were rolled forward, sorted by name.</returns>
     /// <exception cref="PointInTimeException">A database cannot be restored. The files must not be used.</exception>
     /// <exception cref="IOException">A file cannot be read or written. The files must not be used.</exception>
-    internal static void RollForward(
+    internal static List<PointInTimeResult> RollForward(
         string folder,
-        string archive,
+        string? only,
+        IReadOnlyList<string> archives,
         PointInTimeTarget target,
         SqliteExtensions extensions,
+        IProgress<PointInTimeProgress>? progress,
         CancellationToken cancellationToken
     )
     {
@@ -72,24 +77,34 @@ public static class PointInTime
         RequireEarlier(main, target);
         var draft = Path.Combine(folder, "draft");
         using var downloads = new ArchiveDownloads(NewFolderBeside(draft));
-        var log = ArchivedLog.Open([archive], main.ClusterId!.Value, downloads);
+        var log = ArchivedLog.Open(archives, main.ClusterId!.Value, downloads);
         var plan = ArchivePlan.Make(log, main, target, cancellationToken);
-        foreach (var (name, foreignKeys) in plan.Added.Where(a => !File.Exists(DatabaseFile.PathIn(folder, a.Key))))
+        foreach (var (name, foreignKeys) in plan.Added.Where(a => Includes(a.Key) && !File.Exists(DatabaseFile.PathIn(folder, a.Key))))
         {
             // A new database starts from an empty backup.
             BackupFile.Write(draft, DatabaseFile.PathIn(folder, name), main with { Database = name, ForeignKeys = foreignKeys });
         }
 
-        foreach (var name in plan.Dropped)
+        foreach (var name in plan.Dropped.Where(name => name != only))
         {
             File.Delete(DatabaseFile.PathIn(folder, name));
         }
 
-        foreach (var path in Directory.GetFiles(folder, "*.db"))
+        List<PointInTimeResult> results = [];
+        foreach (
+            var path in Directory
+                .GetFiles(folder, "*.db")
+                .Where(p => Includes(Path.GetFileNameWithoutExtension(p)))
+                .Order(StringComparer.Ordinal)
+        )
         {
-            Rebuild(path, log, PointInTimeTarget.At(plan.Index), draft, extensions, null, cancellationToken);
+            results.Add(Rebuild(path, log, PointInTimeTarget.At(plan.Index), draft, extensions, progress, cancellationToken));
             File.Move(draft, path, overwrite: true);
         }
+
+        return results;
+
+        bool Includes(string name) => only is null || name == only;
     }
 
     private static void RequireEarlier(BackupDescription backup, PointInTimeTarget target)
@@ -135,7 +150,7 @@ public static class PointInTime
             }
 
             var made = Path.Combine(folder, "made");
-            BackupFile.Write(path, made, backup with { Index = plan.Index, TimeMs = plan.TimeMs, ForeignKeys = foreignKeys });
+            BackupFile.Write(path, made, backup with { Index = plan.Index, TimeMs = plan.TimeMs, ForeignKeys = foreignKeys }, extensions);
             DurableFile.Flush(made);
             File.Move(made, outputPath);
             return new(
@@ -159,7 +174,7 @@ public static class PointInTime
                 ? $" The entries were executed by another SQLite version ({fingerprint}), which may be the cause. Try "
                     + "again with the DistDb version that the nodes used."
                 : " The backup does not match the cluster's data, or the nodes disagreed about this entry. Add the "
-                    + "archives of other nodes, or use a later backup.";
+                    + "archives of other nodes, or use a later backup. If the nodes had extensions, add --extensions.";
             throw new PointInTimeException(
                 string.Create(
                     CultureInfo.InvariantCulture,

@@ -34,6 +34,7 @@ internal sealed class BackupArchive
 
     /// <summary>Creates backups of all of a node's databases, except the query history, which is specific to its cluster.</summary>
     /// <param name="node">The node.</param>
+    /// <param name="isStrong">Whether they must have all acknowledged writes, which needs a majority.</param>
     /// <param name="folder">An existing folder for the files. They are needed until the archive is written.</param>
     /// <param name="cancellationToken">Cancels the operation between two databases.</param>
     /// <returns>The archive to write, or the error.</returns>
@@ -41,12 +42,12 @@ internal sealed class BackupArchive
     /// <exception cref="IOException">The disk failed or is full.</exception>
     public static async Task<(BackupArchive? Archive, Failure? Failure)> CollectAsync(
         ClusterNode node,
+        bool isStrong,
         string folder,
         CancellationToken cancellationToken
     )
     {
-        var names = node.Databases.Where(n => n != DatabaseName.HistoryQuery.Value).ToList();
-        var (made, failure) = await node.Transfers.BackUpAsync(names, folder, cancellationToken).ConfigureAwait(false);
+        var (made, failure) = await node.Transfers.BackUpAsync(name: null, isStrong, folder, cancellationToken).ConfigureAwait(false);
         return failure is null ? (await OfAsync(made, folder, cancellationToken).ConfigureAwait(false), null) : (null, failure);
     }
 

@@ -112,7 +112,7 @@ internal sealed partial class BackupSchedule(
     private async Task<DateTimeOffset?> FindNewestAsync(CancellationToken cancellationToken)
     {
         var backups = await target.ListAsync(cancellationToken).ConfigureAwait(false);
-        Volatile.Write(ref _newest, backups is [.., var newest] ? newest : null);
+        Volatile.Write(ref _newest, backups.MaxBy(b => b.MadeAt));
         if (_followsRestore)
         {
             (_inherited, _followsRestore) = (_newest, false);
@@ -163,11 +163,23 @@ internal sealed partial class BackupSchedule(
                 return false;
             }
 
-            var name = new BackupName(time.GetUtcNow(), archive.Index);
+            // A restore relies on the name's time, so it must not be before the last entry's, even if this node's clock is slow.
+            var name = BackupName.Of(archive.Databases[0]);
+            name = time.GetUtcNow() is var now && now > name.MadeAt ? name with { MadeAt = now } : name;
+            var existing = await target.ListAsync(cancellationToken).ConfigureAwait(false);
+            if (existing.LastOrDefault(b => b.Cluster is not null && b.Cluster == name.Cluster) is { } best && best.Index > name.Index)
+            {
+                var reason =
+                    $"{best} has later entries than this cluster, which is at entry {name.Index}. If the nodes were started "
+                    + "with older copies of their folders, restore that backup, or move the backups to another place";
+                LogFailed(target.Name, reason, RetryInterval);
+                return false;
+            }
+
             var (path, bytes) = await target.WriteAsync(archive, name, cancellationToken).ConfigureAwait(false);
             Volatile.Write(ref _newest, name);
             LogMade(archive.Databases.Count, path, bytes, archive.Index);
-            await DeleteOldAsync(cancellationToken).ConfigureAwait(false);
+            await DeleteOldAsync(name.Cluster, cancellationToken).ConfigureAwait(false);
             return true;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or StorageFailedException)
@@ -196,13 +208,13 @@ internal sealed partial class BackupSchedule(
         }
     }
 
-    private async Task DeleteOldAsync(CancellationToken cancellationToken)
+    private async Task DeleteOldAsync(string? cluster, CancellationToken cancellationToken)
     {
         try
         {
             // The newest backup is never too old. If this node was paused since it got the lock, deleting is still safe: the others have
-            // already deleted the same backups.
-            var backups = await target.ListAsync(cancellationToken).ConfigureAwait(false);
+            // already deleted the same backups. Those of other clusters expire first, whatever their clocks showed.
+            var backups = (await target.ListAsync(cancellationToken).ConfigureAwait(false)).OrderBy(b => b.Cluster == cluster).ToList();
             var oldest = options.KeptAge is { } age ? time.GetUtcNow() - age : DateTimeOffset.MinValue;
             var expired = backups.SkipLast(1).Where((b, i) => i < backups.Count - options.KeptCount || b.MadeAt < oldest);
             await target.DeleteAsync(expired, cancellationToken).ConfigureAwait(false);

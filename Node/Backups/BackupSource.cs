@@ -1,24 +1,95 @@
 using DistDb.Node.Archive;
+using DistDb.Node.Commands;
+using DistDb.Node.Database.Files;
 using DistDb.Node.ObjectStorage;
 
 namespace DistDb.Node.Backups;
 
-/// <summary>Finds and downloads the backup to restore.</summary>
-internal static class BackupSource
+/// <summary>The backup to restore.</summary>
+/// <param name="Location">Its path or URL.</param>
+/// <param name="Older">The next older backup in its folder, or null.</param>
+internal sealed record BackupSource(string Location, string? Older = null)
 {
-    /// <summary>Returns the path or URL of a backup.</summary>
+    /// <summary>Finds a backup.</summary>
     /// <param name="from">A file or a folder with scheduled backups, which may be in an object store.</param>
     /// <param name="target">Selects the newest backup in the folder before this point; the oldest if there is none.</param>
+    /// <param name="workFolder">An existing folder for temporary files.</param>
     /// <param name="cancellation">Cancels the operation.</param>
     /// <exception cref="FileNotFoundException">There is no backup.</exception>
     /// <exception cref="IOException">The folder cannot be read.</exception>
-    public static async Task<string> FindAsync(string from, PointInTimeTarget target, CancellationToken cancellation)
+    public static async Task<BackupSource> FindAsync(
+        string from,
+        PointInTimeTarget target,
+        string workFolder,
+        CancellationToken cancellation
+    )
+    {
+        if (await ListAsync(from, cancellation).ConfigureAwait(false) is not { } names)
+        {
+            return new(from);
+        }
+
+        if (BackupName.Find(names) is not [var oldest, ..] all)
+        {
+            throw new FileNotFoundException($"There is no backup (distdb-*.tar) in {from}.");
+        }
+
+        // The time in a name is rounded down to a second. An index means an entry of the newest cluster.
+        bool Fits(BackupName backup) =>
+            !(backup.Index > target.Index || backup.MadeAt.AddSeconds(1).ToUnixTimeMilliseconds() > target.TimeMs)
+            && (target.Index is null || backup.Cluster is null || backup.Cluster == all[^1].Cluster);
+
+        var backups = BackupName.Find(all.Where(Fits).Select(b => b.ToString())).DefaultIfEmpty(oldest).ToList();
+        var best = backups[^1];
+
+        // Names of earlier versions lack the cluster. If the index falls, only the content shows whether a stale node or a new cluster
+        // wrote the later file.
+        while (
+            best.Cluster is null
+            && backups.FindLast(b => b.Cluster is null && b.Index > best.Index) is { } rival
+            && await ReadClusterAsync(LocationOf(rival), workFolder, cancellation).ConfigureAwait(false) is { } cluster
+            && await ReadClusterAsync(LocationOf(best), workFolder, cancellation).ConfigureAwait(false) == cluster
+        )
+        {
+            best = rival;
+        }
+
+        return new(LocationOf(best), backups.TakeWhile(b => b != best).Select(LocationOf).LastOrDefault());
+
+        string LocationOf(BackupName backup) =>
+            ObjectLocation.TryParse(from)?.Describe(backup.ToString()) ?? Path.Combine(from, backup.ToString());
+    }
+
+    /// <summary>Returns the local path of the backup, which is downloaded first if it is in an object store.</summary>
+    /// <param name="path">The file for a download.</param>
+    /// <param name="progress">Receives the downloaded and total bytes; may be null.</param>
+    /// <param name="cancellation">Cancels the operation.</param>
+    /// <exception cref="IOException">The backup cannot be downloaded.</exception>
+    public async Task<string> FetchAsync(string path, Action<long, long?>? progress, CancellationToken cancellation)
+    {
+        if (ObjectLocation.TryParse(Location) is not { } location)
+        {
+            return Location;
+        }
+
+        using var bucket = OpenBucket(location);
+        await ObjectDownload.SaveAsync(bucket, location.Prefix, path, progress, cancellation).ConfigureAwait(false);
+        return path;
+    }
+
+    /// <summary>Explains that the backup cannot be used. The older one is only named, because it lacks the latest writes.</summary>
+    /// <param name="reason">Why, as a sentence.</param>
+    public string DescribeFailure(string reason) =>
+        $"{Location} cannot be used: {reason.TrimEnd('.')}."
+        + (Older is null ? "" : $" To restore the next older backup, name it: {Older}.");
+
+    /// <summary>The names in a folder; null if it is a file.</summary>
+    private static async Task<IEnumerable<string>?> ListAsync(string from, CancellationToken cancellation)
     {
         if (!ObjectLocation.IsLocation(from))
         {
-            return Directory.Exists(from)
-                    ? Path.Combine(from, Select(from, Directory.GetFiles(from).Select(f => Path.GetFileName(f)), target))
-                : File.Exists(from) ? from
+            return Directory.Exists(from) ? Directory.GetFiles(from).Select(f => Path.GetFileName(f))
+                : File.Exists(from) ? null
                 : throw new FileNotFoundException($"There is no file {from}.");
         }
 
@@ -27,44 +98,32 @@ internal static class BackupSource
         using var bucket = OpenBucket(location);
         if (location.Prefix.Length > 0 && await bucket.FindAsync(location.Prefix, cancellation).ConfigureAwait(false) is not null)
         {
-            return from;
+            return null;
         }
 
         var keys = await bucket.ListAsync(location.KeyOf(BackupName.Start), cancellation).ConfigureAwait(false);
-        return location.Describe(Select(from, keys.Select(k => k[location.KeyOf("").Length..]), target));
+        return keys.Select(k => k[location.KeyOf("").Length..]);
     }
 
-    /// <summary>Returns the local path of a backup, which is downloaded first if it is in an object store.</summary>
-    /// <param name="backup">The result of <see cref="FindAsync"/>.</param>
-    /// <param name="path">The file for a download.</param>
-    /// <param name="progress">Receives the downloaded and total bytes; may be null.</param>
-    /// <param name="cancellation">Cancels the operation.</param>
-    /// <exception cref="IOException">The backup cannot be downloaded.</exception>
-    public static async Task<string> FetchAsync(string backup, string path, Action<long, long?>? progress, CancellationToken cancellation)
+    /// <summary>The cluster of a backup; null if it is damaged, which its restore reports.</summary>
+    private static async Task<Guid?> ReadClusterAsync(string location, string workFolder, CancellationToken cancellation)
     {
-        if (ObjectLocation.TryParse(backup) is not { } location)
+        var folder = Directory.CreateDirectory(Path.Combine(workFolder, Guid.NewGuid().ToString("n"))).FullName;
+        try
         {
-            return backup;
+            var tar = await new BackupSource(location).FetchAsync(Path.Combine(folder, "tar"), null, cancellation).ConfigureAwait(false);
+            await ArchiveReader.ExtractAsync(tar, folder, name => name == DatabaseName.Main.Value, cancellation).ConfigureAwait(false);
+            return BackupFile.Describe(DatabaseFile.PathIn(folder, DatabaseName.Main.Value))?.ClusterId;
         }
-
-        using var bucket = OpenBucket(location);
-        await ObjectDownload.SaveAsync(bucket, location.Prefix, path, progress, cancellation).ConfigureAwait(false);
-        return path;
+        catch (InvalidDataException)
+        {
+            return null;
+        }
+        finally
+        {
+            Directory.Delete(folder, recursive: true);
+        }
     }
 
     private static ObjectStore OpenBucket(ObjectLocation location) => ObjectStore.Open(new(location.Bucket, ""), TimeProvider.System);
-
-    private static string Select(string folder, IEnumerable<string> names, PointInTimeTarget target)
-    {
-        if (BackupName.Find(names) is not [var oldest, ..] backups)
-        {
-            throw new FileNotFoundException($"There is no backup (distdb-*.tar) in {folder}.");
-        }
-
-        // The time in a name is rounded down to a second.
-        bool IsTooNew(BackupName backup) =>
-            backup.Index > target.Index || backup.MadeAt.AddSeconds(1).ToUnixTimeMilliseconds() > target.TimeMs;
-
-        return backups.LastOrDefault(b => !IsTooNew(b), oldest).ToString();
-    }
 }

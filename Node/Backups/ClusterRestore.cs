@@ -81,32 +81,38 @@ internal sealed partial class ClusterRestore(
 
     private async Task<string?> RestoreAsync(string folder, CancellationToken cancellationToken)
     {
-        var source = await BackupSource.FindAsync(options.Source, Target, cancellationToken).ConfigureAwait(false);
-        if (Target.Index is not null && source != options.Source)
+        var source = await BackupSource.FindAsync(options.Source, Target, folder, cancellationToken).ConfigureAwait(false);
+        if (Target.Index is not null && source.Location != options.Source)
         {
             return "The backups may belong to several clusters, so the entry in --at is ambiguous. "
-                + $"Use a time, or name a file, such as {source}.";
+                + $"Use a time, or name a file, such as {source.Location}.";
         }
 
-        LogRestoring(source);
+        LogRestoring(source.Location);
         var download = Path.Combine(folder, "backup.tar");
-        var tar = await BackupSource.FetchAsync(source, download, null, cancellationToken).ConfigureAwait(false);
-        await ExtractAsync(tar, folder, cancellationToken).ConfigureAwait(false);
+        try
+        {
+            var tar = await source.FetchAsync(download, null, cancellationToken).ConfigureAwait(false);
+            await ArchiveReader.ExtractAsync(tar, folder, _ => true, cancellationToken).ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is InvalidDataException or IOException)
+        {
+            return source.DescribeFailure(e.Message);
+        }
+
         File.Delete(download);
         await RollForwardAsync(folder, cancellationToken).ConfigureAwait(false);
 
         var backups = Directory.GetFiles(folder, "*.db").Order(StringComparer.Ordinal).Select(Describe).ToList();
-        foreach (var name in backups.Select(b => b.Database))
+        foreach (var (name, _, _, _, foreignKeys) in backups)
         {
             List<string> warnings = [];
-
-            // Foreign keys are not checked: the old cluster may have accepted violations during a migration.
             if (
-                ImportedFile.Prepare(DatabaseFile.PathIn(folder, name), foreignKeys: false, node.Extensions, warnings, cancellationToken) is
+                ImportedFile.Prepare(DatabaseFile.PathIn(folder, name), foreignKeys, node.Extensions, warnings, cancellationToken) is
                 { } refusal
             )
             {
-                return $"Database \"{name}\": {refusal.Detail}";
+                return source.DescribeFailure($"Database \"{name}\": {refusal.Detail}");
             }
 
             warnings.ForEach(warning => LogWarning(name, warning));
@@ -139,39 +145,7 @@ internal sealed partial class ClusterRestore(
             );
         }
 
-        PointInTime.RollForward(folder, archive.Target, Target, node.Extensions, cancellationToken);
-    }
-
-    private static async Task ExtractAsync(string tar, string folder, CancellationToken cancellationToken)
-    {
-        try
-        {
-            var reader = await ArchiveReader.OpenAsync(tar, cancellationToken).ConfigureAwait(false);
-            await using var _ = reader.ConfigureAwait(false);
-            while (await reader.NextAsync(cancellationToken).ConfigureAwait(false) is var (name, content))
-            {
-                if (!DatabaseName.TryParse(name, out var parsed) || parsed.Value != name)
-                {
-                    throw new InvalidDataException($"\"{name}\" is not a database name.");
-                }
-
-                if (
-                    !await reader.TryExtractAsync(name, content, DatabaseFile.PathIn(folder, name), cancellationToken).ConfigureAwait(false)
-                )
-                {
-                    throw new InvalidDataException($"the checksum of \"{name}\" is wrong.");
-                }
-            }
-
-            if (reader.Missing is { } missing)
-            {
-                throw new InvalidDataException($"\"{missing}\" is missing.");
-            }
-        }
-        catch (Exception e) when (e is InvalidDataException or EndOfStreamException)
-        {
-            throw new InvalidDataException($"The file is damaged, or not a backup of all databases: {e.Message}", e);
-        }
+        PointInTime.RollForward(folder, only: null, [archive.Target], Target, node.Extensions, progress: null, cancellationToken);
     }
 
     private static BackupDescription Describe(string path) =>
@@ -195,6 +169,6 @@ internal sealed partial class ClusterRestore(
     [LoggerMessage(EventId = 813, Level = LogLevel.Information, Message = "The cluster has started; --restore-from has no further effect.")]
     private partial void LogNotNew();
 
-    [LoggerMessage(EventId = 814, Level = LogLevel.Warning, Message = "Check the schema of the restored database {Database}. {Warning}")]
+    [LoggerMessage(EventId = 814, Level = LogLevel.Warning, Message = "Check the restored database {Database}. {Warning}")]
     private partial void LogWarning(string database, string warning);
 }

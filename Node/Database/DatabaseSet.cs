@@ -373,8 +373,11 @@ public sealed class DatabaseSet : IDisposable
     /// <exception cref="DatabaseTamperedException">A file was replaced by another one.</exception>
     /// <exception cref="StorageFailedException">A file cannot be read.</exception>
     /// <param name="names">The databases; null for all.</param>
-    public ContentSnapshot? Pin(IReadOnlyCollection<string>? names = null) =>
-        names is null || names.Contains(_historyName) ? PinWithHistory(names) : PinNow(names);
+    public ContentSnapshot? Pin(IReadOnlyCollection<string>? names = null) => Pin(name => names is null || names.Contains(name));
+
+    /// <inheritdoc cref="Pin(IReadOnlyCollection{string}?)"/>
+    /// <param name="includes">Selects the databases by their names.</param>
+    public ContentSnapshot? Pin(Func<string, bool> includes) => includes(_historyName) ? PinWithHistory(includes) : PinNow(includes);
 
     /// <summary>
     /// Replaces all databases with those of another folder. Waits for running queries, and blocks later ones until it is complete. After a
@@ -472,7 +475,7 @@ public sealed class DatabaseSet : IDisposable
         return await _databases.LeaseAsync(_historyName, cancellationToken).ConfigureAwait(false);
     }
 
-    private ContentSnapshot? PinWithHistory(IReadOnlyCollection<string>? names)
+    private ContentSnapshot? PinWithHistory(Func<string, bool> includes)
     {
         Task written;
         lock (_commitLock)
@@ -488,7 +491,7 @@ public sealed class DatabaseSet : IDisposable
             // During a commit, the buffer has rows although it is paused.
             lock (_commitLock)
             {
-                return _history.IsEmpty ? PinNow(names) : null;
+                return _history.IsEmpty ? PinNow(includes) : null;
             }
         }
         finally
@@ -497,12 +500,12 @@ public sealed class DatabaseSet : IDisposable
         }
     }
 
-    private ContentSnapshot? PinNow(IReadOnlyCollection<string>? names)
+    private ContentSnapshot? PinNow(Func<string, bool> includes)
     {
         lock (_commitLock)
         {
             return IsOpen && Main.AppliedIndex == AppliedIndex
-                ? _snapshots.Open(Names.Where(n => names is null || names.Contains(n)), AppliedIndex, Main.AppliedTimeMs)
+                ? _snapshots.Open(Names.Where(includes), AppliedIndex, Main.AppliedTimeMs, HasForeignKeys)
                 : null;
         }
     }

@@ -73,7 +73,7 @@ public sealed class ClusterNode : BackgroundService
         databases.LibraryChanged += _sqlite.Changed;
         _masterRole = new(Id, options, raft, writes.Applied, _writer, logger);
         _statistics = new(options, databases, _reads, _writer, logger);
-        Transfers = new(folder, options, databases, replica.Pending, writes, _writer, _sqlite, availability, logger);
+        Transfers = new(folder, options, databases, replica.Pending, writes, _reads, _writer, _sqlite, availability, logger);
     }
 
     public NodeId Id => _replica.Id;

@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Storage;
 
@@ -14,6 +15,7 @@ internal sealed partial class DatabaseTransfers(
     DatabaseSet databases,
     PendingWrites pending,
     WriteLoop writes,
+    ReadService reads,
     WriteService writer,
     SqliteUpgrade sqlite,
     NodeAvailability availability,
@@ -43,13 +45,16 @@ internal sealed partial class DatabaseTransfers(
     public string Folder => folder.TransferPath;
 
     /// <summary>Copies databases as of one log entry into separate files. Other requests are not blocked.</summary>
-    /// <param name="names">The databases; names that do not exist are ignored.</param>
+    /// <param name="name">A database, which need not exist; null for all except the query history, which belongs to its cluster.</param>
+    /// <param name="isStrong">Whether they must have all acknowledged writes, which needs a majority; otherwise this node's.</param>
     /// <param name="folder">An existing folder.</param>
+    /// <param name="cancellationToken">Cancels the operation between two databases.</param>
     /// <returns>The backups, sorted by name; or the reason for the failure.</returns>
     /// <exception cref="StorageFailedException">The disk failed, or is full.</exception>
     /// <exception cref="IOException">The disk failed, or is full.</exception>
     public async Task<(IReadOnlyList<BackupDescription> Databases, Failure? Failure)> BackUpAsync(
-        IReadOnlyCollection<string> names,
+        string? name,
+        bool isStrong,
         string folder,
         CancellationToken cancellationToken
     )
@@ -59,13 +64,20 @@ internal sealed partial class DatabaseTransfers(
             return ([], refusal);
         }
 
-        await writes.Pacer.WaitForAnsweredAsync(cancellationToken).ConfigureAwait(false);
+        if (
+            await reads.CatchUpAsync(isStrong, Deadline.After(options.RequestTimeout), cancellationToken).ConfigureAwait(false) is
+            { } behind
+        )
+        {
+            return ([], behind with { Detail = $"No backup was made, because it could lack acknowledged writes. {behind.Detail}" });
+        }
+
         return await Task.Run(
                 () =>
                 {
                     try
                     {
-                        return BackUp(names, folder, cancellationToken);
+                        return BackUp(name, folder, cancellationToken);
                     }
                     catch (DatabaseTamperedException)
                     {
@@ -236,13 +248,17 @@ internal sealed partial class DatabaseTransfers(
     }
 
     private (IReadOnlyList<BackupDescription> Databases, Failure? Failure) BackUp(
-        IReadOnlyCollection<string> names,
+        string? name,
         string folder,
         CancellationToken cancellationToken
     )
     {
         List<BackupDescription> made = [];
-        using (var content = databases.Pin(names))
+
+        // The snapshot selects the databases, because an earlier list could lack one that exists at its entry.
+        using (
+            var content = databases.Pin(n => name is null ? !DatabaseName.IsStaging(n) && n != DatabaseName.HistoryQuery.Value : n == name)
+        )
         {
             if (content is null)
             {
@@ -260,7 +276,13 @@ internal sealed partial class DatabaseTransfers(
                 cancellationToken.ThrowIfCancellationRequested();
                 database.CopyTo(DatabaseFile.PathIn(folder, database.Name) + ".copy");
                 made.Add(
-                    new(database.Name, content.Index, content.TimeMs, writes.Applied.ClusterId, databases.HasForeignKeys(database.Name))
+                    new(
+                        database.Name,
+                        content.Index,
+                        content.TimeMs,
+                        writes.Applied.ClusterId,
+                        !content.WithoutForeignKeys.Contains(database.Name)
+                    )
                 );
             }
         }
@@ -269,7 +291,7 @@ internal sealed partial class DatabaseTransfers(
         {
             cancellationToken.ThrowIfCancellationRequested();
             var path = DatabaseFile.PathIn(folder, backup.Database);
-            BackupFile.Write(path + ".copy", path, backup);
+            BackupFile.Write(path + ".copy", path, backup, databases.Extensions);
         }
 
         return (made, null);

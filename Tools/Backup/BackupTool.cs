@@ -26,6 +26,12 @@ public static class BackupTool
             Required = true,
         };
         var force = new Option<bool>("--force") { Description = "Overwrite an existing file" };
+        var consistency = new Option<string>("--consistency")
+        {
+            Description = "strong: all acknowledged writes; local: what the node has, also without a majority",
+            DefaultValueFactory = _ => "strong",
+        };
+        consistency.AcceptOnlyFromAmong("local", "strong");
         var connection = new ConnectionOptions();
         var command = new Command(
             "backup",
@@ -41,6 +47,7 @@ public static class BackupTool
             database,
             to,
             force,
+            consistency,
         };
         connection.AddTo(command);
         command.SetTool(
@@ -59,6 +66,7 @@ public static class BackupTool
                         .Client.GetBackupAsync(
                             cluster.Current,
                             name,
+                            parsed.GetValue(consistency)!,
                             (response, body, onProgress, limit) =>
                                 Download.CopyAsync(response, body, output, (_, _) => onProgress(), limit),
                             cancellation
@@ -68,7 +76,14 @@ public static class BackupTool
                 }
 
                 var download = new Download(parsed.GetValue(to)!, parsed.GetValue(force), isArchive: name is null);
-                var done = await TakeAsync(settings, name, download, parsed.InvocationConfiguration.Error, cancellation)
+                var done = await TakeAsync(
+                        settings,
+                        name,
+                        parsed.GetValue(consistency)!,
+                        download,
+                        parsed.InvocationConfiguration.Error,
+                        cancellation
+                    )
                     .ConfigureAwait(false);
                 await parsed
                     .InvocationConfiguration.Output.WriteLineAsync(
@@ -84,6 +99,7 @@ public static class BackupTool
     /// <summary>Downloads a backup from the first node that can provide it.</summary>
     /// <param name="settings">How to reach the cluster.</param>
     /// <param name="database">The database; null for all.</param>
+    /// <param name="consistency"><c>strong</c> for all acknowledged writes, or <c>local</c> for what the node has.</param>
     /// <param name="download">Saves the backup.</param>
     /// <param name="error">Shows the progress.</param>
     /// <param name="cancellation">Cancels the operation.</param>
@@ -92,33 +108,45 @@ public static class BackupTool
     internal static async Task<BackupResult> TakeAsync(
         ConnectionSettings settings,
         string? database,
+        string consistency,
         Download download,
         TextWriter error,
         CancellationToken cancellation
     )
     {
         using var cluster = await ClusterConnection.OpenAsync(settings, cancellation, TransferTimeout).ConfigureAwait(false);
-        return await TransferProgress
-            .ShowAsync(error, $"Backing up {database ?? "all databases"}", progress => cluster.AskAsync(
-                    node =>
-                        cluster.Client.GetBackupAsync(
-                            node,
-                            database,
-                            (response, body, onProgress, limit) =>
-                                download.TakeAsync(
-                                    response,
-                                    body,
-                                    (bytes, total) =>
-                                    {
-                                        onProgress();
-                                        progress(bytes, total);
-                                    },
-                                    limit
-                                ),
-                            cancellation
-                        ),
-                    cancellation
-                ))
-            .ConfigureAwait(false);
+        try
+        {
+            return await TransferProgress
+                .ShowAsync(error, $"Backing up {database ?? "all databases"}", progress => cluster.AskAsync(
+                        node =>
+                            cluster.Client.GetBackupAsync(
+                                node,
+                                database,
+                                consistency,
+                                (response, body, onProgress, limit) =>
+                                    download.TakeAsync(
+                                        response,
+                                        body,
+                                        (bytes, total) =>
+                                        {
+                                            onProgress();
+                                            progress(bytes, total);
+                                        },
+                                        limit
+                                    ),
+                                cancellation
+                            ),
+                        cancellation
+                    ))
+                .ConfigureAwait(false);
+        }
+        catch (NodeProblemException e) when (e.Code is "not_ready" or "no_quorum" && consistency == "strong")
+        {
+            throw new ToolException(
+                $"{e.Message} If no majority can be started, 'distdb backup --consistency local' saves what one node has.",
+                ExitCode.Failure
+            );
+        }
     }
 }

@@ -178,21 +178,12 @@ internal sealed class Download(string target, bool mayOverwrite, bool isArchive)
     {
         try
         {
-            var archive = await ArchiveReader.OpenAsync(path, cancellation).ConfigureAwait(false);
-            await using var _ = archive.ConfigureAwait(false);
-            while (await archive.NextAsync(cancellation).ConfigureAwait(false) is var (name, content))
-            {
-                if (!await archive.IsAsListedAsync(name, content, cancellation).ConfigureAwait(false))
-                {
-                    return $"the checksum of {name} is wrong";
-                }
-            }
-
-            return archive.Missing is { } missing ? $"{missing} is missing" : null;
+            await ArchiveReader.ExtractAsync(path, folder: null, _ => true, cancellation).ConfigureAwait(false);
+            return null;
         }
-        catch (Exception e) when (e is InvalidDataException or EndOfStreamException)
+        catch (InvalidDataException e)
         {
-            return e.Message;
+            return e.InnerException!.Message.TrimEnd('.');
         }
     }
 }

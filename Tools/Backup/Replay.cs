@@ -19,7 +19,24 @@ internal sealed class Replay(
 )
 {
     /// <summary>The point to stop at.</summary>
-    public PointInTimeTarget Target => target;
+    public PointInTimeTarget Target { get; private set; } = target;
+
+    /// <summary>Asks the cluster where its log ends, which shows at once whether its archive is complete.</summary>
+    /// <exception cref="NodeException">No majority is available.</exception>
+    public async Task ConfirmEndAsync(ConnectionSettings settings, CancellationToken cancellation)
+    {
+        if (Target.TimeMs is null)
+        {
+            return;
+        }
+
+        using var cluster = await ClusterConnection.OpenAsync(settings, cancellation).ConfigureAwait(false);
+        var nowMs = TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
+        var read = NodeRequest.Query("SELECT 1") with { Consistency = "strong" };
+        var rows = await cluster.AskAsync(node => cluster.Client.QueryAsync(node, read, cancellation), cancellation).ConfigureAwait(false);
+        var status = await cluster.Client.GetStatusAsync(cluster.Current, cancellation).ConfigureAwait(false);
+        Target = Target with { CurrentEnd = status.ClusterId is { } id ? new(id, rows.Index, nowMs) : null };
+    }
 
     /// <summary>Creates a database file as of the target point and reports the result.</summary>
     /// <param name="backup">A backup of the database.</param>
@@ -29,21 +46,42 @@ internal sealed class Replay(
     /// <exception cref="ToolException">The replay failed. Nothing was restored.</exception>
     public async Task<string> RunAsync(string backup, string path, CancellationToken cancellation)
     {
+        await RunAsync(progress => [PointInTime.Rebuild(backup, archives, Target, path, extensions, progress, cancellation)], cancellation)
+            .ConfigureAwait(false);
+        return path;
+    }
+
+    /// <summary>Rolls the backups in a folder forward to the target point, and reports the results.</summary>
+    /// <param name="folder">The backups, including <c>main</c>.</param>
+    /// <param name="only">The only database to roll forward, or null for all.</param>
+    /// <param name="cancellation">Cancels the operation.</param>
+    /// <returns>Those of the databases that exist at the point.</returns>
+    /// <exception cref="ToolException">The replay failed. Nothing was restored.</exception>
+    public Task<List<string>> RollForwardAsync(string folder, string? only, CancellationToken cancellation) =>
+        RunAsync(progress => PointInTime.RollForward(folder, only, archives, Target, extensions, progress, cancellation), cancellation);
+
+    private async Task<List<string>> RunAsync(Func<Teller, List<PointInTimeResult>> replay, CancellationToken cancellation)
+    {
         PrivateFiles.RestrictNewFiles();
+        List<PointInTimeResult> results;
         try
         {
-            var result = await TransferProgress
+            results = await TransferProgress
                 .ShowAsync(
                     console.Error,
                     "Replaying the log",
-                    progress =>
-                        Task.Run(
-                            () => PointInTime.Rebuild(backup, archives, target, path, extensions, new Teller(progress), cancellation),
-                            cancellation
-                        ),
+                    progress => Task.Run(() => replay(new(progress)), cancellation),
                     isBytes: false
                 )
                 .ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is PointInTimeException or IOException or StorageFailedException)
+        {
+            throw new ToolException($"{e.Message.TrimEnd('.')}. Nothing was restored.", ExitCode.Failure);
+        }
+
+        foreach (var result in results)
+        {
             await console
                 .Error.WriteLineAsync(
                     string.Create(
@@ -54,22 +92,19 @@ internal sealed class Replay(
                     )
                 )
                 .ConfigureAwait(false);
-            if (result.IsOtherSqlite)
-            {
-                await console
-                    .Error.WriteLineAsync(
-                        "Some of these entries were originally executed by another version of SQLite. All recorded "
-                            + "effects match, but check the restored data if exact equality is important."
-                    )
-                    .ConfigureAwait(false);
-            }
+        }
 
-            return path;
-        }
-        catch (PointInTimeException e)
+        if (results.Exists(result => result.IsOtherSqlite))
         {
-            throw new ToolException($"{e.Message} Nothing was restored.", ExitCode.Failure);
+            await console
+                .Error.WriteLineAsync(
+                    "Some of these entries were originally executed by another version of SQLite. All recorded "
+                        + "effects match, but check the restored data if exact equality is important."
+                )
+                .ConfigureAwait(false);
         }
+
+        return [.. results.Select(result => result.Database)];
     }
 
     /// <summary>Reports synchronously on the calling thread, unlike <see cref="Progress{T}"/>.</summary>

@@ -348,7 +348,9 @@ internal sealed class ShellCommands
         }
 
         var download = new Download(arguments[0], mayOverwrite: false, isArchive: false);
-        var done = await DoAsync(() => BackupTool.TakeAsync(_session.Settings, _session.Database, download, _session.Errors, cancellation))
+        var done = await DoAsync(() =>
+                BackupTool.TakeAsync(_session.Settings, _session.Database, "strong", download, _session.Errors, cancellation)
+            )
             .ConfigureAwait(false);
         _session.Note(done.Describe());
     }

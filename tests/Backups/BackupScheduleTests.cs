@@ -23,6 +23,7 @@ public sealed class BackupScheduleTests : IDisposable
     private bool _awaitsRestore;
     private Failure? _failure;
     private long _index = 7;
+    private Guid? _cluster;
 
     private string Folder => Path.Combine(_place.FullName, "backups", "here");
 
@@ -222,6 +223,38 @@ public sealed class BackupScheduleTests : IDisposable
         Names.Should().HaveCount(2);
     }
 
+    [Fact]
+    public async Task Backup_with_an_earlier_entry_does_not_replace_the_best_one()
+    {
+        _cluster = new("aaaaaaaa-0000-0000-0000-000000000000");
+        Directory.CreateDirectory(Folder);
+        File.WriteAllText(Path.Combine(Folder, "distdb-20200101T000000Z-aaaaaaaa-50.tar"), "");
+        using var schedule = await StartAsync(keptCount: 1, keptAge: _hour);
+
+        await UntilWaitingAsync(_notes, 1);
+
+        _notes.Last.Should().StartWith("Warning").And.Contain("aaaaaaaa-50.tar has later entries than this cluster");
+        Names.Should().Equal("distdb-20200101T000000Z-aaaaaaaa-50.tar");
+    }
+
+    [Theory]
+    [InlineData("aaaaaaaa-5")]
+    [InlineData("bbbbbbbb-50")]
+    [InlineData("50")]
+    public async Task Backup_from_a_fast_clock_does_not_make_the_best_one_expire(string other)
+    {
+        _cluster = new("aaaaaaaa-0000-0000-0000-000000000000");
+        Directory.CreateDirectory(Folder);
+        File.WriteAllText(Path.Combine(Folder, $"distdb-20300101T000000Z-{other}.tar"), "");
+        using var schedule = await StartAsync(keptCount: 1);
+        await UntilWaitingAsync(_notes, 0);
+
+        _time.Advance(_hour);
+        await UntilWaitingAsync(_notes, 1);
+
+        Names.Should().Equal("distdb-20261128T165914Z-aaaaaaaa-7.tar");
+    }
+
     private static string Sum(string content) => Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(content)));
 
     private List<(string Name, string Content)> Read(string name)
@@ -272,7 +305,7 @@ public sealed class BackupScheduleTests : IDisposable
         foreach (var name in (string[])["a", "main"])
         {
             await File.WriteAllTextAsync(DatabaseFile.PathIn(folder, name), $"content of {name} at {_index}", cancellationToken);
-            backups.Add(new(name, _index, 0, null, true));
+            backups.Add(new(name, _index, 0, _cluster, true));
         }
 
         return (await BackupArchive.OfAsync(backups, folder, cancellationToken), null);

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using DistDb.Node.Backups;
 using DistDb.Tests.Support;
 using DistDb.Tools;
 using DistDb.Tools.Backup;
@@ -28,10 +29,7 @@ public sealed class BackupTests : IDisposable
                 """{"command":"exec","database":"books","query":"INSERT INTO t VALUES (1), (x'00'), (NULL)"}"""
             );
 
-            // A backup contains what its node has applied. A strong read waits until that includes the writes above.
-            var count = await cluster[1]
-                .PostAsync("""{"query":"SELECT count(*) FROM rows_drill","command":"query","consistency":"strong"}""");
-            rows = count.Scalar.GetInt64();
+            rows = (await cluster.Master.QueryAsync("SELECT count(*) FROM rows_drill")).Scalar.GetInt64();
 
             (await RunAsync(BackupTool.Create(), cluster[1], "--to", archive)).Should().Be((ExitCode.Success, ""));
         }
@@ -99,6 +97,7 @@ public sealed class BackupTests : IDisposable
         (await cluster.Master.PostAsync("/restore/main?replace=perhaps", "x")).Detail.Should().Contain("perhaps");
         (await cluster.Master.PostAsync("/restore/history_query?replace", "x")).Code.Should().Be("forbidden");
         (await cluster.Master.PostAsync("/restore/_distdb_staging_1", "x")).Code.Should().Be("bad_request");
+        (await cluster[1].GetAsync("/backup?consistency=weak")).Code.Should().Be("bad_request");
         (await cluster[1].GetAsync("/backup/nothing")).Code.Should().Be("no_such_database");
         (await cluster[1].PostAsync("""{"command":"query","database":"_distdb_staging_1","query":"SELECT 1"}"""))
             .Code.Should()
@@ -226,6 +225,79 @@ public sealed class BackupTests : IDisposable
             (await RunAsync(RestoreTool.Create(), cluster[2], ["main", "--from", single, .. arguments]))
                 .Should()
                 .Match<(int, string)>(r => r.Item1 == ExitCode.WrongUsage && r.Item2.Contains(reason));
+        }
+    }
+
+    [Fact]
+    public async Task Stale_node_makes_only_an_explicit_backup_which_does_not_become_the_newest()
+    {
+        var backups = _folder.CreateSubdirectory("backups").FullName;
+        await using var cluster = await TestCluster.StartAsync();
+        await ShouldWriteAsync(cluster, """{"command":"exec","query":"CREATE TABLE t AS SELECT 1 AS a"}""");
+        await cluster.WaitForMembersAsync("0 1 2");
+        await cluster.ConvergeAsync();
+        await cluster[2].StopAsync();
+        await ShouldWriteAsync(cluster, """{"command":"exec","query":"INSERT INTO t VALUES (2)"}""");
+        (await RunAsync(BackupTool.Create(), cluster[1], "--to", backups)).Should().Be((ExitCode.Success, ""));
+        var best = Directory.GetFiles(backups).Single();
+        cluster[0].Kill();
+        cluster[1].Kill();
+
+        cluster[2].Start();
+        await cluster.WaitUntilAsync("the node runs", async () => await cluster[2].StatusAsync() is not null);
+        var (exitCode, error) = await RunAsync(BackupTool.Create(), cluster[2], "--to", backups);
+        exitCode.Should().NotBe(ExitCode.Success);
+        error.Should().Contain("--consistency local");
+        (await RunAsync(BackupTool.Create(), cluster[2], "--to", backups, "--consistency", "local")).Should().Be((ExitCode.Success, ""));
+        var made = Directory.GetFiles(backups).Single(f => f != best);
+        var stale = Path.Combine(
+            backups,
+            $"{BackupName.TryParse(Path.GetFileName(made))! with { MadeAt = DateTimeOffset.UtcNow.AddHours(1) }}"
+        );
+        File.Move(made, stale);
+
+        await using var fresh = await TestCluster.StartAsync(0, "--restore-from", backups);
+        (await fresh.Master.QueryAsync("SELECT a FROM t")).Rows.Should().Be("[[1],[2]]");
+
+        await File.WriteAllBytesAsync(best, (await File.ReadAllBytesAsync(best))[..^5000]);
+        (exitCode, error) = await RunAsync(RestoreTool.Create(), fresh.Master, "--from", backups, "--replace");
+        exitCode.Should().Be(ExitCode.Failure);
+        error.Should().Contain("The file is damaged").And.Contain($"To restore the next older backup, name it: {stale}.");
+        (await fresh.Master.QueryAsync("SELECT a FROM t")).Rows.Should().Be("[[1],[2]]");
+    }
+
+    [Fact]
+    public async Task Databases_are_selected_as_of_the_point_in_time()
+    {
+        var (archive, all) = (Path.Combine(_folder.FullName, "archive"), Path.Combine(_folder.FullName, "all.tar"));
+        await using var cluster = await TestCluster.StartAsync(0, "--archive", archive, "--archive-every", "1s");
+        await ShouldWriteAsync(cluster, """{"command":"exec","query":"CREATE TABLE t AS SELECT 1 AS a"}""");
+        (await RunAsync(BackupTool.Create(), cluster.Master, "--to", all)).ExitCode.Should().Be(ExitCode.Success);
+        await ShouldWriteAsync(cluster, """{"command":"create_db","database":"later"}""");
+        await ShouldWriteAsync(cluster, """{"command":"exec","database":"later","query":"CREATE TABLE t AS SELECT 2 AS a"}""");
+        await ShouldWriteAsync(cluster, """{"command":"create_db","database":"dropped"}""");
+        await ShouldWriteAsync(cluster, """{"command":"drop_db","database":"dropped"}""");
+
+        await cluster.WaitUntilArchivedAsync((await cluster.Master.QueryAsync("SELECT 1")).Index);
+
+        // The archive does not show yet that nothing was written until now, but the cluster does.
+        string[] point = ["--from", all, "--archive", archive, "--at", $"{DateTimeOffset.UtcNow:O}"];
+        await ShouldFailAsync("did not exist at entry", ["dropped", .. point]);
+        await ShouldFailAsync("add --source", ["later", "--from", all, "--replace"]);
+        await ShouldFailAsync("does not contain the database \"other\"", ["copy", "--source", "other", .. point]);
+        (await RunAsync(RestoreTool.Create(), cluster.Master, ["copy", "--source", "Later", .. point]))
+            .ExitCode.Should()
+            .Be(ExitCode.Success);
+        (await RunAsync(RestoreTool.Create(), cluster.Master, "noon", "--from", all)).Error.Should().Contain("Restoring main, the only");
+
+        (await cluster.Master.PostAsync("""{"command":"query","database":"copy","query":"SELECT a FROM t"}""")).Rows.Should().Be("[[2]]");
+        (await cluster.Master.PostAsync("""{"command":"query","database":"noon","query":"SELECT a FROM t"}""")).Rows.Should().Be("[[1]]");
+
+        async Task ShouldFailAsync(string reason, string[] arguments)
+        {
+            var (exitCode, error) = await RunAsync(RestoreTool.Create(), cluster.Master, arguments);
+            exitCode.Should().NotBe(ExitCode.Success);
+            error.Should().Contain(reason).And.Contain("Nothing was restored");
         }
     }
 

@@ -36,8 +36,7 @@ public sealed class ArchiveTests : IDisposable
         );
         cluster[1].FirstLogIndex.Value.Should().Be(1);
         cluster[1].ArchivedIndex!.Value.Value.Should().Be(0);
-        await cluster.UntilAsync(() => cluster[1].AppliedIndex == cluster[0].AppliedIndex, "node 1 has all of it");
-        var (backups, failure) = await cluster[1].Transfers.BackUpAsync(["main"], _place.FullName, default);
+        var (backups, failure) = await cluster[1].Transfers.BackUpAsync("main", isStrong: true, _place.FullName, default);
         failure.Should().BeNull();
 
         File.Delete(Folder);

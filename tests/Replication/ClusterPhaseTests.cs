@@ -33,7 +33,9 @@ public sealed class ClusterPhaseTests : IDisposable
             .BeOfType<WriteResult.NotDone>()
             .Which.Failure.Code.Should()
             .Be(FailureCode.NotReady);
-        (await cluster[1].Transfers.BackUpAsync(["main"], _files.FullName, default)).Failure!.Code.Should().Be(FailureCode.NotReady);
+        (await cluster[1].Transfers.BackUpAsync("main", isStrong: true, _files.FullName, default))
+            .Failure!.Code.Should()
+            .Be(FailureCode.NotReady);
 
         (await LoadAsync(cluster, "main", "second")).Should().BeNull();
         await cluster.UntilAsync(() => cluster[1].IsReady, "the restore is complete");

@@ -25,15 +25,17 @@ public sealed class ReadTests
         await cluster.CheckAsync();
     }
 
-    [Fact]
-    public async Task Backups_include_writes_that_were_just_answered()
+    [Theory]
+    [InlineData(false, 0)]
+    [InlineData(true, 1)]
+    public async Task Backups_include_writes_that_were_just_answered(bool isStrong, int otherNode)
     {
         await using var cluster = await TestCluster.StartAsync();
         var folder = Directory.CreateTempSubdirectory("distdb-test-");
         for (var i = 0; i < 30; i++)
         {
             Done(await cluster.InsertAsync(i % 3, $"x{i:00}"));
-            var (_, failure) = await cluster[i % 3].Transfers.BackUpAsync(["main"], folder.FullName, default);
+            var (_, failure) = await cluster[(i + otherNode) % 3].Transfers.BackUpAsync("main", isStrong, folder.FullName, default);
             failure.Should().BeNull();
             var path = DatabaseFile.PathIn(folder.FullName, "main");
             using (var copy = PlainSqlite.Open(path, SqliteOpenMode.ReadOnly))
@@ -44,6 +46,25 @@ public sealed class ReadTests
             File.Delete(path);
         }
 
+        folder.Delete(recursive: true);
+    }
+
+    [Fact]
+    public async Task Backups_need_a_majority_unless_they_are_local()
+    {
+        await using var cluster = await TestCluster.StartAsync(node =>
+            node == 2 ? TestCluster.Options with { RequestTimeout = TimeSpan.FromSeconds(1) } : TestCluster.Options
+        );
+        var folder = Directory.CreateTempSubdirectory("distdb-test-");
+        await cluster.CrashAsync(0);
+        await cluster.CrashAsync(1);
+
+        var (_, failure) = await cluster[2].Transfers.BackUpAsync(name: null, isStrong: true, folder.FullName, default);
+        var (local, _) = await cluster[2].Transfers.BackUpAsync(name: null, isStrong: false, folder.FullName, default);
+
+        failure!.Code.Should().Be(FailureCode.NoQuorum);
+        failure.Detail.Should().StartWith("No backup was made");
+        local.Select(backup => backup.Database).Should().Equal("main");
         folder.Delete(recursive: true);
     }
 

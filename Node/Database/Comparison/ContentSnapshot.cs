@@ -20,6 +20,9 @@ public sealed class ContentSnapshot(long index, long timeMs, IReadOnlyList<Datab
     /// <summary>Sorted by name.</summary>
     public IReadOnlyList<DatabaseSnapshot> Databases { get; } = databases;
 
+    /// <summary>The databases that ignored foreign keys at the entry. They may have been dropped since.</summary>
+    public IReadOnlyList<string> WithoutForeignKeys { get; init; } = [];
+
     /// <summary>Reads all databases, one after the other.</summary>
     /// <inheritdoc cref="DatabaseSnapshot.Digest" path="/exception"/>
     public IReadOnlyList<DatabaseDigest> Digest(CancellationToken cancellationToken) =>

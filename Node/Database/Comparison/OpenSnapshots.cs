@@ -10,8 +10,9 @@ internal sealed class OpenSnapshots(DatabaseCache databases)
     /// <param name="names">The databases, sorted.</param>
     /// <param name="index">The last entry that they include.</param>
     /// <param name="timeMs">Its time, in milliseconds since 1970 UTC.</param>
+    /// <param name="hasForeignKeys">Whether a database enforces foreign keys.</param>
     /// <inheritdoc cref="DatabaseSnapshot.Open" path="/exception"/>
-    public ContentSnapshot Open(IEnumerable<string> names, long index, long timeMs)
+    public ContentSnapshot Open(IEnumerable<string> names, long index, long timeMs, Func<string, bool> hasForeignKeys)
     {
         List<DatabaseSnapshot> opened = [];
         try
@@ -22,7 +23,10 @@ internal sealed class OpenSnapshots(DatabaseCache databases)
                 opened.Add(DatabaseSnapshot.Open(name, databases.PathOf(name), expected, databases.Options));
             }
 
-            var snapshot = new ContentSnapshot(index, timeMs, opened, Forget);
+            var snapshot = new ContentSnapshot(index, timeMs, opened, Forget)
+            {
+                WithoutForeignKeys = [.. opened.Select(d => d.Name).Where(name => !hasForeignKeys(name))],
+            };
             lock (_open)
             {
                 _open.Add(snapshot);

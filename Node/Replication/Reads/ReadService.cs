@@ -228,11 +228,7 @@ internal sealed class ReadService(
                 return (null, null, availability.Unavailable());
             }
 
-            await writes.Pacer.CatchUpAsync().ConfigureAwait(false);
-            if (
-                await WaitForFreshnessAsync(isStrong: false, applied.Answered, deadline, cancellationToken).ConfigureAwait(false) is
-                { } behind
-            )
+            if (await CatchUpAsync(isStrong: false, deadline, cancellationToken).ConfigureAwait(false) is { } behind)
             {
                 return (null, null, behind);
             }
@@ -310,6 +306,17 @@ internal sealed class ReadService(
                 )
             );
         }
+    }
+
+    /// <summary>Waits until this node's files have all writes that it has answered. Returns null, or why that is not possible.</summary>
+    /// <param name="isStrong">Whether they must also have the writes that other nodes have answered, and be verified.</param>
+    /// <param name="deadline">Limits the wait.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    public async Task<Failure?> CatchUpAsync(bool isStrong, Deadline deadline, CancellationToken cancellationToken)
+    {
+        await writes.Pacer.CatchUpAsync().ConfigureAwait(false);
+        return (isStrong ? await WaitUntilVerifiedAsync(deadline, cancellationToken).ConfigureAwait(false) : null)
+            ?? await WaitForFreshnessAsync(isStrong, applied.Answered, deadline, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Waits until this node is as up to date as requested. Returns null, or why that is not possible.</summary>

@@ -79,14 +79,6 @@ internal sealed class ApplyPacer(AppliedIndexWaiter applied, Func<bool> hasOwnWr
         }
     }
 
-    /// <summary>Ends the delay, and waits until this node has applied all writes that it has answered.</summary>
-    /// <exception cref="OperationCanceledException">Cancelled.</exception>
-    public async Task WaitForAnsweredAsync(CancellationToken cancellationToken)
-    {
-        await CatchUpAsync().ConfigureAwait(false);
-        await applied.WaitForAsync(applied.Answered, cancellationToken).ConfigureAwait(false);
-    }
-
     /// <summary>Whether clients wait for the entries, or have just been answered.</summary>
     private bool HasClients(LogIndex committed) => applied.IsAwaited(committed) || hasOwnWrites() || applied.Answered > applied.Index;
 }

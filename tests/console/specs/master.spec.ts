@@ -87,7 +87,7 @@ test('downloads a complete SQLite file as a backup from any node', async ({ page
   const archived = page.waitForEvent('download')
   await page.getByRole('button', { name: 'Download all' }).click()
   const archive = await archived
-  expect(archive.suggestedFilename()).toMatch(/^distdb-\d{8}T\d{6}Z-\d+\.tar$/)
+  expect(archive.suggestedFilename()).toMatch(/^distdb-\d{8}T\d{6}Z-[0-9a-f]{8}-\d+\.tar$/)
   expect(readFileSync(await archive.path()).toString('latin1')).toContain('main.db')
 })
 
