@@ -137,6 +137,55 @@ public sealed class ObjectStorageTests : IAsyncLifetime
         (await cluster[1].QueryAsync("SELECT a FROM t")).Rows.Should().Be("[[1],[2]]");
     }
 
+    /// <summary><see cref="DocumentedCommandTests"/> runs the other commands of this document.</summary>
+    [Fact]
+    public async Task Documented_commands_with_nodes_and_buckets_work()
+    {
+        string[] options = ["--backup-to", "s3://bucket/backups", "--archive", "s3://bucket/log", "--archive-every", "1s"];
+        await using var cluster = TestCluster.Create(0, _ => options, _ => Variables);
+        cluster.StartAll();
+        await cluster.WaitUntilAsync("there is a backup", () => HasBackup);
+        (await cluster.Master.ExecAsync("CREATE TABLE t AS SELECT 7 AS a")).IsOk.Should().BeTrue();
+        (await cluster.Master.ExecAsync("CREATE DATABASE other")).IsOk.Should().BeTrue();
+        var time = $"{DateTimeOffset.UtcNow:O}";
+        var folder = Path.Combine(cluster.Folder, "backups");
+        var commands = File.ReadLines(Repository.PathOf("docs/backup.md"))
+            .Where(l =>
+                l.StartsWith("distdb master ", StringComparison.Ordinal)
+                || (l.StartsWith("distdb ", StringComparison.Ordinal) && l.Contains("s3://"))
+            )
+            .Select(l => l.Replace("/var/backups/distdb", folder).Replace("2026-01-31T11:59:59Z", time).Split(' '))
+            .ToList();
+        commands.Should().HaveCountGreaterThan(4);
+
+        foreach (var command in commands)
+        {
+            await cluster.WaitUntilArchivedAsync((await cluster.Master.ExecAsync("CREATE TABLE IF NOT EXISTS later(a)")).Index);
+            if (command is [_, "restore", .. var arguments])
+            {
+                await RestoreAsync(cluster, arguments);
+                continue;
+            }
+
+            // One node is enough to try the options.
+            var count = CountBackups();
+            await using var started = TestCluster.Create(0, _ => command[3..], _ => Variables);
+            started.StartAll();
+            await started.WaitUntilAsync($"there is a backup after {string.Join(' ', command)}", () => CountBackups() > count);
+            if (command.Contains("--restore-from"))
+            {
+                (await started.Master.PostAsync("""{"command":"query","database":"noon","query":"SELECT a FROM t"}"""))
+                    .Rows.Should()
+                    .Be("[[7]]");
+            }
+        }
+
+        int CountBackups() =>
+            _server
+                .Keys.Concat(Directory.Exists(folder) ? Directory.GetFiles(folder) : [])
+                .Count(k => k.EndsWith(".tar", StringComparison.Ordinal));
+    }
+
     private async Task RestoreAsync(TestCluster cluster, params string[] arguments)
     {
         using var tool = DistDbProcess.Start(cluster.Folder, Variables, ["restore", .. arguments, "--url", $"{cluster.Master.Address}"]);

@@ -1,0 +1,66 @@
+namespace DistDb.Tests.Support;
+
+/// <summary>
+/// A SQLite extension with the collation <c>backwards</c> and the virtual table module <c>tally</c>. Such a table stores inserted integers
+/// in an ordinary table <c>&lt;name&gt;_rows</c>, as vector indexes do, and returns no rows itself.
+/// </summary>
+internal static class TestModule
+{
+    // The numbers are positions in sqlite3ext.h, and the module's functions have the order of sqlite3.h.
+    private const string Source = """
+        static void **sqlite;
+        #define CALL(type, number, parameters) ((type (*)parameters)sqlite[number])
+        #define FORMAT CALL(char *, 69, (const char *, ...))
+        #define FREE CALL(void, 58, (void *))
+        #define NEW CALL(void *, 68, (int))
+
+        typedef struct { void *module; int references; char *error; void *database; char *name; } Table;
+
+        static int run(Table *table, char *sql) {
+          int code = CALL(int, 55, (void *, const char *, void *, void *, void *))(table->database, sql, 0, 0, 0);
+          FREE(sql);
+          return code;
+        }
+
+        static int attach(void *database, void *data, int count, char **arguments, Table **table, char **error) {
+          *table = NEW(sizeof(Table));
+          **table = (Table){0, 0, 0, database, FORMAT("%s", arguments[2])};
+          return CALL(int, 50, (void *, const char *))(database, "CREATE TABLE x(a)");
+        }
+
+        static int create(void *database, void *data, int count, char **arguments, Table **table, char **error) {
+          return attach(database, data, count, arguments, table, error)
+            || run(*table, FORMAT("CREATE TABLE \"%w_rows\"(a)", (*table)->name));
+        }
+
+        static int detach(Table *table) { FREE(table->name); FREE(table); return 0; }
+        static int destroy(Table *table) { return run(table, FORMAT("DROP TABLE \"%w_rows\"", table->name)) || detach(table); }
+        static int begin(Table *table, void **cursor) { *cursor = NEW(sizeof(void *)); return 0; }
+        static int end(void *cursor) { FREE(cursor); return 0; }
+        static int ok(void) { return 0; }
+        static int yes(void) { return 1; }
+
+        static int insert(Table *table, int count, void **values, long long *rowid) {
+          *rowid = 0;
+          return run(table, FORMAT("INSERT INTO \"%w_rows\" VALUES (%d)", table->name, CALL(int, 106, (void *))(values[2])));
+        }
+
+        static int backwards(void *data, int leftCount, const char *left, int rightCount, const char *right) {
+          for (int i = 0; i < leftCount && i < rightCount; i++) if (left[i] != right[i]) return right[i] - left[i];
+          return rightCount - leftCount;
+        }
+
+        static struct { int version; void *functions[19]; } module =
+          {1, {create, attach, ok, detach, destroy, begin, end, ok, ok, yes, ok, ok, insert}};
+
+        int sqlite3_extension_init(void *database, char **error, void **functions) {
+          sqlite = functions;
+          return CALL(int, 47, (void *, const char *, void *, void *))(database, "tally", &module, 0)
+            || CALL(int, 43, (void *, const char *, int, void *, void *))(database, "backwards", 1, 0, backwards);
+        }
+        """;
+
+    /// <summary>Compiles it as <c>tally.so</c>.</summary>
+    /// <param name="folder">A folder, which is created if necessary.</param>
+    public static Task CompileAsync(string folder) => CCompiler.CompileLibraryAsync(Source, Path.Combine(folder, "tally.so"));
+}
