@@ -41,12 +41,12 @@ internal static class PlainSqlite
 
             // Indexes and generated columns may call these functions, so even an integrity check needs them.
             var handle = connection.Handle!.DangerousGetHandle();
-            UnistrFunction.Register(SqliteLibrary.Bundled.Api, handle);
-            SoundexFunction.Register(SqliteLibrary.Bundled, handle);
-            MathFunctions.Register(SqliteLibrary.Bundled.Api, handle);
             Configure(connection, SqliteConfig.LoadExtension, 1);
             extensions?.AddTo(SqliteLibrary.Bundled.Api, handle);
             Configure(connection, SqliteConfig.LoadExtension, 0);
+            UnistrFunction.Register(SqliteLibrary.Bundled.Api, handle);
+            SoundexFunction.Register(SqliteLibrary.Bundled, handle);
+            MathFunctions.Register(SqliteLibrary.Bundled.Api, handle);
             return connection;
         }
         catch
