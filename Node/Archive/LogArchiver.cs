@@ -55,8 +55,12 @@ internal sealed class LogArchiver(
         private set => Interlocked.Exchange(ref _archivedIndex, value.Value);
     }
 
-    /// <summary>The last confirmed end of the log. It is stored once the archive reaches it. Set it on the thread of the sweeps.</summary>
-    public (LogIndex Index, long TimeMs)? ConfirmedEnd { get; set; }
+    /// <summary>The last confirmed end of the log. It is stored once the archive reaches it. Thread safe.</summary>
+    public LogEnd? ConfirmedEnd
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    }
 
     /// <summary>Called with the first entry when a new archive is started.</summary>
     public Action<LogIndex> Began { get; set; } = _ => { };
@@ -94,7 +98,7 @@ internal sealed class LogArchiver(
                 Close();
             }
 
-            WriteEnd(id, isLast);
+            WriteEnd(isLast);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or SqliteException)
         {
@@ -183,15 +187,14 @@ internal sealed class LogArchiver(
         }
     }
 
-    private void WriteEnd(Guid id, bool isLast)
+    private void WriteEnd(bool isLast)
     {
         if (
-            ConfirmedEnd is var (index, timeMs)
-            && index <= ArchivedIndex
-            && (isLast || _writtenEnd?.Index != index.Value || timeMs - _writtenEnd.TimeMs >= options.Interval.TotalMilliseconds)
+            ConfirmedEnd is { } end
+            && end.Index <= ArchivedIndex.Value
+            && (isLast || _writtenEnd?.Index != end.Index || end.TimeMs - _writtenEnd.TimeMs >= options.Interval.TotalMilliseconds)
         )
         {
-            var end = new LogEnd(id, index.Value, timeMs);
             end.WriteTo(Folder, node);
             _writtenEnd = end;
         }

@@ -93,6 +93,22 @@ internal sealed partial class LogArchiving : IDisposable
         await uploading.ConfigureAwait(false);
     }
 
+    /// <summary>Asks a majority where the log ends now, for at most a second. Thread safe.</summary>
+    public async Task ConfirmEndAsync(RaftLoop raft, CancellationToken cancellationToken)
+    {
+        using var timeout = Deadline.After(_interval).CancelAfter(cancellationToken);
+        var nowMs = _time.GetUtcNow().ToUnixTimeMilliseconds();
+        try
+        {
+            var index = await raft.ReadIndexAsync(timeout.Token).ConfigureAwait(false);
+            _archiver.ConfirmedEnd = _storage.ClusterId is { } id ? new(id, index.Value, nowMs) : null;
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            // Without a majority, this node cannot know whether the others write.
+        }
+    }
+
     /// <summary>Archives the rest, once nothing more is applied.</summary>
     public async Task FinishAsync()
     {
@@ -107,20 +123,6 @@ internal sealed partial class LogArchiving : IDisposable
     {
         _archiver.Dispose();
         _uploader?.Dispose();
-    }
-
-    private async Task ConfirmEndAsync(RaftLoop raft, CancellationToken cancellationToken)
-    {
-        using var timeout = Deadline.After(_interval).CancelAfter(cancellationToken);
-        var nowMs = _time.GetUtcNow().ToUnixTimeMilliseconds();
-        try
-        {
-            _archiver.ConfirmedEnd = (await raft.ReadIndexAsync(timeout.Token).ConfigureAwait(false), nowMs);
-        }
-        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
-        {
-            // Without a majority, this node cannot know whether the others write.
-        }
     }
 
     [LoggerMessage(

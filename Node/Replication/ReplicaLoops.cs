@@ -95,6 +95,8 @@ internal sealed partial class ReplicaLoops(Replica replica, ReplicationOptions o
             return;
         }
 
+        // If the whole cluster stops, its archive then covers all times until now.
+        await (replica.Archiver?.ConfirmEndAsync(replica.Raft, CancellationToken.None) ?? Task.CompletedTask).ConfigureAwait(false);
         using var timeoutSource = new CancellationTokenSource(options.HandOverTimeout);
         try
         {

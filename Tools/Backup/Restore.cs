@@ -134,7 +134,7 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
             : throw new ToolException(
                 $"{backup.Location} does not contain the database \"{only}\""
                     + (replay is null ? "" : $", nor was it created until {replay.Target}")
-                    + $". It contains: {string.Join(", ", listed)}. Nothing was restored; to use another name for one of them, add --source.",
+                    + $". It contains: {string.Join(", ", listed)}. Nothing was restored; to rename one of them, add --source.",
                 ExitCode.WrongUsage
             );
 

@@ -150,13 +150,13 @@ public sealed class PointInTimeTests : IDisposable
         Sql("main", "CREATE TABLE t(a)");
         var backup = BackUp("main");
         Sql("main", "INSERT INTO t VALUES (1)");
-        _archiver.ConfirmedEnd = (_log.LastIndex, _timeMs + 1000);
+        _archiver.ConfirmedEnd = new(_cluster, _log.LastIndex.Value, _timeMs + 1000);
         _archiver.Sweep(isLast: true);
 
         // The next entry is not archived, so the time after it is not covered.
         _timeMs += 2000;
         Sql("main", "INSERT INTO t VALUES (2)");
-        _archiver.ConfirmedEnd = (_log.LastIndex, _timeMs + 1000);
+        _archiver.ConfirmedEnd = new(_cluster, _log.LastIndex.Value, _timeMs + 1000);
         _archiver.Sweep();
 
         Rows(Rebuild(backup, AtMs(_timeMs - 1000)).Path).Should().Be(1);

@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Text.Json;
 using DistDb.Tests.Support;
 
@@ -52,6 +53,24 @@ public sealed class RestoreFromTests : IDisposable
 
         await using var third = await TestCluster.StartAsync(0, [.. Options, "--restore-from", Backups]);
         await ShouldContainAsync(third.Master, "[[1],[2],[3],[4]]", "later");
+    }
+
+    [Fact]
+    public async Task Time_between_the_last_write_and_an_orderly_stop_is_restored()
+    {
+        string time;
+        await using (var old = await StartOldAsync())
+        {
+            await RunAsync(old.Master, "INSERT INTO t VALUES (2)");
+            var idle = DateTimeOffset.UtcNow.AddMilliseconds(2);
+            await old.WaitUntilAsync("the time has passed", () => DateTimeOffset.UtcNow > idle);
+            time = idle.ToString("yyyy-MM-dd HH:mm:ss.ffffffzz", CultureInfo.InvariantCulture);
+            await old.Master.StopAsync();
+        }
+
+        await using var cluster = await TestCluster.StartAsync(0, [.. Options[2..], "--restore-from", Backups, "--at", time]);
+
+        await ShouldContainAsync(cluster.Master, "[[1],[2]]", "early");
     }
 
     [Fact]

@@ -101,7 +101,11 @@ public sealed class SqliteSourceTests(SharedNode shared) : IClassFixture<SharedN
     private async Task WriteAsync(string script)
     {
         _writer = Process.Start(
-            new ProcessStartInfo(Prerequisites.Program("sqlite3"), ["-bail", Source]) { RedirectStandardInput = true, RedirectStandardOutput = true }
+            new ProcessStartInfo(Prerequisites.Program("sqlite3"), ["-bail", Source])
+            {
+                RedirectStandardInput = true,
+                RedirectStandardOutput = true,
+            }
         )!;
         await _writer.StandardInput.WriteLineAsync($"{script} SELECT 'written';");
         while (await _writer.StandardOutput.ReadLineAsync() is var line and not "written")
