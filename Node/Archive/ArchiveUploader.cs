@@ -14,9 +14,6 @@ internal sealed class ArchiveUploader(string folder, Func<ObjectStore> open, Tim
 {
     private static readonly TimeSpan _interval = TimeSpan.FromSeconds(1);
 
-    /// <summary>Short, because the node is stopping.</summary>
-    private static readonly TimeSpan _lastUploadTimeout = TimeSpan.FromSeconds(3);
-
     private static readonly TimeSpan _retryInterval = TimeSpan.FromSeconds(10);
 
     /// <summary>Interval at which a persistent failure is reported again.</summary>
@@ -59,15 +56,14 @@ internal sealed class ArchiveUploader(string folder, Func<ObjectStore> open, Tim
         }
     }
 
-    /// <summary>Uploads the last segment. If there is not enough time, this happens at the next start.</summary>
-    public async Task FinishAsync()
+    /// <summary>Uploads the last segment. If this is cancelled, it happens at the next start.</summary>
+    public async Task FinishAsync(CancellationToken cancellationToken = default)
     {
-        using var deadline = new CancellationTokenSource(_lastUploadTimeout);
         try
         {
-            await TryUploadAsync(deadline.Token).ConfigureAwait(false);
+            await TryUploadAsync(cancellationToken).ConfigureAwait(false);
         }
-        catch (OperationCanceledException) when (deadline.IsCancellationRequested)
+        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
             // The segment is on disk.
         }

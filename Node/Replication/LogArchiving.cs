@@ -13,6 +13,9 @@ internal sealed partial class LogArchiving : IDisposable
 {
     private static readonly TimeSpan _interval = TimeSpan.FromSeconds(1);
 
+    /// <summary>Short, because the node is stopping.</summary>
+    private static readonly TimeSpan _lastUploadTimeout = TimeSpan.FromSeconds(3);
+
     private readonly RaftStorage _storage;
     private readonly ILogger _logger;
     private readonly TimeProvider _time;
@@ -115,7 +118,8 @@ internal sealed partial class LogArchiving : IDisposable
         _archiver.Sweep(isLast: true);
         if (_uploader is not null)
         {
-            await _uploader.FinishAsync().ConfigureAwait(false);
+            using var timeout = new CancellationTokenSource(_lastUploadTimeout);
+            await _uploader.FinishAsync(timeout.Token).ConfigureAwait(false);
         }
     }
 
