@@ -29,6 +29,7 @@ public static class ImportTool
             CustomParser = ParseSeparator,
         };
         var replace = new Option<bool>("--replace") { Description = "For SQLite and SQL: overwrite the existing database" };
+        var extensions = new ExtensionsOption("For SQL");
         var connection = new ConnectionOptions();
         var command = new Command(
             "import",
@@ -47,6 +48,7 @@ public static class ImportTool
             table,
             separator,
             replace,
+            extensions,
         };
         connection.AddTo(command);
         command.SetTool(
@@ -92,7 +94,9 @@ public static class ImportTool
                     await TransferProgress
                         .ShowAsync(parsed.InvocationConfiguration.Error, $"Reading {Path.GetFileName(path)}", async progress =>
                         {
-                            await SqlImport.RunAsync(path, made, read => progress(read, size), cancellation).ConfigureAwait(false);
+                            await SqlImport
+                                .RunAsync(path, made, extensions.Read(parsed), read => progress(read, size), cancellation)
+                                .ConfigureAwait(false);
                             return true;
                         })
                         .ConfigureAwait(false);

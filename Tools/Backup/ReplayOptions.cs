@@ -1,7 +1,6 @@
 using System.CommandLine;
 using DistDb.Node;
 using DistDb.Node.Archive;
-using DistDb.Node.Database;
 
 namespace DistDb.Tools.Backup;
 
@@ -21,11 +20,7 @@ internal sealed class ReplayOptions
         HelpName = "point",
     };
 
-    private readonly Option<string?> _extensions = new("--extensions")
-    {
-        Description = "With --at: the folder given to the nodes' --extensions option",
-        HelpName = "folder",
-    };
+    private readonly ExtensionsOption _extensions = new("With --at");
 
     public void AddTo(Command command)
     {
@@ -56,8 +51,7 @@ internal sealed class ReplayOptions
 
         try
         {
-            var extensions = parsed.GetValue(_extensions) is { } folder ? SqliteExtensions.Read(folder) : SqliteExtensions.None;
-            return new(PointInTimeTarget.Parse(at), archives, extensions, parsed.InvocationConfiguration);
+            return new(PointInTimeTarget.Parse(at), archives, _extensions.Read(parsed), parsed.InvocationConfiguration);
         }
         catch (SettingsException e)
         {

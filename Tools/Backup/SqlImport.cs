@@ -1,4 +1,5 @@
 using System.Text;
+using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Native;
 using DistDb.Tools.Shell;
@@ -18,14 +19,21 @@ internal static class SqlImport
     /// <summary>Runs the script.</summary>
     /// <param name="scriptPath">The SQL script.</param>
     /// <param name="path">The file to create.</param>
+    /// <param name="extensions">The extensions whose tables and functions it may use.</param>
     /// <param name="onProgress">Called with the number of bytes read so far.</param>
     /// <param name="cancellation">Cancels the operation.</param>
     /// <exception cref="ToolException">A statement fails.</exception>
-    public static async Task RunAsync(string scriptPath, string path, Action<long> onProgress, CancellationToken cancellation)
+    public static async Task RunAsync(
+        string scriptPath,
+        string path,
+        SqliteExtensions extensions,
+        Action<long> onProgress,
+        CancellationToken cancellation
+    )
     {
         using var script = Utf8Text.OpenBytes(scriptPath);
         var read = 0L;
-        using var connection = PlainSqlite.Open(path);
+        using var connection = PlainSqlite.Open(path, extensions: extensions);
         PlainSqlite.Run(connection, "PRAGMA synchronous = OFF");
         PlainSqlite.Run(connection, "PRAGMA journal_mode = MEMORY");
 

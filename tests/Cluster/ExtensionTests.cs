@@ -44,6 +44,23 @@ public sealed class ExtensionTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Unknown_virtual_tables_hide_their_shadow_tables_and_stop_a_dump()
+    {
+        await TestModule.CompileAsync(_folder.FullName);
+        await using var cluster = await TestCluster.StartAsync(nodeCount: 0, "--extensions", _folder.FullName);
+        (await cluster.Master.ExecAsync("CREATE VIRTUAL TABLE votes USING shadow_tally")).Status.Should().Be(200);
+        var from = (await cluster.Master.ExecAsync("CREATE TABLE votes_labels (a)")).Index;
+        (await cluster.Master.ExecAsync("INSERT INTO votes VALUES (1)")).Status.Should().Be(200);
+        (await cluster.Master.ExecAsync("INSERT INTO votes_labels VALUES (1)")).Status.Should().Be(200);
+        using var feed = await EventStream.OpenAsync(cluster.Master.Address, $"/changes?from={from}");
+        (await feed.NextAsync())!.Value.Data.GetRawText().Should().Contain("votes_labels");
+
+        var (exitCode, output) = await BashCommand.RunAsync(_folder.FullName, $"distdb shell --url {cluster.Master.Address} -c .dump");
+        exitCode.Should().Be(1, output);
+        output.Should().Contain("The table votes uses the module shadow_tally").And.NotContain("CREATE");
+    }
+
+    [Fact]
     public async Task Node_stops_repairing_itself_if_every_copy_is_bad_on_its_machine()
     {
         Dictionary<string, string> other = new() { [TestExtension.OtherMachine] = "yes" };

@@ -116,7 +116,9 @@ public sealed class OptionTests : IDisposable
         await ShouldPrintAsync("token list --csv", "reader");
         await ShouldPrintAsync("token revoke reader", "reader");
         await ShouldPrintAsync("backup main --to {folder}/main.db", "main");
-        await ShouldPrintAsync("backup main --to {folder}/main.db --force", "main");
+        await ShouldPrintAsync("backup main --to {folder}/main.db --force --consistency local", "main");
+        await ShouldPrintAsync("backup --to {folder}/all.tar", "all.tar");
+        await ShouldPrintAsync("restore renamed --source main --from {folder}/all.tar", "renamed");
         await ShouldPrintAsync("restore copy --from {folder}/main.db", "copy");
         await cluster.WaitUntilAsync("the log is archived", async () =>
             (
@@ -125,7 +127,7 @@ public sealed class OptionTests : IDisposable
                 )
             ).ExitCode == ExitCode.Success
         );
-        await ShouldPrintAsync("import copy {folder}/main.db --replace", "copy");
+        await ShouldPrintAsync("import copy {folder}/main.db --replace --extensions {folder}/extensions", "copy");
         foreach (var shell in (string[])["bash", "zsh", "fish", "powershell"])
         {
             await ShouldPrintAsync($"completion {shell}", "[suggest:");

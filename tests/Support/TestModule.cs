@@ -2,7 +2,8 @@ namespace DistDb.Tests.Support;
 
 /// <summary>
 /// A SQLite extension with the collation <c>backwards</c> and the virtual table module <c>tally</c>. Such a table stores inserted integers
-/// in an ordinary table <c>&lt;name&gt;_rows</c>, as vector indexes do, and returns no rows itself.
+/// in an ordinary table <c>&lt;name&gt;_rows</c>, as vector indexes do, and returns no rows itself. The module
+/// <c>shadow_tally</c> also declares that table as its shadow table.
 /// </summary>
 internal static class TestModule
 {
@@ -50,12 +51,15 @@ internal static class TestModule
           return rightCount - leftCount;
         }
 
-        static struct { int version; void *functions[19]; } module =
-          {1, {create, attach, ok, detach, destroy, begin, end, ok, ok, yes, ok, ok, insert}};
+        static int is_shadow(const char *suffix) { return __builtin_strcmp(suffix, "rows") == 0; }
+
+        #define FUNCTIONS create, attach, ok, detach, destroy, begin, end, ok, ok, yes, ok, ok, insert
+        static struct { int version; void *functions[23]; } module = {1, {FUNCTIONS}}, declaring = {3, {FUNCTIONS, [22] = is_shadow}};
 
         int sqlite3_extension_init(void *database, char **error, void **functions) {
           sqlite = functions;
           return CALL(int, 47, (void *, const char *, void *, void *))(database, "tally", &module, 0)
+            || CALL(int, 47, (void *, const char *, void *, void *))(database, "shadow_tally", &declaring, 0)
             || CALL(int, 43, (void *, const char *, int, void *, void *))(database, "backwards", 1, 0, backwards);
         }
         """;

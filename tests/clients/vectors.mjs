@@ -74,7 +74,7 @@ await post('/query', { command: 'create_db', database: 'typed' });
 shell('typed', dump);
 assert.equal(content('typed'), content('kinds'));
 writeFileSync(`${process.argv[2]}/kinds.sql`, dump);
-execFileSync('distdb', ['import', 'imported', `${process.argv[2]}/kinds.sql`]);
+execFileSync('distdb', ['import', 'imported', `${process.argv[2]}/kinds.sql`, '--extensions', process.env.DISTDB_EXTENSIONS]);
 assert.equal(content('imported'), content('kinds'));
 
 let events = '';

@@ -1,0 +1,30 @@
+using System.CommandLine;
+using DistDb.Node;
+using DistDb.Node.Database;
+
+namespace DistDb.Tools.Backup;
+
+/// <summary>The option <c>--extensions</c> of tools that execute a database's statements themselves.</summary>
+internal sealed class ExtensionsOption : Option<string?>
+{
+    /// <param name="condition">When it applies, such as <c>With --at</c>.</param>
+    public ExtensionsOption(string condition)
+        : base("--extensions")
+    {
+        Description = $"{condition}: the folder given to the nodes' --extensions option";
+        HelpName = "folder";
+    }
+
+    /// <exception cref="ToolException">The extensions cannot be loaded.</exception>
+    public SqliteExtensions Read(ParseResult parsed)
+    {
+        try
+        {
+            return parsed.GetValue(this) is { } folder ? SqliteExtensions.Read(folder) : SqliteExtensions.None;
+        }
+        catch (SettingsException e)
+        {
+            throw new ToolException(e.Message, ExitCode.WrongUsage);
+        }
+    }
+}
