@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Security.Cryptography;
 using DistDb.Node.Commands;
+using DistDb.Node.Database.Statements;
 using Spectre.Console;
 
 namespace DistDb.Tools.Shell;
@@ -61,24 +62,21 @@ internal sealed class ShellSession(ClusterConnection cluster, TextWriter output,
     /// <exception cref="NodeException">The statement failed on the cluster.</exception>
     public async Task ExecuteAsync(ScriptStatement statement, CancellationToken cancellation)
     {
-        var words = statement.FirstWords(4);
-        switch (words)
+        switch (TransactionControl.Parse(statement.Text), statement.FirstWords(4))
         {
-            case ["BEGIN"]
-            or ["BEGIN", "DEFERRED" or "IMMEDIATE" or "EXCLUSIVE" or "TRANSACTION"]
-            or ["BEGIN", "DEFERRED" or "IMMEDIATE" or "EXCLUSIVE", "TRANSACTION"]:
+            case ({ Verb: TransactionVerb.Begin, Mode: not TransactionMode.ReadOnly }, _):
                 Begin();
                 break;
-            case ["COMMIT" or "END"] or ["COMMIT" or "END", "TRANSACTION"]:
+            case ({ Verb: TransactionVerb.Commit }, _):
                 await CommitAsync(cancellation).ConfigureAwait(false);
                 break;
-            case ["ROLLBACK"] or ["ROLLBACK", "TRANSACTION"]:
+            case ({ Verb: TransactionVerb.Rollback }, _):
                 Rollback();
                 break;
-            case ["PRAGMA", "FOREIGN_KEYS", "=" or "(", var value]:
+            case (_, ["PRAGMA", "FOREIGN_KEYS", "=" or "(", var value]):
                 SetForeignKeys(IsOn(value));
                 break;
-            case ["PRAGMA", "DEFER_FOREIGN_KEYS", "=" or "(", var value] when _transaction is null:
+            case (_, ["PRAGMA", "DEFER_FOREIGN_KEYS", "=" or "(", var value]) when _transaction is null:
                 _defersForeignKeys = IsOn(value);
                 break;
             default:

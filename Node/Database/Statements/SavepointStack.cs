@@ -3,8 +3,8 @@ using DistDb.Node.Commands;
 namespace DistDb.Node.Database.Statements;
 
 /// <summary>
-/// The names of a transaction's open savepoints, with SQLite's rules: a name refers to the last savepoint with that name, and is not case
-/// sensitive.
+/// The names of a transaction's open savepoints, with SQLite's rules: a name refers to the last savepoint with that name, and the case of
+/// ASCII letters is ignored.
 /// </summary>
 internal sealed class SavepointStack
 {
@@ -16,13 +16,16 @@ internal sealed class SavepointStack
     /// <summary>Executes a savepoint statement.</summary>
     /// <param name="control">The statement.</param>
     /// <param name="depth">The position of the savepoint, from 0.</param>
+    /// <param name="isLogged">Whether it is from the log. Earlier versions ignored the case of all letters.</param>
     /// <returns>Why it failed, or null.</returns>
-    public Failure? Apply(TransactionControl control, out int depth)
+    public Failure? Apply(TransactionControl control, out int depth, bool isLogged = false)
     {
-        depth =
-            control.Verb == TransactionVerb.Savepoint
-                ? _names.Count
-                : _names.FindLastIndex(n => n.Equals(control.Name, StringComparison.OrdinalIgnoreCase));
+        depth = control.Verb == TransactionVerb.Savepoint ? _names.Count : _names.FindLastIndex(name => AreSame(name, control.Name));
+        if (depth < 0 && isLogged)
+        {
+            depth = _names.FindLastIndex(name => name.Equals(control.Name, StringComparison.OrdinalIgnoreCase));
+        }
+
         if (depth < 0)
         {
             return new(FailureCode.SqlError, $"no such savepoint: {control.Name}", SqliteErrors.Error);
@@ -40,4 +43,8 @@ internal sealed class SavepointStack
     }
 
     public void Clear() => _names.Clear();
+
+    private static bool AreSame(string one, string other) => one.Select(Fold).SequenceEqual(other.Select(Fold));
+
+    private static char Fold(char c) => char.IsAscii(c) ? char.ToUpperInvariant(c) : c;
 }

@@ -87,9 +87,9 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
             return false;
         }
 
-        if (NestingLimit.Check(sql) is { } tooDeep)
+        if ((NestingLimit.Check(sql) ?? TransactionControl.FindSyntaxError(sql)) is { } invalid)
         {
-            failure = tooDeep;
+            failure = invalid;
             return false;
         }
 

@@ -1,3 +1,4 @@
+using System.Collections.Frozen;
 using DistDb.Node.Commands;
 
 namespace DistDb.Node.Database.Statements;
@@ -35,15 +36,26 @@ public enum TransactionMode
 /// <param name="Name">The savepoint's name.</param>
 public sealed record TransactionControl(TransactionVerb Verb, TransactionMode Mode = TransactionMode.Deferred, string Name = "")
 {
-    /// <summary>
-    /// Parses a statement. Returns null for other statements, and for invalid ones, for which SQLite will report the error.
-    /// </summary>
-    public static TransactionControl? Parse(string sql)
+    private static readonly string[] _firstWords = ["BEGIN", "COMMIT", "END", "ROLLBACK", "SAVEPOINT", "RELEASE"];
+
+    /// <summary>The keywords that SQLite accepts as names only in quotes.</summary>
+    private static readonly FrozenSet<string> _reserved = (
+        "ADD ALL ALTER AND AS AUTOINCREMENT BETWEEN CASE CHECK COLLATE COMMIT CONSTRAINT CREATE DEFAULT DEFERRABLE DELETE DISTINCT DROP "
+        + "ELSE ESCAPE EXCEPT EXISTS FOREIGN FROM GROUP HAVING IN INDEX INSERT INTERSECT INTO IS ISNULL JOIN LIMIT NOT NOTHING NOTNULL "
+        + "NULL ON OR ORDER PRIMARY REFERENCES RETURNING SELECT SET TABLE THEN TO TRANSACTION UNION UNIQUE UPDATE USING VALUES WHEN WHERE"
+    )
+        .Split(' ')
+        .ToFrozenSet(StringComparer.OrdinalIgnoreCase);
+
+    /// <summary>Parses a statement. Returns null for other statements and for invalid ones (<see cref="FindSyntaxError"/>).</summary>
+    /// <param name="sql">The statement.</param>
+    /// <param name="isLogged">Whether it is from the log, where earlier versions stored savepoints with any keyword as their name.</param>
+    public static TransactionControl? Parse(string sql, bool isLogged = false)
     {
         var tokens = new SqlTokens(sql);
         while (tokens.TakeSymbol(';')) { }
 
-        var control = Read(tokens);
+        var control = Read(tokens, isLogged);
         if (control is null)
         {
             return null;
@@ -54,67 +66,81 @@ public sealed record TransactionControl(TransactionVerb Verb, TransactionMode Mo
         return tokens.AtEnd ? control : null;
     }
 
-    private static TransactionControl? Read(SqlTokens tokens)
+    /// <summary>
+    /// Returns SQLite's error if a statement begins like transaction control but is invalid; otherwise null. SQLite cannot report it,
+    /// because it calls the authorizer, which rejects these statements, before it has read the rest.
+    /// </summary>
+    public static Failure? FindSyntaxError(string sql)
+    {
+        var tokens = new SqlTokens(sql);
+        while (tokens.TakeSymbol(';')) { }
+
+        if (!_firstWords.Any(tokens.IsKeyword) || (Read(tokens, isLogged: false) is not null && (tokens.AtEnd || tokens.TakeSymbol(';'))))
+        {
+            return null;
+        }
+
+        var message = tokens.Current.Kind switch
+        {
+            SqlTokenKind.End => "incomplete input",
+            SqlTokenKind.Broken => $"unrecognized token: \"{sql[tokens.CurrentRange]}\"",
+            _ => $"near \"{sql[tokens.CurrentRange]}\": syntax error",
+        };
+        return new(FailureCode.SqlError, message, SqliteErrors.Error);
+    }
+
+    /// <summary>Reads as many tokens as SQLite's grammar allows. Returns null if they are not a complete statement.</summary>
+    private static TransactionControl? Read(SqlTokens tokens, bool isLogged)
     {
         if (tokens.TakeKeyword("BEGIN"))
         {
-            var mode =
+            TransactionMode? mode =
                 tokens.TakeKeyword("IMMEDIATE") || tokens.TakeKeyword("EXCLUSIVE") ? TransactionMode.Immediate
                 : tokens.TakeKeyword("READONLY") ? TransactionMode.ReadOnly
-                : TransactionMode.Deferred;
-            if (mode == TransactionMode.Deferred)
-            {
-                tokens.TakeKeyword("DEFERRED");
-            }
-
-            return tokens.TakeKeyword("TRANSACTION") && tokens.IsKeyword("READONLY") && tokens.TakeKeyword("READONLY")
-                    ? new(TransactionVerb.Begin, TransactionMode.ReadOnly)
-                : SkipName(tokens) ? new(TransactionVerb.Begin, mode)
+                : tokens.TakeKeyword("DEFERRED") ? TransactionMode.Deferred
                 : null;
+
+            // libSQL's clients send BEGIN TRANSACTION READONLY.
+            var isReadOnly = "READONLY".Equals(TakeTransaction(tokens), StringComparison.OrdinalIgnoreCase);
+            return new(TransactionVerb.Begin, mode ?? (isReadOnly ? TransactionMode.ReadOnly : TransactionMode.Deferred));
         }
 
         if (tokens.TakeKeyword("COMMIT") || tokens.TakeKeyword("END"))
         {
-            tokens.TakeKeyword("TRANSACTION");
-            return SkipName(tokens) ? new(TransactionVerb.Commit) : null;
+            TakeTransaction(tokens);
+            return new(TransactionVerb.Commit);
         }
 
         if (tokens.TakeKeyword("ROLLBACK"))
         {
-            if (tokens.TakeKeyword("TRANSACTION") && !tokens.IsKeyword("TO"))
-            {
-                return SkipName(tokens) ? new(TransactionVerb.Rollback) : null;
-            }
-
+            TakeTransaction(tokens);
             if (!tokens.TakeKeyword("TO"))
             {
                 return new(TransactionVerb.Rollback);
             }
 
             tokens.TakeKeyword("SAVEPOINT");
-            return Named(tokens, TransactionVerb.RollbackTo);
+            return Named(TransactionVerb.RollbackTo);
         }
 
         if (tokens.TakeKeyword("RELEASE"))
         {
             tokens.TakeKeyword("SAVEPOINT");
-            return Named(tokens, TransactionVerb.Release);
+            return Named(TransactionVerb.Release);
         }
 
-        return tokens.TakeKeyword("SAVEPOINT") ? Named(tokens, TransactionVerb.Savepoint) : null;
+        return tokens.TakeKeyword("SAVEPOINT") ? Named(TransactionVerb.Savepoint) : null;
+
+        TransactionControl? Named(TransactionVerb verb) => TakeName(tokens, isLogged) is { } name ? new(verb, Name: name) : null;
     }
 
-    /// <summary>Skips the name of a transaction, which SQLite allows and ignores.</summary>
-    private static bool SkipName(SqlTokens tokens)
-    {
-        if (tokens.Current.Kind is SqlTokenKind.Word or SqlTokenKind.Name or SqlTokenKind.Text)
-        {
-            tokens.Take();
-        }
+    /// <summary>Reads the optional <c>TRANSACTION [name]</c>, and returns the name. SQLite ignores both.</summary>
+    private static string? TakeTransaction(SqlTokens tokens) =>
+        tokens.TakeKeyword("TRANSACTION") ? TakeName(tokens, mayBeReserved: false) : null;
 
-        return tokens.Current.Kind is SqlTokenKind.End or SqlTokenKind.Symbol;
-    }
-
-    private static TransactionControl? Named(SqlTokens tokens, TransactionVerb verb) =>
-        tokens.Current.Kind is SqlTokenKind.Word or SqlTokenKind.Name or SqlTokenKind.Text ? new(verb, Name: tokens.Take().Text) : null;
+    private static string? TakeName(SqlTokens tokens, bool mayBeReserved) =>
+        tokens.Current.Kind is SqlTokenKind.Name or SqlTokenKind.Text
+        || (tokens.Current.Kind == SqlTokenKind.Word && (mayBeReserved || !_reserved.Contains(tokens.Current.Text)))
+            ? tokens.Take().Text
+            : null;
 }

@@ -50,7 +50,7 @@ internal sealed class InteractiveSession(
                 statement,
                 SeedOrdinals.Next(transaction),
                 rights,
-                collectRows: true,
+                isLogged: false,
                 out result,
                 out kind
             );
@@ -130,7 +130,7 @@ internal sealed class InteractiveSession(
                 transaction.Statements[i],
                 new(i, i),
                 new(MayChangeSchema: true),
-                collectRows: false,
+                isLogged: true,
                 out var result,
                 out _
             );

@@ -41,7 +41,7 @@ internal sealed class InteractiveStatementExecutor(
     /// <param name="statement">The statement; <see cref="TransactionContext.Failed"/> for one that failed.</param>
     /// <param name="ordinals">Determine its random numbers.</param>
     /// <param name="rights">The client's permissions, and its limit of result bytes.</param>
-    /// <param name="collectRows">Whether to return its rows.</param>
+    /// <param name="isLogged">Whether it is repeated for or from the log. Then its rows are not returned.</param>
     /// <param name="result">Its result if it succeeded.</param>
     /// <param name="kind">What it did.</param>
     /// <returns>Why it failed, or null.</returns>
@@ -51,7 +51,7 @@ internal sealed class InteractiveStatementExecutor(
         Statement statement,
         SeedOrdinals ordinals,
         WriteRights rights,
-        bool collectRows,
+        bool isLogged,
         out StatementResult? result,
         out InteractiveStatementKind kind
     )
@@ -64,9 +64,9 @@ internal sealed class InteractiveStatementExecutor(
             return null;
         }
 
-        if (TransactionControl.Parse(statement.Sql) is { } control)
+        if (TransactionControl.Parse(statement.Sql, isLogged) is { } control)
         {
-            return RunControl(control);
+            return RunControl(control, isLogged);
         }
 
         if (Pragma.Parse(statement.Sql) is { } pragma)
@@ -95,8 +95,8 @@ internal sealed class InteractiveStatementExecutor(
         kind = isRead ? InteractiveStatementKind.Read : InteractiveStatementKind.Write;
         connection.SeedEntry(new(0, context.TimeMs, context.Seed), isRead ? ordinals.Read : ordinals.Write);
         return isRead
-            ? RunLimited(statement, rights, collectRows, out result)
-            : RunInSavepoint(statement, isSchemaChange, rights, collectRows, out result);
+            ? RunLimited(statement, rights, collectRows: !isLogged, out result)
+            : RunInSavepoint(statement, isSchemaChange, rights, collectRows: !isLogged, out result);
     }
 
     public void Dispose()
@@ -158,7 +158,7 @@ internal sealed class InteractiveStatementExecutor(
     }
 
     /// <summary>Executes a savepoint statement. SQLite's savepoints get internal names that cannot conflict with the client's.</summary>
-    private Failure? RunControl(TransactionControl control)
+    private Failure? RunControl(TransactionControl control, bool isLogged)
     {
         if (control.Verb is TransactionVerb.Begin or TransactionVerb.Commit or TransactionVerb.Rollback)
         {
@@ -166,7 +166,7 @@ internal sealed class InteractiveStatementExecutor(
             return new(FailureCode.SqlError, "cannot start a transaction within a transaction", SqliteErrors.Error);
         }
 
-        if (_savepoints.Apply(control, out var depth) is { } failure)
+        if (_savepoints.Apply(control, out var depth, isLogged) is { } failure)
         {
             _pinNothing.Run();
             return failure;

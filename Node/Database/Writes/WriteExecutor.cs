@@ -210,7 +210,7 @@ internal sealed class WriteExecutor(
             for (var i = 0; i < results.Length; i++)
             {
                 var failure = command.Interactive is { } context
-                    ? interactive.Run(context, command.Statements[i], new(i, i), rights, collectRows: false, out results[i]!, out _)
+                    ? interactive.Run(context, command.Statements[i], new(i, i), rights, isLogged: true, out results[i]!, out _)
                     : statements.Run(command.Statements[i], command.IsTransaction, rights, collectRows, out results[i]);
                 if (failure is not null)
                 {

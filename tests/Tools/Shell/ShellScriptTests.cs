@@ -73,6 +73,7 @@ public sealed class ShellScriptTests(SharedNode shared) : IClassFixture<SharedNo
     [Theory]
     [InlineData("PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\n", "COMMIT;\n")]
     [InlineData("pragma foreign_keys(0);\nbegin;\n", "PRAGMA foreign_keys = ON;\nEND /* done */;\n")]
+    [InlineData("PRAGMA foreign_keys=OFF;\nBEGIN IMMEDIATE TRANSACTION rebuild;\n", "COMMIT TRANSACTION rebuild;\n")]
     [InlineData("PRAGMA foreign_keys=OFF;\n", "PRAGMA foreign_keys=ON;\n")]
     public async Task Parent_tables_can_be_rebuilt_without_deleting_child_rows(string begin, string end)
     {

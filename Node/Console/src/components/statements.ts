@@ -88,11 +88,17 @@ export function statementAt(statements: readonly StatementText[], position: numb
 /** The statements between BEGIN and COMMIT, which DistDb executes as one request. Null if there is no BEGIN and COMMIT. */
 export function withinTransaction<T extends { readonly text: string }>(statements: readonly T[]): T[] | null {
   const [first, last] = [statements[0]?.text ?? '', statements.at(-1)?.text ?? '']
-  return statements.length > 2 &&
-    /^BEGIN(\s+(DEFERRED|IMMEDIATE|EXCLUSIVE))?(\s+TRANSACTION)?$/i.test(first) &&
-    /^(COMMIT|END)(\s+TRANSACTION)?$/i.test(last)
-    ? statements.slice(1, -1)
-    : null
+  return statements.length > 2 && isBegin(first) && isCommit(last) ? statements.slice(1, -1) : null
+}
+
+/** True if a statement is a valid BEGIN. */
+export function isBegin(sql: string): boolean {
+  return /^BEGIN(\s+(DEFERRED|IMMEDIATE|EXCLUSIVE))?(\s+TRANSACTION(\s+[a-z_]\w*)?)?$/i.test(sql)
+}
+
+/** True if a statement is a valid COMMIT. */
+export function isCommit(sql: string): boolean {
+  return /^(COMMIT|END)(\s+TRANSACTION(\s+[a-z_]\w*)?)?$/i.test(sql)
 }
 
 /** True if a statement changes the schema. */

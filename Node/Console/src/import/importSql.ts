@@ -1,7 +1,7 @@
 import type { Connection } from '../api/connection'
 import { ApiError, FileError } from '../api/errors'
 import { newId } from '../components/newId'
-import { splitStatements } from '../components/statements'
+import { isBegin, isCommit, splitStatements } from '../components/statements'
 import { readText } from './readText'
 
 /** A node's limits for a transaction. */
@@ -102,7 +102,7 @@ async function* batchesOf(file: Blob, onProgress: (bytes: number) => void): Asyn
     // The last statement may continue in the next chunk.
     for (const statement of isLast ? found : found.slice(0, -1)) {
       line += linesIn(text.slice(end, statement.from))
-      if (!/^(BEGIN|COMMIT|END|PRAGMA\s+foreign_keys)\b/i.test(statement.text)) {
+      if (!isBegin(statement.text) && !isCommit(statement.text) && !/^PRAGMA\s+foreign_keys\b/i.test(statement.text)) {
         batches.at(-1)!.push({ text: statement.text, line })
         chars += statement.text.length
         if (chars >= batchChars || batches.at(-1)!.length === batchStatements) {
