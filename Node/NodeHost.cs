@@ -373,7 +373,7 @@ internal static partial class NodeHost
         services.AddSingleton<FollowerGate>();
         services.AddSingleton(_ => new RequestGate(settings.Http.RequestsMax));
         services.AddSingleton(_ => new MemoryBudget(settings.Http.RequestMemoryBytes));
-        services.AddSingleton(provider => new QueuedWrites(provider.GetRequiredService<MemoryBudget>(), settings.Replication.TimeProvider));
+        services.AddSingleton(new QueuedWrites(settings.Replication.TimeProvider));
         services.AddSingleton<RowStreamWriter>();
         services.AddSingleton<QueryEndpoint>();
         services.AddSingleton(_ => new StreamTokenSigner(secrets.ClusterSecret));

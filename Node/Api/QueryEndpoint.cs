@@ -183,9 +183,7 @@ internal sealed class QueryEndpoint(
         var timeout = request.Timeout ?? node.RequestTimeout;
         if (request.IsQueued)
         {
-            var added = queued.Add(request.Id ?? Guid.NewGuid().ToString("N"), request, own =>
-                node.WriteAsync(write, timeout, own, CancellationToken.None)
-            );
+            var added = queued.Add(request.Id ?? Guid.NewGuid().ToString("N"), request, node.QueueAsync(write, timeout));
             await AnswerAsync(context, added).ConfigureAwait(false);
             return;
         }

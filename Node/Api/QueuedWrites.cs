@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using DistDb.Node.Database;
 using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Node.Api;
@@ -8,7 +7,7 @@ namespace DistDb.Node.Api;
 /// The writes whose clients do not wait for the result (<c>"wait": false</c>). Keeps the results for a few minutes, without rows. Thread
 /// safe.
 /// </summary>
-internal sealed class QueuedWrites(MemoryBudget budget, TimeProvider time)
+internal sealed class QueuedWrites(TimeProvider time)
 {
     /// <summary>How long a result is kept.</summary>
     public static readonly TimeSpan KeptFor = TimeSpan.FromMinutes(5);
@@ -21,14 +20,14 @@ internal sealed class QueuedWrites(MemoryBudget budget, TimeProvider time)
     // The writes with a result, the oldest first. Also the lock for itself.
     private readonly Queue<(QueuedRequest Request, long At)> _finished = new();
 
-    /// <summary>Starts a write.</summary>
+    /// <summary>Adds a write that has begun.</summary>
     /// <param name="id">The id to find it with. If an earlier write has the same one, this write replaces it here.</param>
     /// <param name="request">The client's request.</param>
-    /// <param name="execute">Executes the write, with a memory reservation for its result.</param>
-    public QueuedRequest Add(string id, QueryRequest request, Func<MemoryReservation, Task<WriteResult>> execute)
+    /// <param name="result">Its result.</param>
+    public QueuedRequest Add(string id, QueryRequest request, Task<WriteResult> result)
     {
         // The statements are not needed for the response.
-        var queued = new QueuedRequest(id, request with { Statements = [] }, ExecuteAsync(execute));
+        var queued = new QueuedRequest(id, request with { Statements = [] }, WithoutRowsAsync(result));
         _requests[id] = queued;
         _ = queued.Result.ContinueWith(
             _ => Finish(queued),
@@ -46,10 +45,9 @@ internal sealed class QueuedWrites(MemoryBudget budget, TimeProvider time)
         return _requests.GetValueOrDefault(id);
     }
 
-    private async Task<WriteResult> ExecuteAsync(Func<MemoryReservation, Task<WriteResult>> execute)
+    private static async Task<WriteResult> WithoutRowsAsync(Task<WriteResult> write)
     {
-        using var memory = budget.Open();
-        var result = await execute(memory).ConfigureAwait(false);
+        var result = await write.ConfigureAwait(false);
         return result is WriteResult.Done done ? done with { Results = [.. done.Results.Select(r => r with { Rows = null })] } : result;
     }
 

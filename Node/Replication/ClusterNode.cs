@@ -237,6 +237,9 @@ public sealed class ClusterNode : BackgroundService
         CancellationToken cancellationToken
     ) => _writer.WriteAsync(write, timeout, memory, cancellationToken);
 
+    /// <inheritdoc cref="WriteService.QueueAsync"/>
+    public Task<WriteResult> QueueAsync(WriteCommand write, TimeSpan timeout) => _writer.QueueAsync(write, timeout);
+
     /// <inheritdoc cref="ReadService.QueryAsync"/>
     public Task<QueryResult> QueryAsync(
         string database,

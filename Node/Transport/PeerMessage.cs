@@ -26,6 +26,12 @@ public sealed record ForwardedWrite(
     ActivityContext Trace = default
 ) : PeerMessage
 {
+    /// <summary>Whether its client does not wait for the result, and so needs no rows.</summary>
+    public bool IsQueued { get; init; }
+
+    /// <summary>The sequence number of the origin's queued write that the leader must have received before this one; 0 for none.</summary>
+    public long Predecessor { get; init; }
+
     /// <summary>Whether its node still waits for earlier writes.</summary>
     public bool FollowsOthers => OldestPending < Command.Id.Sequence;
 }

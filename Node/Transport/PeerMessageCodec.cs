@@ -23,7 +23,7 @@ namespace DistDb.Node.Transport;
 /// 13 Fetch                  term commit-index
 /// 14 FetchResponse          term prev-index prev-term count count x (term kind:byte data:bytes)
 /// 20 ForwardedWrite         term oldest-pending remaining-ms result-bytes-max command
-///                           trace:bytes (empty, or trace-id:16 span-id:8 flags:1)
+///                           trace:bytes (empty, or trace-id:16 span-id:8 flags:1) is-queued:bool predecessor
 /// 21 WriteRefused           write-id term failure
 /// 22 WriteRemembered        write-id term index results
 /// 23 NodeReport             clock-ms is-trusted:bool status:bytes
@@ -76,6 +76,8 @@ public static class PeerMessageCodec
                 writer.WriteSigned(m.ResultBytesMax);
                 LogCommandCodec.WriteCommand(writer, m.Command);
                 WriteTrace(writer, m.Trace);
+                writer.WriteBool(m.IsQueued);
+                writer.WriteSigned(m.Predecessor);
                 break;
             case WriteRefused m:
                 writer.WriteByte(21);
@@ -431,7 +433,11 @@ public static class PeerMessageCodec
                     reader.ReadSigned(),
                     LogCommandCodec.ReadCommand(ref reader),
                     ReadTrace(ref reader)
-                );
+                )
+                {
+                    IsQueued = reader.ReadBool(),
+                    Predecessor = reader.ReadSigned(),
+                };
             case 21:
                 return new WriteRefused(ReadId(ref reader), new(reader.ReadSigned()), ReadFailure(ref reader));
             case 22:

@@ -39,6 +39,56 @@ public sealed class QueuedWriteTests(ApiCluster api)
     }
 
     [Fact]
+    public async Task Queued_writes_with_large_results_keep_their_order()
+    {
+        (await Cluster.Master.ExecAsync("CREATE TABLE queued_large (at)")).IsOk.Should().BeTrue();
+        foreach (var node in Cluster.Nodes)
+        {
+            for (var i = 0; i < 20; i++)
+            {
+                var query = $"INSERT INTO queued_large VALUES ({(20 * node.Id) + i + 1}) RETURNING zeroblob({(i % 2 == 0 ? 50_000 : 1)})";
+                await node.PostAsync($$"""{"command":"exec","query":"{{query}}","wait":false}""");
+            }
+
+            var last = await node.PostAsync(
+                """{"command":"exec","transaction":[{"query":"SELECT count(*) FROM queued_large WHERE at = rowid"}]}"""
+            );
+            last.Json.GetProperty("results")[0].GetProperty("rows")[0][0].GetInt32().Should().Be(20 * (node.Id + 1));
+        }
+    }
+
+    [Fact]
+    public async Task Queued_writes_keep_their_order_if_the_leader_fails()
+    {
+        await using var cluster = await TestCluster.StartAsync();
+        (await cluster.Master.ExecAsync("CREATE TABLE queued (at)")).IsOk.Should().BeTrue();
+        var leader = await cluster.FindLeaderAsync();
+        var node = cluster.Nodes.First(n => n != leader);
+        var count = 0;
+        async Task QueueAsync() =>
+            await node.PostAsync(
+                $$"""{"command":"exec","query":"INSERT INTO queued VALUES ({{++count}})","id":"{{count}}","wait":false}"""
+            );
+
+        while (count < 20)
+        {
+            await QueueAsync();
+        }
+
+        leader.Kill();
+        var unanswered = count + 1;
+        do
+        {
+            await QueueAsync();
+        } while ((await node.GetAsync($"/writes/{unanswered}")).Status == 202);
+
+        await QueueAsync();
+        await ResultAsync(node, $"{count}");
+        var rows = await node.QueryAsync("SELECT at FROM queued ORDER BY rowid");
+        rows.Json.GetProperty("rows").EnumerateArray().Select(row => row[0].GetInt32()).Should().BeInAscendingOrder().And.EndWith(count);
+    }
+
+    [Fact]
     public async Task Result_of_a_queued_write_is_the_response_that_it_would_have_had()
     {
         var node = Cluster[1];

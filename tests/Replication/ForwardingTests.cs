@@ -1,4 +1,5 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Transport;
 using static DistDb.Tests.Replication.LeadershipWindowTests;
@@ -19,6 +20,43 @@ public sealed class ForwardingTests
         Done(await write);
         await cluster.CheckAsync();
     }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Lost_queued_writes_are_not_overtaken(bool leaderChanges)
+    {
+        await using var cluster = await TestCluster.StartAsync();
+        var loss = cluster.Network.Drop(m => m.Message is ForwardedWrite { Command.Statements: [{ Sql: var sql }] } && sql.Contains("'a'"));
+        Task[] writes = [QueueAsync(cluster, "('a', 1)"), QueueAsync(cluster, "('b', 2)"), cluster.InsertAsync(2, "c")];
+        await cluster.UntilAsync(() => loss.Count >= 3, "the write was lost three times");
+        await cluster.ElectAsync(leaderChanges ? 1 : 0);
+        loss.Remove();
+        await Task.WhenAll(writes);
+        var read = await cluster[2].QueryAsync("main", TestCluster.Sql("SELECT token FROM w ORDER BY rowid"), true, default, default);
+        read.Should().BeOfType<QueryResult.Done>().Which.Rows.Rows.Select(row => row[0].Text).Should().Equal("a", "b", "c");
+    }
+
+    [Fact]
+    public async Task Rejected_queued_writes_are_not_repeated_after_later_ones()
+    {
+        await using var cluster = await TestCluster.StartAsync();
+        Done(await QueueAsync(cluster, "('a', 1)"));
+        var loss = cluster.Network.Drop(m => m.Message is WriteRefused);
+        var rejected = QueueAsync(cluster, "('b', 1)");
+        Done(await cluster[2].QueueAsync(new() { Statements = [TestCluster.Sql("DELETE FROM w")] }, TestCluster.Options.RequestTimeout));
+        await cluster.ElectAsync(1);
+        (await rejected).Should().BeOfType<WriteResult.NotDone>().Which.Failure.Code.Should().Be(FailureCode.Conflict);
+        (await cluster.TokensAsync(2, isStrong: true)).Should().BeEmpty();
+        loss.Remove();
+    }
+
+    private static Task<WriteResult> QueueAsync(TestCluster cluster, string row) =>
+        cluster[2]
+            .QueueAsync(
+                new() { Statements = [TestCluster.Sql($"INSERT INTO w(token, k) VALUES {row}")] },
+                TestCluster.Options.RequestTimeout
+            );
 
     [Fact]
     public async Task Duplicate_messages_have_no_effect()

@@ -149,7 +149,8 @@ internal sealed class WriteExecutor(
         savepoint.Begin(stamp, ordinal, command.IdempotencyKey);
         statements.SetLimits(limit, resultBytesMax, rights.ResultBytesMax);
         var results = new StatementResult[command.Statements.Count];
-        var failure = RunStatements(command, rights, collectRows: command.Interactive is null, results)
+        var collectRows = command.Interactive is null && (!rights.DiscardsRows || command.IdempotencyKey is not null);
+        var failure = RunStatements(command, rights, collectRows, results)
             ?? (statements.KeptBytesLeft < 0 ? NoMemorySetApart(rights.ResultBytesMax - statements.KeptBytesLeft) : null);
         if (failure is not null)
         {

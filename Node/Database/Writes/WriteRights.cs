@@ -13,6 +13,9 @@ public readonly record struct WriteRights(bool MayChangeSchema, TokenRole Role =
     /// </summary>
     public WriteEffect? Expected { get; init; }
 
+    /// <summary>Whether its client needs no rows. They are then only collected to be stored with an idempotency key.</summary>
+    public bool DiscardsRows { get; init; }
+
     /// <summary>
     /// Called if SQLite finds the database damaged during the write. Returns whether no other node has a better copy, so that only this
     /// write fails. Null for false.

@@ -273,7 +273,16 @@ internal sealed class BatchExecutor(
         catch
         {
             // The databases cannot be used, and nothing was proposed. The next leader can execute the writes at once.
-            PutBackOrDrop(batch.Unlogged.Select(u => u.Write).Concat(candidates).DistinctBy(w => w.Command.Id).ToList(), batch.Term);
+            PutBackOrDrop(
+                [
+                    .. batch
+                        .Unlogged.Select(u => u.Write)
+                        .Concat(candidates)
+                        .DistinctBy(w => w.Command.Id)
+                        .OrderBy(w => w.Command.Id.Sequence),
+                ],
+                batch.Term
+            );
             throw;
         }
 
@@ -405,6 +414,7 @@ internal sealed class BatchExecutor(
         )
         {
             KeepsDamaged = damage.KeepsDamaged,
+            DiscardsRows = write.DiscardsRows,
         };
         if (write.Command.Interactive is not null)
         {

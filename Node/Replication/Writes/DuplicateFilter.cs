@@ -21,9 +21,12 @@ internal sealed class DuplicateFilter
 
         /// <summary>Rejected before: reject it again.</summary>
         Refused,
+
+        /// <summary>Ignore it: its predecessor has not arrived. Its node sends both again.</summary>
+        Early,
     }
 
-    public Arrival Arrive(WriteId id, long oldestPending, out Failure? verdict)
+    public Arrival Arrive(WriteId id, long oldestPending, out Failure? verdict, long predecessor = 0)
     {
         verdict = null;
         var key = (id.Node, id.Incarnation);
@@ -41,6 +44,11 @@ internal sealed class DuplicateFilter
         if (window.Writes.TryGetValue(id.Sequence, out verdict))
         {
             return verdict is null ? Arrival.Known : Arrival.Refused;
+        }
+
+        if (predecessor >= window.Oldest && !window.Writes.ContainsKey(predecessor))
+        {
+            return Arrival.Early;
         }
 
         window.Writes.Add(id.Sequence, null);

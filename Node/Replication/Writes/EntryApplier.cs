@@ -263,7 +263,7 @@ internal sealed class EntryApplier(
         {
             var id = writes[i].Command.Id;
             var isAwaited = pending.IsAwaited(id);
-            var results = databases.Replay(writes[i], i, isAwaited);
+            var results = databases.Replay(writes[i], i, isAwaited && pending.NeedsRows(id));
             if (isAwaited && results is not null)
             {
                 own.Add((id, new WriteOutcome.Succeeded(results, writes[i].Observation)));
@@ -297,7 +297,7 @@ internal sealed class EntryApplier(
                 var isAwaited = pending.IsAwaited(id);
                 if (!leftOut.TryGetValue(i, out var outcome))
                 {
-                    outcome = databases.ReplayOverruling(writes[i], i, isAwaited);
+                    outcome = databases.ReplayOverruling(writes[i], i, isAwaited && pending.NeedsRows(id));
                     if (databases.TransactionLost)
                     {
                         leftOut.Add(i, outcome);

@@ -50,5 +50,7 @@ internal sealed class OpenBatch(LogIndex index, Term term)
     /// </summary>
     public List<(QueuedWrite Write, WriteOutcome Outcome)> Unlogged { get; } = [];
 
-    public IEnumerable<QueuedWrite> Writes => Succeeded.Select(s => s.Write).Concat(Unlogged.Select(u => u.Write));
+    /// <summary>All writes, those of each node in their order.</summary>
+    public IEnumerable<QueuedWrite> Writes =>
+        Succeeded.Select(s => s.Write).Concat(Unlogged.Select(u => u.Write)).OrderBy(write => write.Command.Id.Sequence);
 }

@@ -19,6 +19,8 @@ namespace DistDb.Node.Replication.Writes;
 /// decrease along the log, so this node has seen every entry of the earlier term that will ever be committed: the write was in none of
 /// them.</item>
 /// </list>
+/// <para>No write overtakes a queued one, whose client has not waited: each copy names the last queued write before it, and the leader
+/// accepts the copy only after that write.</para>
 /// </summary>
 internal sealed class PendingWrites(NodeId self, ulong incarnation, ReplicationOptions options)
 {
@@ -32,6 +34,9 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, ReplicationO
 
     // In order, so that copies for a new leader are, too.
     private readonly SortedDictionary<long, Pending> _pending = [];
+
+    // The sequence numbers of the queued ones.
+    private readonly SortedSet<long> _queued = [];
     private Leadership? _leadership;
     private Term _appliedTerm;
     private long _nextSequence = 1;
@@ -84,7 +89,8 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, ReplicationO
     /// <param name="deadline">The client's deadline.</param>
     /// <param name="resultBytesMax">Bytes of memory reserved for result rows. A write that returns more is rolled back and fails with
     /// <see cref="Failure.ResultBytes"/>.</param>
-    public Task<WriteResult> SubmitAsync(WriteCommand write, Deadline deadline, long resultBytesMax = 0)
+    /// <param name="isQueued">Whether the client does not wait for the result.</param>
+    public Task<WriteResult> SubmitAsync(WriteCommand write, Deadline deadline, long resultBytesMax = 0, bool isQueued = false)
     {
         if (write.Operation is { } operation && RefusalOf(operation) is { } refusal)
         {
@@ -113,6 +119,11 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, ReplicationO
             var command = write with { Id = new(self.Value, incarnation, _nextSequence++) };
             pending = new(command, bytes, deadline, resultBytesMax, NodeTracing.Current);
             _pending.Add(command.Id.Sequence, pending);
+            if (isQueued)
+            {
+                _queued.Add(command.Id.Sequence);
+            }
+
             _bytes += bytes;
             AddCopy(pending);
         }
@@ -127,6 +138,15 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, ReplicationO
         lock (_lock)
         {
             return Find(id) is not null;
+        }
+    }
+
+    /// <summary>Whether a client of this node waits for the rows of a write in the log.</summary>
+    public bool NeedsRows(WriteId id)
+    {
+        lock (_lock)
+        {
+            return Find(id) is not null && !_queued.Contains(id.Sequence);
         }
     }
 
@@ -209,7 +229,8 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, ReplicationO
         SendAll(pending => now - pending.SentAtMs >= resendMs * (1 + (pending.Bytes / ResendBytes)));
 
         Expire(
-            (pending, isSettled) => pending.Deadline.HasPassed && (isSettled || pending.Deadline.Plus(_verdictGrace).HasPassed),
+            (pending, isSettled) =>
+                isSettled ? pending.Deadline.HasPassed || pending.IsOvertaken : pending.Deadline.Plus(_verdictGrace).HasPassed,
             NoQuorum
         );
     }
@@ -251,6 +272,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, ReplicationO
             // The cluster works, but is busy with other writes.
             var failure =
                 !isSettled ? Unknown(pending)
+                : pending.IsOvertaken ? Overtaken(pending)
                 : wasHeldBack && !_stopped ? Overloaded()
                 : notDone();
             pending.Completion.SetResult(new WriteResult.NotDone(failure));
@@ -264,6 +286,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, ReplicationO
     private void Remove(Pending pending)
     {
         _pending.Remove(pending.Command.Id.Sequence);
+        _queued.Remove(pending.Command.Id.Sequence);
         _heldBack.Remove(pending.Command.Id.Sequence);
         _bytes -= pending.Bytes;
         _forwardedBytes -= IsForwarded(pending) ? pending.Bytes : 0;
@@ -293,10 +316,21 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, ReplicationO
     /// <summary>Whether it is certain that none of the copies will be applied later.</summary>
     private bool IsSettled(Pending pending) => pending.SentTerm == Term.Zero || (pending.SentTerm < _appliedTerm && !pending.MayBeSkipped);
 
+    /// <summary>Whether a write can still be sent to the leader of a term, now or when it is settled.</summary>
+    private static bool MayGoTo(Pending pending, Term term) => pending.SentTerm == term || !(pending.MayBeSkipped || pending.IsOvertaken);
+
+    /// <summary>The queued writes before a write, the last one first. The caller holds the lock.</summary>
+    private IEnumerable<Pending> QueuedBefore(Pending pending) =>
+        _queued.Count == 0 ? [] : _queued.GetViewBetween(0, pending.Command.Id.Sequence - 1).Reverse().Select(number => _pending[number]);
+
     /// <summary>The copy to send now, if any. The caller holds the lock.</summary>
     private (NodeId Leader, ForwardedWrite Copy)? NextCopy(Pending pending)
     {
-        if (_leadership is not { Leader: { } leader, Term: var term } || !(IsSettled(pending) || pending.SentTerm == term))
+        if (
+            _leadership is not { Leader: { } leader, Term: var term }
+            || !MayGoTo(pending, term)
+            || !(IsSettled(pending) || pending.SentTerm == term)
+        )
         {
             _heldBack.Remove(pending.Command.Id.Sequence);
             return null;
@@ -319,8 +353,18 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, ReplicationO
         return (
             leader,
             new(term, _oldest, (int)pending.Deadline.Remaining.TotalMilliseconds, pending.ResultBytesMax, pending.Command, pending.Trace)
+            {
+                IsQueued = _queued.Contains(pending.Command.Id.Sequence),
+                Predecessor = PredecessorOf(pending, term),
+            }
         );
     }
+
+    /// <summary>Operations and commits follow nothing, because earlier writes may wait for them.</summary>
+    private long PredecessorOf(Pending pending, Term term) =>
+        pending.Command is { Operation: null, Interactive: null }
+            ? QueuedBefore(pending).FirstOrDefault(earlier => MayGoTo(earlier, term))?.Command.Id.Sequence ?? 0
+            : 0;
 
     /// <summary>Sends a copy of each write that is due and of those that no longer need to wait, the oldest first.</summary>
     private void SendAll(Func<Pending, bool> isDue)
@@ -397,6 +441,15 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, ReplicationO
                 return;
             }
 
+            if (verdictOf is null && pending.Command is { Operation: null, Interactive: null })
+            {
+                // The leader has rejected these, and its answer is on the way or lost. Another leader would execute them too late.
+                foreach (var earlier in QueuedBefore(pending).Where(p => p.Command.Database == pending.Command.Database))
+                {
+                    earlier.IsOvertaken = true;
+                }
+            }
+
             Remove(pending);
             AddHeldBack();
         }
@@ -407,6 +460,16 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, ReplicationO
 
     private static Failure Overloaded() =>
         new(FailureCode.Overloaded, "Too many writes are waiting on this node. This write was not executed; send it again in a moment.");
+
+    /// <summary>A write with a key may not have failed: it is not in the log either if an earlier attempt was executed.</summary>
+    private static Failure Overtaken(Pending pending) =>
+        pending.Command.IdempotencyKey is not null
+            ? Unknown(pending)
+            : new(
+                FailureCode.Conflict,
+                "The write was not executed, and its error was lost when the leader changed. It was not repeated, because later "
+                    + "writes were already executed; send it again if the order does not matter."
+            );
 
     private static Failure Stopping() =>
         new(FailureCode.NoQuorum, "This node is stopping. The write was not executed; send it to another node.");
@@ -450,6 +513,9 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, ReplicationO
 
         /// <summary>Whether a copy may be in an entry that this node skipped.</summary>
         public bool MayBeSkipped { get; set; }
+
+        /// <summary>Whether it is queued, and a later write to its database is already in the log.</summary>
+        public bool IsOvertaken { get; set; }
 
         public long SentAtMs { get; set; }
     }

@@ -22,4 +22,7 @@ internal sealed record QueuedWrite(
     /// If this is not a write but a place in the queue, the interactive transaction whose turn begins there; otherwise null.
     /// </summary>
     public LeaderTransaction? Turn { get; init; }
+
+    /// <summary>Whether its client needs no rows.</summary>
+    public bool DiscardsRows { get; init; }
 }

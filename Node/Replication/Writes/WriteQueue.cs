@@ -109,7 +109,7 @@ internal sealed class WriteQueue(ReplicationOptions options)
         }
     }
 
-    /// <summary>Adds a write, unless it was already received, or was sent to the leader of another term.</summary>
+    /// <summary>Adds a write, unless it was already received, is early, or was sent to the leader of another term.</summary>
     /// <returns>The error to send back at once, or null.</returns>
     public Failure? Enqueue(ForwardedWrite write)
     {
@@ -122,9 +122,9 @@ internal sealed class WriteQueue(ReplicationOptions options)
     private Failure? Add(ForwardedWrite write)
     {
         var id = write.Command.Id;
-        switch (_windows.Arrive(id, write.OldestPending, out var verdict))
+        switch (_windows.Arrive(id, write.OldestPending, out var verdict, write.Predecessor))
         {
-            case DuplicateFilter.Arrival.Known:
+            case DuplicateFilter.Arrival.Known or DuplicateFilter.Arrival.Early:
                 return null;
             case DuplicateFilter.Arrival.Refused:
                 return verdict;
@@ -156,6 +156,9 @@ internal sealed class WriteQueue(ReplicationOptions options)
                 write.ResultBytesMax,
                 write.Trace
             )
+            {
+                DiscardsRows = write.IsQueued,
+            }
         );
         _bytes += bytes;
         return null;

@@ -35,10 +35,27 @@ internal sealed class WriteService(
     /// the write after that.</param>
     /// <param name="memory">Memory reservation for the result rows; null for no limit.</param>
     /// <param name="cancellationToken">Cancels the wait, not the write.</param>
-    public async Task<WriteResult> WriteAsync(
+    public Task<WriteResult> WriteAsync(
         WriteCommand write,
         TimeSpan timeout,
         MemoryReservation? memory,
+        CancellationToken cancellationToken
+    ) => ReplicateAsync(write, timeout, memory, isQueued: false, cancellationToken);
+
+    /// <summary>
+    /// Replicates a write whose client does not wait. Writes to the same database that begin after this call are not executed before it.
+    /// The result may lack its rows.
+    /// </summary>
+    /// <param name="write">The write; its <see cref="WriteCommand.Id"/> is assigned here.</param>
+    /// <param name="timeout">The leader does not execute the write after this time.</param>
+    public Task<WriteResult> QueueAsync(WriteCommand write, TimeSpan timeout) =>
+        ReplicateAsync(write, timeout, memory: null, isQueued: true, CancellationToken.None);
+
+    private async Task<WriteResult> ReplicateAsync(
+        WriteCommand write,
+        TimeSpan timeout,
+        MemoryReservation? memory,
+        bool isQueued,
         CancellationToken cancellationToken
     )
     {
@@ -51,7 +68,11 @@ internal sealed class WriteService(
         var deadline = Deadline.After(timeout);
         using var span = raft.Leadership.Leader == self ? null : NodeTracing.Start("forward", ActivityKind.Client);
         span?.SetTag("distdb.leader", raft.Leadership.Leader?.Value);
-        var result = await SubmitAsync(write, deadline, memory, cancellationToken).ConfigureAwait(false);
+        var result = await (
+            memory is null
+                ? pending.SubmitAsync(write, deadline, resultBytesMax, isQueued).WaitAsync(cancellationToken)
+                : SubmitAsync(write, deadline, memory, cancellationToken)
+        ).ConfigureAwait(false);
         if (result is WriteResult.Done { Index: var index } && index > applied.Answered)
         {
             // The write was done earlier, under the same idempotency key, but this node is behind: the client must be able to read it here.
@@ -100,15 +121,10 @@ internal sealed class WriteService(
     private async Task<WriteResult> SubmitAsync(
         WriteCommand write,
         Deadline deadline,
-        MemoryReservation? memory,
+        MemoryReservation memory,
         CancellationToken cancellationToken
     )
     {
-        if (memory is null)
-        {
-            return await pending.SubmitAsync(write, deadline, resultBytesMax).WaitAsync(cancellationToken).ConfigureAwait(false);
-        }
-
         long setApart = 0;
         while (true)
         {
