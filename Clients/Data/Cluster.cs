@@ -156,7 +156,8 @@ internal sealed class Cluster
 
             if (!failure.IsRetryable && !(ask.WaitsForTurn && failure.Code == "timeout"))
             {
-                throw Explain(ask, failure, mayBeDone: failure.MayHaveBeenExecuted);
+                // Only these errors come after the leader has looked for the key of an earlier attempt.
+                throw Explain(ask, failure, mayBeDone && failure.Code is not ("constraint" or "sql_error" or "id_reused"));
             }
 
             // Report the most informative failure: a node's error rather than a connection error, and any other error rather than

@@ -69,6 +69,12 @@ public sealed class DistDbTransaction : DbTransaction
                 .RunAsync(cancellationToken)
                 .ConfigureAwait(false);
         }
+        catch (DistDbException e) when (e.Code == "constraint")
+        {
+            // After a violation of a deferred foreign key, the node keeps the transaction open, which would block other writes.
+            await SendRollbackAsync(CancellationToken.None).ConfigureAwait(false);
+            throw;
+        }
         finally
         {
             End();

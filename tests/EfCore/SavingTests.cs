@@ -245,16 +245,6 @@ public class StoreValueGeneration(StoreValueGeneration.Fixed fixture) : StoreVal
         bool withSameEntityType
     ) => Store.Servers is null && secondOperationType is not null ? 2 : 1;
 
-    /// <summary>DistDb needs no transaction for a command that only inserts.</summary>
-    protected override bool ShouldCreateImplicitTransaction(
-        EntityState firstOperationType,
-        EntityState? secondOperationType,
-        GeneratedValues generatedValues,
-        bool withSameEntityType
-    ) =>
-        secondOperationType is not null
-        && (Store.Servers is null || (firstOperationType, secondOperationType) is not (EntityState.Added, EntityState.Added));
-
     public class Fixed : StoreValueGenerationFixtureBase
     {
         protected override ITestStoreFactory TestStoreFactory => StoreFactory.Instance;

@@ -1,9 +1,11 @@
-using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Update;
 
 namespace DistDb.EntityFrameworkCore.Update;
 
-/// <summary>Rows that <c>SaveChanges</c> sends in one request.</summary>
+/// <summary>
+/// Rows that <c>SaveChanges</c> sends in one request. The request is atomic, but several rows still need a transaction: EF can reject the
+/// results afterwards, for example if an insert was ignored or a generated key does not fit its property.
+/// </summary>
 internal sealed class DistDbModificationCommandBatch(ModificationCommandBatchFactoryDependencies dependencies, int? rowsMax)
     : AffectedCountModificationCommandBatch(dependencies, rowsMax ?? DefaultRowsMax)
 {
@@ -15,13 +17,6 @@ internal sealed class DistDbModificationCommandBatch(ModificationCommandBatchFac
     private const long BytesMax = 2 * 1024 * 1024;
 
     private long _bytes;
-    private bool _onlyInserts = true;
-
-    /// <summary>
-    /// A request is atomic, so a transaction is necessary only if EF may undo it because a row that it updates or deletes no longer exists.
-    /// Without a transaction, the request is also retried after a failover.
-    /// </summary>
-    public override bool RequiresTransaction => base.RequiresTransaction && !_onlyInserts;
 
     public override bool TryAddCommand(IReadOnlyModificationCommand modificationCommand)
     {
@@ -32,7 +27,6 @@ internal sealed class DistDbModificationCommandBatch(ModificationCommandBatchFac
         }
 
         _bytes += bytes;
-        _onlyInserts &= modificationCommand.EntityState == EntityState.Added;
         return true;
     }
 

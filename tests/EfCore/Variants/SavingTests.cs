@@ -81,7 +81,7 @@ public sealed class StoreValueGenerationWithoutReturning(StoreValueGenerationWit
     : StoreValueGeneration(fixture),
         IClassFixture<StoreValueGenerationWithoutReturning.Variant>
 {
-    /// <summary>Generated values are read with a second statement. DistDb still needs no transaction for inserts.</summary>
+    /// <summary>Generated values are read with a second statement.</summary>
     protected override bool ShouldCreateImplicitTransaction(
         EntityState firstOperationType,
         EntityState? secondOperationType,
@@ -89,10 +89,7 @@ public sealed class StoreValueGenerationWithoutReturning(StoreValueGenerationWit
         bool withSameEntityType
     ) =>
         base.ShouldCreateImplicitTransaction(firstOperationType, secondOperationType, generatedValues, withSameEntityType)
-        || (
-            generatedValues != GeneratedValues.None
-            && (firstOperationType == EntityState.Modified || (firstOperationType == EntityState.Added && Store.Servers is null))
-        );
+        || (generatedValues != GeneratedValues.None && firstOperationType is EntityState.Modified or EntityState.Added);
 
     public sealed class Variant : Fixed
     {
