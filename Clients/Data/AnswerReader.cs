@@ -10,7 +10,7 @@ namespace DistDb.Data;
 /// Parses a node's response as it arrives: a single result or an array of <c>results</c>. Rows of a query are returned before the response
 /// is complete, so memory use depends only on the largest row.
 /// </summary>
-internal sealed class AnswerReader(HttpResponseMessage response, Stream stream) : IAsyncDisposable, IDisposable
+internal sealed class AnswerReader(HttpResponseMessage response, Stream stream) : IDisposable
 {
     private const int BufferBytes = 32 * 1024;
 
@@ -78,8 +78,14 @@ internal sealed class AnswerReader(HttpResponseMessage response, Stream stream) 
         }
     }
 
-    /// <summary>Reads all results of a response.</summary>
-    public async Task<IReadOnlyList<StatementResult>> ReadAllAsync(CancellationToken cancellation)
+    /// <summary>Reads a response with all its results, and closes it.</summary>
+    public static async Task<Answer> ReadAllAsync(Uri server, HttpResponseMessage response, CancellationToken cancellation)
+    {
+        using var reader = new AnswerReader(response, await response.Content.ReadAsStreamAsync(cancellation).ConfigureAwait(false));
+        return await reader.ReadResultsAsync(cancellation).ConfigureAwait(false);
+    }
+
+    private async Task<Answer> ReadResultsAsync(CancellationToken cancellation)
     {
         var results = new List<StatementResult>();
         while (true)
@@ -93,12 +99,12 @@ internal sealed class AnswerReader(HttpResponseMessage response, Stream stream) 
                     results.Add(_result!);
                     break;
                 case Piece.End:
-                    return results;
+                    return new(results, Index);
             }
         }
     }
 
-    /// <summary>Reads the next row of a query; returns null at the end, when <see cref="Index"/> is known.</summary>
+    /// <summary>Reads the next row of a query; returns null at the end.</summary>
     /// <exception cref="IOException">The connection was lost.</exception>
     /// <exception cref="HttpRequestException">The connection was lost.</exception>
     public async ValueTask<SqlValue[]?> ReadRowAsync(CancellationToken cancellation) =>
@@ -124,12 +130,6 @@ internal sealed class AnswerReader(HttpResponseMessage response, Stream stream) 
         _hasEnded = piece == Piece.End;
         row = piece == Piece.Row ? _finished : null;
         return row is not null;
-    }
-
-    public ValueTask DisposeAsync()
-    {
-        Dispose();
-        return ValueTask.CompletedTask;
     }
 
     public void Dispose()

@@ -7,6 +7,9 @@ namespace DistDb.Data;
 /// <param name="Values">Values in the order of SQLite's parameter numbers.</param>
 internal sealed record BoundStatement(string Sql, IReadOnlyList<SqlValue> Values)
 {
+    /// <summary>A statement without an effect.</summary>
+    public static BoundStatement Nothing { get; } = new("SELECT 1", []);
+
     /// <summary>Whether the first keyword guarantees that the statement is read-only. Other statements may be read-only, too.</summary>
     public bool IsKnownRead { get; } = FirstWord(Sql) is "SELECT" or "VALUES" or "EXPLAIN";
 

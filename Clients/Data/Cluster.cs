@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Globalization;
 using System.Net.Http.Headers;
 using System.Net.Sockets;
 using System.Security.Authentication;
@@ -12,6 +13,12 @@ namespace DistDb.Data;
 /// </summary>
 internal sealed class Cluster
 {
+    /// <summary>
+    /// Larger bodies are sent only after the node has accepted their size. It closes the connection if it rejects a body, and its error
+    /// would be lost while the body is being sent.
+    /// </summary>
+    private const int UnannouncedBytesMax = 64 * 1024;
+
     /// <summary>If a node has not responded for this time, its health is checked.</summary>
     private static readonly TimeSpan _signOfLife = TimeSpan.FromSeconds(2);
 
@@ -67,27 +74,61 @@ internal sealed class Cluster
             Local = local,
         };
 
-    /// <summary>Records the log index of a response.</summary>
-    /// <param name="index">The index.</param>
-    /// <param name="isWrite">Whether this is the log index of a write. If it is lower than the recorded index, the log is a different one,
-    /// because a new cluster was created at the same addresses; the recorded index is then replaced.</param>
-    public void RecordIndex(long index, bool isWrite)
+    /// <summary>Records the log index of a response. The recorded index never decreases.</summary>
+    public void RecordIndex(long index)
     {
-        for (var seen = Index; index > seen || (isWrite && index < seen); )
+        var seen = Index;
+        while (index > seen && Interlocked.CompareExchange(ref _index, index, seen) is var was && was != seen)
         {
-            var was = Interlocked.CompareExchange(ref _index, index, seen);
-            if (was == seen)
-            {
-                return;
-            }
-
-            // Another thread has recorded a newer index, so a lower index of a write no longer proves that the log is a different one.
-            (seen, isWrite) = (was, false);
+            seen = was;
         }
     }
 
-    /// <summary>Resets the index after a node waited for it and timed out.</summary>
-    public void Forget(long index) => Interlocked.CompareExchange(ref _index, 0, index);
+    /// <summary>
+    /// Records the index of a write or a strong read. It is lower than one from before its request only if a new cluster was created at the
+    /// same addresses; then it replaces that index.
+    /// </summary>
+    /// <param name="index">The index.</param>
+    /// <param name="seen">The <see cref="Index"/> before the request was first sent.</param>
+    public void RecordLogEnd(long index, long seen)
+    {
+        if (index < seen)
+        {
+            Interlocked.CompareExchange(ref _index, index, seen);
+        }
+
+        RecordIndex(index);
+    }
+
+    /// <summary>Records the index of a strong read, which includes all acknowledged writes.</summary>
+    /// <exception cref="DistDbException">No node could confirm it.</exception>
+    public async Task CatchUpAsync(string database, TimeSpan timeout, CancellationToken cancellation)
+    {
+        var seen = Index;
+        var read = new Ask("/query")
+        {
+            Body = timeoutMs => RequestJson.Query(BoundStatement.Nothing, database, id: null, DistDbConsistency.Strong, minIndex: 0, timeoutMs),
+            MayWrite = false,
+            Timeout = timeout,
+        };
+        RecordLogEnd((await AskAsync(read, AnswerReader.ReadAllAsync, cancellation).ConfigureAwait(false)).Index, seen);
+    }
+
+    /// <summary>
+    /// Checks the index after a request with <c>min_index</c> has timed out. The node may only be behind, or belong to a new cluster that
+    /// has never reached the index.
+    /// </summary>
+    public async Task CheckIndexAsync(string database, CancellationToken cancellation)
+    {
+        try
+        {
+            await CatchUpAsync(database, _signOfLife, cancellation).ConfigureAwait(false);
+        }
+        catch (DistDbException)
+        {
+            // The index remains valid until a majority shows otherwise. The caller reports the timeout.
+        }
+    }
 
     /// <summary>Sends a request to the current node and, after transient failures, to the others in turn until the timeout.</summary>
     /// <param name="ask">The request; it must be safe to repeat.</param>
@@ -108,7 +149,6 @@ internal sealed class Cluster
         }
 
         var start = TimeProvider.System.GetTimestamp();
-        var sendsTimeout = true;
         var mayBeDone = false;
         var wasDoubted = false;
         NodeFailure? telling = null;
@@ -121,7 +161,7 @@ internal sealed class Cluster
             NodeFailure failure;
             try
             {
-                var answer = await TryAsync(server, ask, sendsTimeout ? Left() : null, read, limit.Token).ConfigureAwait(false);
+                var answer = await TryAsync(server, ask, Left(), read, limit.Token).ConfigureAwait(false);
                 if (next is null)
                 {
                     Volatile.Write(ref _current, place);
@@ -139,13 +179,6 @@ internal sealed class Cluster
             }
 
             mayBeDone |= failure.MayHaveBeenExecuted;
-            if (sendsTimeout && failure.Code == "bad_request" && failure.Message.Contains("timeout_ms", StringComparison.Ordinal))
-            {
-                // The command's timeout exceeds the node's maximum, so use the node's own limit. The request was not executed.
-                sendsTimeout = false;
-                continue;
-            }
-
             if (failure.Code is "constraint" or "sql_error" && mayBeDone && !wasDoubted && ask.Id is not null)
             {
                 // An earlier attempt without a response may have succeeded and caused this error. Retry once: the node then recognizes the
@@ -204,7 +237,7 @@ internal sealed class Cluster
     /// </summary>
     /// <param name="server">The node.</param>
     /// <param name="ask">The request.</param>
-    /// <param name="left">The timeout for the node to apply; null for its default.</param>
+    /// <param name="left">The timeout for the node to apply, unless its own is shorter; null for none.</param>
     /// <param name="read">Reads the response and owns it.</param>
     /// <param name="cancellation">Cancels the request.</param>
     /// <exception cref="NodeFailure">The node did not respond, or responded with an error.</exception>
@@ -278,7 +311,7 @@ internal sealed class Cluster
             server,
             "timeout",
             string.Create(
-                System.Globalization.CultureInfo.InvariantCulture,
+                CultureInfo.InvariantCulture,
                 $"{server.GetLeftPart(UriPartial.Authority)} did not respond within the command's timeout of "
                     + $"{ask.Timeout.TotalSeconds:0.###} s."
             )
@@ -305,6 +338,11 @@ internal sealed class Cluster
                     response,
                     await response.Content.ReadAsByteArrayAsync(cancellation).ConfigureAwait(false)
                 );
+            }
+
+            if (response.Headers.TryGetValues("X-DistDb-Index", out var index))
+            {
+                RecordIndex(long.Parse(index.First(), CultureInfo.InvariantCulture));
             }
 
             var answer = await read(server, response, cancellation).ConfigureAwait(false);
@@ -344,12 +382,11 @@ internal sealed class Cluster
     private async Task<HttpResponseMessage> SendAsync(Uri server, Ask ask, TimeSpan? left, CancellationToken cancellation)
     {
         int? timeoutMs = left is { } time ? (int)Math.Clamp(time.TotalMilliseconds, 1, int.MaxValue) : null;
-        using var request = new HttpRequestMessage(ask.Body is null ? HttpMethod.Get : HttpMethod.Post, new Uri(server, ask.Path))
+        var body = ask.Body?.Invoke(timeoutMs);
+        using var request = new HttpRequestMessage(body is null ? HttpMethod.Get : HttpMethod.Post, new Uri(server, ask.Path))
         {
-            Content = ask.Body is null
-                ? null
-                : new ReadOnlyMemoryContent(ask.Body(timeoutMs)) { Headers = { ContentType = new("application/json") } },
-            Headers = { Authorization = _authorization },
+            Content = body is null ? null : new ReadOnlyMemoryContent(body.Value) { Headers = { ContentType = new("application/json") } },
+            Headers = { Authorization = _authorization, ExpectContinue = body?.Length > UnannouncedBytesMax ? true : null },
         };
         return await _http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, cancellation).ConfigureAwait(false);
     }

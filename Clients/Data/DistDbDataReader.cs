@@ -190,14 +190,9 @@ public sealed class DistDbDataReader : DbDataReader
         _ = Columns()[Checked(ordinal)];
         var row = _row ?? _result!.Rows.ElementAtOrDefault(0);
         _types ??= new Type?[FieldCount];
-        return _types[ordinal] = (row?[ordinal].Kind ?? SqlValueKind.Null) switch
-        {
-            SqlValueKind.Integer => typeof(long),
-            SqlValueKind.Real => typeof(double),
-            SqlValueKind.Text => typeof(string),
-            SqlValueKind.Blob => typeof(byte[]),
-            _ => _types[ordinal] ?? FieldValue.TypeOfDeclared(_result!.Types[ordinal]),
-        };
+        return _types[ordinal] = FieldValue.TypeOf(row?[ordinal] ?? SqlValue.Null)
+            ?? _types[ordinal]
+            ?? FieldValue.TypeOfDeclared(_result!.Types[ordinal]);
     }
 
     /// <inheritdoc/>
@@ -306,9 +301,26 @@ public sealed class DistDbDataReader : DbDataReader
     /// <inheritdoc/>
     public override IEnumerator GetEnumerator() => new DbEnumerator(this, closeReader: false);
 
-    /// <summary>Returns a row for each column with its name, ordinal, types and size.</summary>
-    public override DataTable GetSchemaTable()
+    /// <inheritdoc cref="GetSchemaTableAsync"/>
+    public override DataTable GetSchemaTable() => GetSchemaTableAsync().GetAwaiter().GetResult()!;
+
+    /// <summary>
+    /// Returns a row for each column with its name, ordinal, types and size. In SQLite, each value has its own type. So the remaining rows
+    /// are read into memory, to find a type for each column that can store all its values.
+    /// </summary>
+    /// <exception cref="DistDbException">The connection was lost.</exception>
+    public override async Task<DataTable?> GetSchemaTableAsync(CancellationToken cancellationToken = default)
     {
+        var result = Open();
+        while (
+            !_behavior.HasFlag(CommandBehavior.SingleRow)
+            && result?.Rest is { } rest
+            && (rest.TryReadRow(out var buffered) ? buffered : await ReceiveAsync(rest, cancellationToken).ConfigureAwait(false)) is { } row
+        )
+        {
+            result.Rows.Add(row);
+        }
+
         var table = new DataTable("SchemaTable") { Locale = CultureInfo.InvariantCulture };
         table.Columns.Add(SchemaTableColumn.ColumnName, typeof(string));
         table.Columns.Add(SchemaTableColumn.ColumnOrdinal, typeof(int));
@@ -319,7 +331,8 @@ public sealed class DistDbDataReader : DbDataReader
         table.Columns.Add(SchemaTableOptionalColumn.IsReadOnly, typeof(bool));
         for (var i = 0; i < FieldCount; i++)
         {
-            table.Rows.Add(GetName(i), i, -1, GetFieldType(i), GetDataTypeName(i), true, true);
+            var type = FieldValue.CommonType(result!.Rows.Append(_row).Select(row => row?[i] ?? SqlValue.Null));
+            table.Rows.Add(GetName(i), i, -1, type ?? GetFieldType(i), GetDataTypeName(i), true, true);
         }
 
         return table;
@@ -410,6 +423,15 @@ public sealed class DistDbDataReader : DbDataReader
 
     private async ValueTask<bool> ReadOnAsync(AnswerReader rest, CancellationToken cancellation)
     {
+        _row = await ReceiveAsync(rest, cancellation).ConfigureAwait(false);
+        _count += _row is null ? 0 : 1;
+        return _row is not null;
+    }
+
+    /// <summary>Waits for the next row of a streamed result; null at its end.</summary>
+    private async ValueTask<SqlValue[]?> ReceiveAsync(AnswerReader rest, CancellationToken cancellation)
+    {
+        SqlValue[]? row;
         using var _ = Join(cancellation);
         using var limit = new Timer(
             static reader => ((DistDbDataReader)reader!).EndLate(),
@@ -419,7 +441,7 @@ public sealed class DistDbDataReader : DbDataReader
         );
         try
         {
-            _row = await rest.ReadRowAsync(_cancel.Token).ConfigureAwait(false);
+            row = await rest.ReadRowAsync(_cancel.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException e) when (_isLate)
         {
@@ -430,16 +452,13 @@ public sealed class DistDbDataReader : DbDataReader
             throw BrokenOff(e.Message, DistDbException.Unreachable, e);
         }
 
-        if (_row is null)
+        if (row is null)
         {
-            _execution.Cluster.RecordIndex(rest.Index, isWrite: false);
             _result!.Rest = null;
             rest.Dispose();
-            return false;
         }
 
-        _count++;
-        return true;
+        return row;
     }
 
     private void EndLate()

@@ -157,7 +157,7 @@ public sealed class DistDbTransaction : DbTransaction
 
         try
         {
-            return await TryAsync(step, limit.Token).ConfigureAwait(false);
+            return (await TryAsync(step, limit.Token).ConfigureAwait(false)).Results;
         }
         catch (NodeFailure e) when (e.Code != DistDbException.Unreachable)
         {
@@ -198,48 +198,57 @@ public sealed class DistDbTransaction : DbTransaction
     /// Executes statements. If the first ones change the schema, the transaction begins again at the master, because libraries that create
     /// their tables in a transaction do not know it.
     /// </summary>
-    private async Task<IReadOnlyList<StatementResult>> TryAsync(Ask step, CancellationToken timeLimit)
+    private async Task<Answer> TryAsync(Ask step, CancellationToken timeLimit)
     {
         try
         {
-            return await _cluster.TryAsync(_server, step, left: null, Execution.ReadAllAsync, timeLimit).ConfigureAwait(false);
+            return await _cluster.TryAsync(_server, step, left: null, AnswerReader.ReadAllAsync, timeLimit).ConfigureAwait(false);
         }
         catch (NodeFailure e) when (e.Code == "not_master" && !_isUsed && !_options.Schema)
         {
             await SendRollbackAsync(timeLimit).ConfigureAwait(false);
             (_server, _path) = await SendBeginAsync(_connection!, _options with { Schema = true }, timeLimit).ConfigureAwait(false);
             return await _cluster
-                .TryAsync(_server, step with { Path = _path }, left: null, Execution.ReadAllAsync, timeLimit)
+                .TryAsync(_server, step with { Path = _path }, left: null, AnswerReader.ReadAllAsync, timeLimit)
                 .ConfigureAwait(false);
         }
     }
 
-    private static Task<(Uri Server, string Path)> SendBeginAsync(
+    private static async Task<(Uri Server, string Path)> SendBeginAsync(
         DistDbConnection connection,
         DistDbTransactionOptions options,
         CancellationToken cancellation
     )
     {
+        // An immediate transaction reads on the leader, which has all entries.
+        var minIndex = options.Mode == DistDbTransactionMode.Immediate ? 0 : connection.Cluster.Index;
+
         // Safe to repeat: if the response is lost, the node rolls back the idle transaction.
         var ask = new Ask("/transactions")
         {
-            Body = _ => RequestJson.Begin(connection.Database, options),
+            Body = _ => RequestJson.Begin(connection.Database, options, minIndex),
             MayWrite = false,
             WaitsForTurn = true,
             Timeout = DistDbConnection.ToTimeout(connection.DefaultTimeout),
         };
-        return connection.Cluster.AskAsync(
-            ask,
-            async (node, response, timeLimit) =>
-            {
-                using (response)
-                {
-                    using var json = JsonDocument.Parse(await response.Content.ReadAsByteArrayAsync(timeLimit).ConfigureAwait(false));
-                    return (node, "/transactions/" + Uri.EscapeDataString(json.RootElement.GetProperty("id").GetString()!));
-                }
-            },
-            cancellation
-        );
+        try
+        {
+            return await connection.Cluster.AskAsync(ask, ReadPathAsync, cancellation).ConfigureAwait(false);
+        }
+        catch (DistDbException e) when (e.Code == "timeout" && minIndex > 0)
+        {
+            await connection.Cluster.CheckIndexAsync(connection.Database, cancellation).ConfigureAwait(false);
+            throw;
+        }
+    }
+
+    private static async Task<(Uri Server, string Path)> ReadPathAsync(Uri node, HttpResponseMessage response, CancellationToken cancellation)
+    {
+        using (response)
+        {
+            using var json = JsonDocument.Parse(await response.Content.ReadAsByteArrayAsync(cancellation).ConfigureAwait(false));
+            return (node, "/transactions/" + Uri.EscapeDataString(json.RootElement.GetProperty("id").GetString()!));
+        }
     }
 
     private async Task UndoAsync(CancellationToken cancellation)
@@ -261,7 +270,7 @@ public sealed class DistDbTransaction : DbTransaction
                     _server,
                     Step(RequestJson.Steps([], "rollback"), _rollbackTimeout),
                     left: null,
-                    Execution.ReadAllAsync,
+                    AnswerReader.ReadAllAsync,
                     limit.Token
                 )
                 .ConfigureAwait(false);

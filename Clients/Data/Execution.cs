@@ -81,20 +81,6 @@ internal sealed class Execution
         return _results[_next];
     }
 
-    /// <summary>Reads a response with all its results and closes it.</summary>
-    public static async Task<IReadOnlyList<StatementResult>> ReadAllAsync(
-        Uri server,
-        HttpResponseMessage response,
-        CancellationToken cancellation
-    )
-    {
-        var reader = new AnswerReader(response, await response.Content.ReadAsStreamAsync(cancellation).ConfigureAwait(false));
-        await using (reader.ConfigureAwait(false))
-        {
-            return await reader.ReadAllAsync(cancellation).ConfigureAwait(false);
-        }
-    }
-
     private async Task<StatementResult> QueryAsync(BoundStatement statement, CancellationToken cancellation)
     {
         var id = statement.IsKnownRead ? null : NewId();
@@ -109,7 +95,7 @@ internal sealed class Execution
                 is var (result, index)
         )
         {
-            Cluster.RecordIndex(index, isWrite: false);
+            Cluster.RecordIndex(index);
             return result;
         }
 
@@ -122,17 +108,16 @@ internal sealed class Execution
         };
         try
         {
-            return await Cluster.AskAsync(ask, ReadHeadAsync, cancellation).ConfigureAwait(false);
+            return await Cluster.AskAsync(ask, (_, response, limit) => ReadHeadAsync(response, seen, limit), cancellation).ConfigureAwait(false);
         }
-        catch (DistDbException e) when (e.Code == "timeout" && seen > 0)
+        catch (DistDbException e) when (e.Code == "timeout" && e.SqliteErrorCode == 0 && statement.MayRead && seen > 0)
         {
-            // The node may have waited for an index that a new cluster at the same addresses has never reached.
-            Cluster.Forget(seen);
+            await Cluster.CheckIndexAsync(database, cancellation).ConfigureAwait(false);
             throw;
         }
     }
 
-    private async Task<StatementResult> ReadHeadAsync(Uri server, HttpResponseMessage response, CancellationToken cancellation)
+    private async Task<StatementResult> ReadHeadAsync(HttpResponseMessage response, long seen, CancellationToken cancellation)
     {
         var reader = new AnswerReader(response, await response.Content.ReadAsStreamAsync(cancellation).ConfigureAwait(false));
         var isHandedOn = false;
@@ -140,9 +125,9 @@ internal sealed class Execution
         {
             var result = await reader.ReadHeadAsync(cancellation).ConfigureAwait(false);
             isHandedOn = result.Rest is not null;
-            if (!isHandedOn)
+            if (result.RowsAffected is not null)
             {
-                Cluster.RecordIndex(reader.Index, result.RowsAffected is not null);
+                Cluster.RecordLogEnd(reader.Index, seen);
             }
 
             return result;
@@ -159,7 +144,7 @@ internal sealed class Execution
     private async Task<IReadOnlyList<StatementResult>> WriteAsync(CancellationToken cancellation)
     {
         var id = NewId();
-        var database = _connection.Database;
+        var (database, seen) = (_connection.Database, Cluster.Index);
         var ask = new Ask("/query")
         {
             Body = timeoutMs => RequestJson.Transaction(_statements, database, id, timeoutMs),
@@ -167,22 +152,9 @@ internal sealed class Execution
             Id = id,
             Timeout = _timeout,
         };
-        return await Cluster
-            .AskAsync(
-                ask,
-                async (_, response, timeLimit) =>
-                {
-                    var reader = new AnswerReader(response, await response.Content.ReadAsStreamAsync(timeLimit).ConfigureAwait(false));
-                    await using (reader.ConfigureAwait(false))
-                    {
-                        var results = await reader.ReadAllAsync(timeLimit).ConfigureAwait(false);
-                        Cluster.RecordIndex(reader.Index, isWrite: true);
-                        return results;
-                    }
-                },
-                cancellation
-            )
-            .ConfigureAwait(false);
+        var answer = await Cluster.AskAsync(ask, AnswerReader.ReadAllAsync, cancellation).ConfigureAwait(false);
+        Cluster.RecordLogEnd(answer.Index, seen);
+        return answer.Results;
     }
 
     private static string NewId() => Guid.NewGuid().ToString("N");

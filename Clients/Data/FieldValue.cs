@@ -144,6 +144,34 @@ internal static class FieldValue
                 _ => typeof(string),
             };
 
+    /// <summary>The type of a value; null for NULL.</summary>
+    public static Type? TypeOf(SqlValue value) =>
+        value.Kind switch
+        {
+            SqlValueKind.Integer => typeof(long),
+            SqlValueKind.Real => typeof(double),
+            SqlValueKind.Text => typeof(string),
+            SqlValueKind.Blob => typeof(byte[]),
+            _ => null,
+        };
+
+    /// <summary>The type that can store all values unchanged; null if all are NULL.</summary>
+    public static Type? CommonType(IEnumerable<SqlValue> values)
+    {
+        const long ExactMax = 1L << 53;
+        HashSet<Type> types = [];
+        var fitDouble = true;
+        foreach (var value in values.Where(value => value.Kind != SqlValueKind.Null))
+        {
+            types.Add(TypeOf(value)!);
+            fitDouble &= value is { Kind: SqlValueKind.Real } or { Kind: SqlValueKind.Integer, Integer: >= -ExactMax and <= ExactMax };
+        }
+
+        return types.Count <= 1 ? types.SingleOrDefault()
+            : fitDouble ? typeof(double)
+            : typeof(object);
+    }
+
     /// <summary>Converts like CAST in SQLite: truncates towards zero and clamps to the range of the type.</summary>
     private static long FromReal(double value) =>
         value >= long.MaxValue ? long.MaxValue

@@ -1,3 +1,4 @@
+using System.Net;
 using System.Text.Json;
 
 namespace DistDb.Data;
@@ -87,7 +88,9 @@ internal sealed class NodeFailure(Uri server, string code, string message, Excep
             // Not JSON, so it comes from another server; see below.
         }
 
-        return NotADistDbNode(server, status);
+        return response.StatusCode == HttpStatusCode.RequestEntityTooLarge
+            ? new(server, "too_large", "The request exceeds the size limit of a proxy. Nothing was done; send smaller requests.") { Status = status }
+            : NotADistDbNode(server, status);
     }
 
     /// <summary>The server responded, but is not a DistDb node.</summary>

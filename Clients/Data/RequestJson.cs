@@ -44,11 +44,7 @@ internal static class RequestJson
                 json.WriteString("consistency", "strong");
             }
 
-            if (minIndex > 0)
-            {
-                json.WriteNumber("min_index", minIndex);
-            }
-
+            WriteMinIndex(json, minIndex);
             WriteTimeout(json, timeoutMs);
         });
 
@@ -64,7 +60,7 @@ internal static class RequestJson
         });
 
     /// <summary>Writes <c>POST /transactions</c>.</summary>
-    public static ReadOnlyMemory<byte> Begin(string database, DistDbTransactionOptions options) =>
+    public static ReadOnlyMemory<byte> Begin(string database, DistDbTransactionOptions options, long minIndex) =>
         Write(json =>
         {
             json.WriteString("database", database);
@@ -86,6 +82,8 @@ internal static class RequestJson
             {
                 json.WriteBoolean("schema", true);
             }
+
+            WriteMinIndex(json, minIndex);
         });
 
     /// <summary>Writes <c>POST /transactions/{id}</c>.</summary>
@@ -144,6 +142,14 @@ internal static class RequestJson
             }
 
             json.WriteEndArray();
+        }
+    }
+
+    private static void WriteMinIndex(Utf8JsonWriter json, long minIndex)
+    {
+        if (minIndex > 0)
+        {
+            json.WriteNumber("min_index", minIndex);
         }
     }
 

@@ -14,7 +14,6 @@ namespace DistDb.Data;
 internal sealed class TransactionCommit(Cluster cluster, Uri server, string path, string database, bool mayHaveWritten, TimeSpan timeout)
 {
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(100);
-    private static readonly BoundStatement _noChange = new("SELECT 1", []);
 
     private readonly string _id = Guid.NewGuid().ToString("N");
 
@@ -72,10 +71,7 @@ internal sealed class TransactionCommit(Cluster cluster, Uri server, string path
             {
                 try
                 {
-                    var index = await cluster.TryAsync(server, commit, left: null, ReadIndexAsync, limit.Token).ConfigureAwait(false);
-
-                    // The connection's other commands may use another node, and must see the transaction there.
-                    cluster.RecordIndex(index, isWrite: false);
+                    await cluster.TryAsync(server, commit, left: null, AnswerReader.ReadAllAsync, limit.Token).ConfigureAwait(false);
                     return null;
                 }
                 catch (NodeFailure e) when (mayBeDone || e.Code == "no_such_transaction")
@@ -114,7 +110,7 @@ internal sealed class TransactionCommit(Cluster cluster, Uri server, string path
     {
         var write = new Ask("/query")
         {
-            Body = timeoutMs => RequestJson.Transaction([_noChange], database, _id, timeoutMs),
+            Body = timeoutMs => RequestJson.Transaction([BoundStatement.Nothing], database, _id, timeoutMs),
             MayWrite = true,
             Id = _id,
             WaitsForTurn = true,
@@ -122,30 +118,14 @@ internal sealed class TransactionCommit(Cluster cluster, Uri server, string path
         };
         try
         {
-            await cluster.AskAsync(write, ReadIndexAsync, cancellation).ConfigureAwait(false);
+            await cluster.AskAsync(write, AnswerReader.ReadAllAsync, cancellation).ConfigureAwait(false);
             return false;
         }
         catch (DistDbException e) when (e.Code == "id_reused")
         {
             // Later reads must see the transaction. The index of a strong read is at least that of the commit.
-            var read = new Ask("/query")
-            {
-                Body = timeoutMs => RequestJson.Query(_noChange, database, id: null, DistDbConsistency.Strong, minIndex: 0, timeoutMs),
-                MayWrite = false,
-                Timeout = timeout,
-            };
-            cluster.RecordIndex(await cluster.AskAsync(read, ReadIndexAsync, cancellation).ConfigureAwait(false), isWrite: false);
+            await cluster.CatchUpAsync(database, timeout, cancellation).ConfigureAwait(false);
             return true;
-        }
-    }
-
-    private static async Task<long> ReadIndexAsync(Uri node, HttpResponseMessage response, CancellationToken cancellation)
-    {
-        var reader = new AnswerReader(response, await response.Content.ReadAsStreamAsync(cancellation).ConfigureAwait(false));
-        await using (reader.ConfigureAwait(false))
-        {
-            await reader.ReadAllAsync(cancellation).ConfigureAwait(false);
-            return reader.Index;
         }
     }
 

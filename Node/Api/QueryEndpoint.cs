@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Globalization;
 using System.Text.Json;
 using DistDb.Master;
 using DistDb.Node.Commands;
@@ -68,17 +67,6 @@ internal sealed class QueryEndpoint(
     private Task ServeAsync(HttpContext context, QueryRequest request, MemoryReservation memory, long started)
     {
         context.Features.Set(CommandSchema.Of(request.Command));
-        if (request.Timeout > node.RequestTimeout)
-        {
-            throw new RequestRejectedException(
-                FailureCode.BadRequest,
-                string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"\"timeout_ms\" can be at most {(long)node.RequestTimeout.TotalMilliseconds} on this node "
-                        + $"(--timeout). Nothing was done; use a lower value, or omit it."
-                )
-            );
-        }
 
         // Only SQLite can tell whether the statement is a write. Then its role is checked on the leader, or below.
         var access = ClientAccess.Of(context);
@@ -98,7 +86,7 @@ internal sealed class QueryEndpoint(
 
     private async Task QueryAsync(HttpContext context, QueryRequest request, MemoryReservation memory, long started)
     {
-        var limits = new ReadLimits(request.Timeout ?? node.RequestTimeout) { RowsMax = request.RowsMax, Memory = memory };
+        var limits = new ReadLimits(TimeoutOf(request)) { RowsMax = request.RowsMax, Memory = memory };
         var read = await node.QueryAsync(
                 request.Database.Value,
                 request.Statements[0],
@@ -180,7 +168,7 @@ internal sealed class QueryEndpoint(
             Client = ClientOf(context),
             Token = access.TokenName,
         };
-        var timeout = request.Timeout ?? node.RequestTimeout;
+        var timeout = TimeoutOf(request);
         if (request.IsQueued)
         {
             var added = queued.Add(request.Id ?? Guid.NewGuid().ToString("N"), request, node.QueueAsync(write, timeout));
@@ -221,6 +209,9 @@ internal sealed class QueryEndpoint(
             ),
             _ => throw new UnreachableException(result.GetType().Name),
         };
+
+    /// <summary>A client's limit may exceed the node's, because clients cannot know the settings of each node.</summary>
+    private TimeSpan TimeoutOf(QueryRequest request) => request.Timeout < node.RequestTimeout ? request.Timeout.Value : node.RequestTimeout;
 
     private void RecordRead(HttpContext context, QueryRequest request)
     {

@@ -96,6 +96,7 @@ internal static class TransactionEndpoints
                         Database = database.Value,
                         Mode = mode,
                         WithoutForeignKeys = !request.ForeignKeys,
+                        MinIndex = request.MinIndex >= 0 ? new(request.MinIndex) : throw StrictJson.Bad("\"min_index\" cannot be negative."),
                         Client = QueryEndpoint.ClientOf(context),
                         Token = access.Token,
                     },

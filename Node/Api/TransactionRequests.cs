@@ -7,8 +7,15 @@ namespace DistDb.Node.Api;
 /// <param name="Mode"><c>deferred</c>, <c>immediate</c> or <c>read_only</c>; null for <c>deferred</c>.</param>
 /// <param name="ForeignKeys">Whether foreign keys are enforced.</param>
 /// <param name="Schema">Whether the transaction must begin on the master, because it will change the schema.</param>
+/// <param name="MinIndex">The minimum log index that its reads must see; zero for any.</param>
 [JsonUnmappedMemberHandling(JsonUnmappedMemberHandling.Disallow)]
-public sealed record BeginTransactionRequest(string? Database = null, string? Mode = null, bool ForeignKeys = true, bool Schema = false);
+public sealed record BeginTransactionRequest(
+    string? Database = null,
+    string? Mode = null,
+    bool ForeignKeys = true,
+    bool Schema = false,
+    long MinIndex = 0
+);
 
 /// <summary>The response of <c>POST /transactions</c>.</summary>
 /// <param name="Id">The id for <c>POST /transactions/{id}</c>, on any node.</param>

@@ -146,7 +146,7 @@ public sealed class LargeResultTests(ITestOutputHelper output) : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Request_timeout_cannot_exceed_the_timeout_of_the_node()
+    public async Task Requests_can_have_their_own_timeout()
     {
         var read = await Node.PostAsync(Query("SELECT count(*) FROM c", """, "timeout_ms": 50"""));
         (read.Status, read.Code).Should().Be((408, "timeout"));
@@ -157,7 +157,6 @@ public sealed class LargeResultTests(ITestOutputHelper output) : IAsyncLifetime
         foreach (
             var (field, detail) in ((string, string)[])
                 [
-                    ("\"timeout_ms\": 120001", "--timeout"),
                     ("\"timeout_ms\": 0", "timeout_ms"),
                     ("\"timeout_ms\": \"1\"", "timeout_ms"),
                     ("\"max_rows\": 0", "max_rows"),

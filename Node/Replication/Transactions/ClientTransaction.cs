@@ -55,18 +55,34 @@ public sealed class ClientTransaction : IDisposable
     internal bool IsReading => _reading is not null;
 
     /// <summary>
-    /// Begins the transaction: waits for its turn or takes a snapshot. A deferred transaction does nothing until its first statement.
+    /// Begins the transaction: waits for its turn or takes a snapshot. A deferred transaction takes it at its first statement.
     /// </summary>
     /// <param name="limit">Maximum time to wait.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>Null, or why the transaction could not begin and has ended.</returns>
-    public async Task<Failure?> BeginAsync(TimeSpan limit, CancellationToken cancellationToken) =>
-        _options.Mode switch
+    public async Task<Failure?> BeginAsync(TimeSpan limit, CancellationToken cancellationToken)
+    {
+        var deadline = Deadline.After(limit);
+        if (_options.Mode == TransactionMode.Immediate)
         {
-            TransactionMode.Immediate => (await AskAsync(null, Deadline.After(limit), cancellationToken).ConfigureAwait(false)).Failure,
-            TransactionMode.ReadOnly => await OpenSnapshotAsync(Deadline.After(limit), cancellationToken).ConfigureAwait(false),
-            _ => null,
-        };
+            return (await AskAsync(null, deadline, cancellationToken).ConfigureAwait(false)).Failure;
+        }
+
+        if (
+            _options.MinIndex > _owner.AppliedIndex
+            && await _owner
+                .Reads.WaitForFreshnessAsync(isStrong: false, _options.MinIndex, deadline, cancellationToken)
+                .ConfigureAwait(false)
+                is { } behind
+        )
+        {
+            return Lose(behind);
+        }
+
+        return _options.Mode == TransactionMode.ReadOnly
+            ? await OpenSnapshotAsync(deadline, cancellationToken).ConfigureAwait(false)
+            : null;
+    }
 
     /// <summary>Executes a statement other than BEGIN, COMMIT and ROLLBACK.</summary>
     /// <param name="statement">The statement.</param>

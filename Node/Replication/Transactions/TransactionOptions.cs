@@ -1,6 +1,7 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Raft;
 
 namespace DistDb.Node.Replication.Transactions;
 
@@ -12,6 +13,9 @@ public sealed record TransactionOptions
 
     /// <summary>When it takes the write lock.</summary>
     public TransactionMode Mode { get; init; }
+
+    /// <summary>The minimum log index that its reads must see.</summary>
+    public LogIndex MinIndex { get; init; }
 
     /// <summary>The client's IP address.</summary>
     public string? Client { get; init; }

@@ -1,0 +1,6 @@
+namespace DistDb.Data;
+
+/// <summary>A node's complete response.</summary>
+/// <param name="Results">The results of its statements, if the request had a list of them.</param>
+/// <param name="Index">The log index that it reflects.</param>
+internal sealed record Answer(IReadOnlyList<StatementResult> Results, long Index);
