@@ -30,6 +30,9 @@ public sealed record NodeRequest(string Command, string Sql)
     /// <summary>The node applies the log up to this index before it reads; 0 for no wait.</summary>
     public long MinIndex { get; init; }
 
+    /// <summary>The counters of the session; null if there is none.</summary>
+    public SessionCounters? Counters { get; init; }
+
     public static NodeRequest Query(string sql, params SqlValue[] parameters) => new("query", sql) { Parameters = parameters };
 
     /// <summary>Creates a request for any statement, read or write.</summary>
@@ -100,6 +103,7 @@ public sealed record NodeRequest(string Command, string Sql)
             json.WriteNumber("min_index", MinIndex);
         }
 
+        SessionCountersJson.Write(json, Counters);
         json.WriteEndObject();
         json.Flush();
         return buffer.WrittenMemory;

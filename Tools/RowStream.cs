@@ -22,7 +22,11 @@ internal interface IRowsSink
 /// <param name="Index">The result includes at least all log entries up to this index.</param>
 /// <param name="Node">The node that responded.</param>
 /// <param name="ElapsedMs">Execution time on the node in milliseconds.</param>
-internal sealed record StatementAnswer(bool HasRows, long? RowsAffected, long? LastInsertId, long Index, int Node, double ElapsedMs);
+internal sealed record StatementAnswer(bool HasRows, long? RowsAffected, long? LastInsertId, long Index, int Node, double ElapsedMs)
+{
+    /// <summary>The session's new counters; null if they are unchanged.</summary>
+    public SessionCounters? Counters { get; init; }
+}
 
 /// <summary>Parses the JSON response to one statement row by row, so memory use does not depend on the size of the result.</summary>
 internal sealed class RowStream(IRowsSink sink)
@@ -31,6 +35,8 @@ internal sealed class RowStream(IRowsSink sink)
     private readonly List<SqlValue> _row = [];
     private JsonReaderState _state;
     private string _field = "";
+    private string _counter = "";
+    private SessionCounters? _counters;
     private bool _hasRows;
     private long? _rowsAffected;
     private long? _lastInsertId;
@@ -59,6 +65,9 @@ internal sealed class RowStream(IRowsSink sink)
                 await pipe.CompleteAsync().ConfigureAwait(false);
                 return rows._index is { } index
                     ? new(rows._hasRows, rows._rowsAffected, rows._lastInsertId, index, rows._node, rows._elapsedMs)
+                    {
+                        Counters = rows._counters,
+                    }
                     : throw new FormatException("The response has no index.");
             }
         }
@@ -73,6 +82,9 @@ internal sealed class RowStream(IRowsSink sink)
             {
                 case JsonTokenType.PropertyName when json.CurrentDepth == 1:
                     _field = json.GetString()!;
+                    break;
+                case JsonTokenType.PropertyName when _field == SessionCountersJson.Name:
+                    _counter = json.GetString()!;
                     break;
                 case JsonTokenType.StartArray when _field == "rows" && json.CurrentDepth == 1:
                     _hasRows = true;
@@ -118,6 +130,9 @@ internal sealed class RowStream(IRowsSink sink)
                 break;
             case "last_insert_id":
                 _lastInsertId = json.GetInt64();
+                break;
+            case SessionCountersJson.Name:
+                _counters = SessionCountersJson.With(_counters ?? SessionCounters.Unknown, _counter, json.GetInt64());
                 break;
             case "index":
                 _index = json.GetInt64();

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using DistDb.Node.Api;
 using DistDb.Node.Commands;
 
 namespace DistDb.Tools;
@@ -17,12 +18,16 @@ internal sealed record TransactionResult(
     long Index
 )
 {
+    /// <summary>The session's counters after the transaction; null if the request had none.</summary>
+    public SessionCounters? Counters { get; init; }
+
     /// <summary>Parses the results of a transaction.</summary>
     /// <exception cref="KeyNotFoundException">The response has an unexpected format.</exception>
     public static IReadOnlyList<TransactionResult> ReadAll(JsonElement json)
     {
         var index = json.GetProperty("index").GetInt64();
-        return [.. json.GetProperty("results").EnumerateArray().Select(result => Read(result, index))];
+        var counters = SessionCountersJson.Read(json);
+        return [.. json.GetProperty("results").EnumerateArray().Select(result => Read(result, index) with { Counters = counters })];
     }
 
     private static TransactionResult Read(JsonElement json, long index) =>

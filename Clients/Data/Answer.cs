@@ -1,6 +1,9 @@
+using DistDb.Node.Commands;
+
 namespace DistDb.Data;
 
 /// <summary>A node's complete response.</summary>
 /// <param name="Results">The results of its statements, if the request had a list of them.</param>
 /// <param name="Index">The log index that it reflects.</param>
-internal sealed record Answer(IReadOnlyList<StatementResult> Results, long Index);
+/// <param name="Counters">The connection's new counters; null if they are unchanged.</param>
+internal sealed record Answer(IReadOnlyList<StatementResult> Results, long Index, SessionCounters? Counters);

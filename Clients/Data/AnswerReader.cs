@@ -25,6 +25,7 @@ internal sealed class AnswerReader(HttpResponseMessage response, Stream stream) 
     private int _depth = 1;
 
     private string _field = "";
+    private string _counter = "";
     private StatementResult? _result;
     private SqlValue[]? _row;
     private int _column;
@@ -47,6 +48,9 @@ internal sealed class AnswerReader(HttpResponseMessage response, Stream stream) 
 
     /// <summary>The log index that the response reflects. Known only at the end.</summary>
     public long Index { get; private set; }
+
+    /// <summary>The connection's new counters; null if they are unchanged. Known only at the end.</summary>
+    public SessionCounters? Counters { get; private set; }
 
     /// <summary>Reads the response to a single statement: a query up to its first row, a write to its end.</summary>
     /// <returns>The result. If its <see cref="StatementResult.Rest"/> is set, the result owns this reader.</returns>
@@ -99,7 +103,7 @@ internal sealed class AnswerReader(HttpResponseMessage response, Stream stream) 
                     results.Add(_result!);
                     break;
                 case Piece.End:
-                    return new(results, Index);
+                    return new(results, Index, Counters);
             }
         }
     }
@@ -216,6 +220,12 @@ internal sealed class AnswerReader(HttpResponseMessage response, Stream stream) 
             case JsonTokenType.PropertyName when json.CurrentDepth == _depth || json.CurrentDepth == 1:
                 _field = json.GetString()!;
                 return Piece.None;
+            case JsonTokenType.StartObject when _field == SessionCountersJson.Name:
+                Counters = SessionCounters.Unknown;
+                return Piece.None;
+            case JsonTokenType.PropertyName when _field == SessionCountersJson.Name:
+                _counter = json.GetString()!;
+                return Piece.None;
             case JsonTokenType.StartArray when _field == "results" && json.CurrentDepth == 1:
                 _depth = 3;
                 return Piece.None;
@@ -279,6 +289,9 @@ internal sealed class AnswerReader(HttpResponseMessage response, Stream stream) 
                 break;
             case "rows_affected":
                 _result!.RowsAffected = json.GetInt64();
+                break;
+            case SessionCountersJson.Name:
+                Counters = SessionCountersJson.With(Counters!, _counter, json.GetInt64());
                 break;
             case "index":
                 Index = json.GetInt64();

@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Net.Http.Headers;
 using System.Net.Sockets;
 using System.Security.Authentication;
+using DistDb.Node.Commands;
 
 namespace DistDb.Data;
 
@@ -107,7 +108,16 @@ internal sealed class Cluster
         var seen = Index;
         var read = new Ask("/query")
         {
-            Body = timeoutMs => RequestJson.Query(BoundStatement.Nothing, database, id: null, DistDbConsistency.Strong, minIndex: 0, timeoutMs),
+            Body = timeoutMs =>
+                RequestJson.Query(
+                    BoundStatement.Nothing,
+                    counters: null,
+                    database,
+                    id: null,
+                    DistDbConsistency.Strong,
+                    minIndex: 0,
+                    timeoutMs
+                ),
             MayWrite = false,
             Timeout = timeout,
         };
@@ -299,6 +309,7 @@ internal sealed class Cluster
         {
             SqliteExtendedErrorCode = failure.SqliteCode,
             Statement = failure.Statement,
+            Counters = outcome == DistDbOutcome.Unknown ? SessionCounters.Unknown : failure.Counters,
             Server = failure.Server,
             WriteId = ask.MayWrite ? ask.Id : null,
             HttpStatus = failure.Status,

@@ -2,6 +2,7 @@ using System.Data;
 using System.Data.Common;
 using System.Diagnostics.CodeAnalysis;
 using System.Text.Json;
+using DistDb.Node.Commands;
 
 namespace DistDb.Data;
 
@@ -48,6 +49,7 @@ public sealed class DistDbConnection : DbConnection
             _connectionString = value ?? "";
             _database = _settings.Database;
             _cluster = null;
+            Counters = SessionCounters.Initial;
         }
     }
 
@@ -94,6 +96,12 @@ public sealed class DistDbConnection : DbConnection
 
     /// <inheritdoc/>
     protected override DbProviderFactory DbProviderFactory => DistDbProviderFactory.Instance;
+
+    /// <summary>
+    /// The values of <c>last_insert_rowid()</c> and <c>changes()</c>. As with the pooled connections of Microsoft.Data.Sqlite, they are
+    /// kept while the connection is closed, because libraries open it for each command.
+    /// </summary>
+    internal SessionCounters Counters { get; private set; } = SessionCounters.Initial;
 
     /// <summary>The open transaction, or null.</summary>
     internal DistDbTransaction? Transaction { get; set; }
@@ -281,6 +289,15 @@ public sealed class DistDbConnection : DbConnection
     {
         await CloseAsync().ConfigureAwait(false);
         await base.DisposeAsync().ConfigureAwait(false);
+    }
+
+    /// <summary>Stores the counters of a response, if it has any.</summary>
+    internal void Record(SessionCounters? counters)
+    {
+        if (counters is not null)
+        {
+            Counters = counters;
+        }
     }
 
     internal static TimeSpan ToTimeout(int seconds) => seconds == 0 ? Timeout.InfiniteTimeSpan : TimeSpan.FromSeconds(seconds);

@@ -1,4 +1,5 @@
 using System.Data.Common;
+using DistDb.Node.Commands;
 
 namespace DistDb.Data;
 
@@ -48,6 +49,9 @@ public sealed class DistDbException : DbException
 
     /// <summary>The HTTP status of the response; 0 if there was none.</summary>
     public int HttpStatus { get; internal init; }
+
+    /// <summary>The connection's new counters; null if they are unchanged.</summary>
+    internal SessionCounters? Counters { get; init; }
 
     /// <summary>The failed command of a batch.</summary>
     public new DistDbBatchCommand? BatchCommand { get; internal set; }

@@ -148,7 +148,7 @@ public sealed class DistDbTransaction : DbTransaction
     {
         ThrowIfOver();
         _mayHaveWritten |= _options.Mode != DistDbTransactionMode.ReadOnly && statements.Any(statement => !statement.IsKnownRead);
-        var step = Step(RequestJson.Steps(statements), timeout);
+        var step = Step(RequestJson.Steps(statements, _connection!.Counters), timeout);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         if (timeout != Timeout.InfiniteTimeSpan)
         {
@@ -157,10 +157,13 @@ public sealed class DistDbTransaction : DbTransaction
 
         try
         {
-            return (await TryAsync(step, limit.Token).ConfigureAwait(false)).Results;
+            var answer = await TryAsync(step, limit.Token).ConfigureAwait(false);
+            _connection?.Record(answer.Counters);
+            return answer.Results;
         }
         catch (NodeFailure e) when (e.Code != DistDbException.Unreachable)
         {
+            _connection?.Record(e.Counters);
             var failure = Cluster.Explain(step, e, mayBeDone: false);
             if (e.TransactionState is not (null or "open") || e.Code is "no_such_transaction" or "internal")
             {
@@ -242,7 +245,11 @@ public sealed class DistDbTransaction : DbTransaction
         }
     }
 
-    private static async Task<(Uri Server, string Path)> ReadPathAsync(Uri node, HttpResponseMessage response, CancellationToken cancellation)
+    private static async Task<(Uri Server, string Path)> ReadPathAsync(
+        Uri node,
+        HttpResponseMessage response,
+        CancellationToken cancellation
+    )
     {
         using (response)
         {
@@ -266,13 +273,7 @@ public sealed class DistDbTransaction : DbTransaction
         try
         {
             await _cluster
-                .TryAsync(
-                    _server,
-                    Step(RequestJson.Steps([], "rollback"), _rollbackTimeout),
-                    left: null,
-                    AnswerReader.ReadAllAsync,
-                    limit.Token
-                )
+                .TryAsync(_server, Step(RequestJson.End("rollback"), _rollbackTimeout), left: null, AnswerReader.ReadAllAsync, limit.Token)
                 .ConfigureAwait(false);
         }
         catch (Exception e) when (e is NodeFailure || (e is OperationCanceledException && !cancellation.IsCancellationRequested))

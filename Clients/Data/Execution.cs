@@ -1,3 +1,5 @@
+using DistDb.Node.Commands;
+
 namespace DistDb.Data;
 
 /// <summary>
@@ -85,12 +87,12 @@ internal sealed class Execution
     {
         var id = statement.IsKnownRead ? null : NewId();
         var seen = Cluster.Index;
-        var (database, consistency) = (_connection.Database, _connection.Consistency);
+        var (database, consistency, counters) = (_connection.Database, _connection.Consistency, _connection.Counters);
         if (
             id is null
             && Cluster.Local is { } local
             && await local
-                .TryQueryAsync(database, statement, consistency == DistDbConsistency.Strong, seen, _timeout, cancellation)
+                .TryQueryAsync(database, statement, counters, consistency == DistDbConsistency.Strong, seen, _timeout, cancellation)
                 .ConfigureAwait(false)
                 is var (result, index)
         )
@@ -101,14 +103,14 @@ internal sealed class Execution
 
         var ask = new Ask("/query")
         {
-            Body = timeoutMs => RequestJson.Query(statement, database, id, consistency, seen, timeoutMs),
+            Body = timeoutMs => RequestJson.Query(statement, counters, database, id, consistency, seen, timeoutMs),
             MayWrite = id is not null,
             Id = id,
             Timeout = _timeout,
         };
         try
         {
-            return await Cluster.AskAsync(ask, (_, response, limit) => ReadHeadAsync(response, seen, limit), cancellation).ConfigureAwait(false);
+            return await AskAsync(ask, (_, response, limit) => ReadHeadAsync(response, seen, limit), cancellation).ConfigureAwait(false);
         }
         catch (DistDbException e) when (e.Code == "timeout" && e.SqliteErrorCode == 0 && statement.MayRead && seen > 0)
         {
@@ -128,6 +130,7 @@ internal sealed class Execution
             if (result.RowsAffected is not null)
             {
                 Cluster.RecordLogEnd(reader.Index, seen);
+                _connection.Record(reader.Counters);
             }
 
             return result;
@@ -144,17 +147,36 @@ internal sealed class Execution
     private async Task<IReadOnlyList<StatementResult>> WriteAsync(CancellationToken cancellation)
     {
         var id = NewId();
-        var (database, seen) = (_connection.Database, Cluster.Index);
+        var (database, seen, counters) = (_connection.Database, Cluster.Index, _connection.Counters);
         var ask = new Ask("/query")
         {
-            Body = timeoutMs => RequestJson.Transaction(_statements, database, id, timeoutMs),
+            Body = timeoutMs => RequestJson.Transaction(_statements, counters, database, id, timeoutMs),
             MayWrite = true,
             Id = id,
             Timeout = _timeout,
         };
-        var answer = await Cluster.AskAsync(ask, AnswerReader.ReadAllAsync, cancellation).ConfigureAwait(false);
+        var answer = await AskAsync(ask, AnswerReader.ReadAllAsync, cancellation).ConfigureAwait(false);
         Cluster.RecordLogEnd(answer.Index, seen);
+        _connection.Record(answer.Counters);
         return answer.Results;
+    }
+
+    /// <summary>Sends a request, and updates the connection's counters if it fails.</summary>
+    private async Task<T> AskAsync<T>(
+        Ask ask,
+        Func<Uri, HttpResponseMessage, CancellationToken, Task<T>> read,
+        CancellationToken cancellation
+    )
+    {
+        try
+        {
+            return await Cluster.AskAsync(ask, read, cancellation).ConfigureAwait(false);
+        }
+        catch (Exception e) when (ask.MayWrite && e is DistDbException or OperationCanceledException)
+        {
+            _connection.Record(e is DistDbException failure ? failure.Counters : SessionCounters.Unknown);
+            throw;
+        }
     }
 
     private static string NewId() => Guid.NewGuid().ToString("N");

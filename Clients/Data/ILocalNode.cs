@@ -1,3 +1,5 @@
+using DistDb.Node.Commands;
+
 namespace DistDb.Data;
 
 /// <summary>A node in this process. It executes most queries directly, without a request.</summary>
@@ -6,6 +8,7 @@ internal interface ILocalNode
     /// <summary>Executes a query whose result is small.</summary>
     /// <param name="database">The database.</param>
     /// <param name="statement">The query.</param>
+    /// <param name="counters">The counters of its connection.</param>
     /// <param name="isStrong">Whether it must see every write that was acknowledged before it.</param>
     /// <param name="minIndex">The log entry that the node must have applied.</param>
     /// <param name="timeout">The time limit.</param>
@@ -15,6 +18,7 @@ internal interface ILocalNode
     ValueTask<(StatementResult Result, long Index)?> TryQueryAsync(
         string database,
         BoundStatement statement,
+        SessionCounters counters,
         bool isStrong,
         long minIndex,
         TimeSpan timeout,

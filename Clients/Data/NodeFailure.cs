@@ -1,5 +1,7 @@
 using System.Net;
 using System.Text.Json;
+using DistDb.Node.Api;
+using DistDb.Node.Commands;
 
 namespace DistDb.Data;
 
@@ -25,6 +27,9 @@ internal sealed class NodeFailure(Uri server, string code, string message, Excep
     public int SqliteCode { get; init; }
 
     public int? Statement { get; init; }
+
+    /// <summary>The connection's new counters; null if they are unchanged.</summary>
+    public SessionCounters? Counters { get; init; }
 
     /// <summary>
     /// The state of the transaction: <c>open</c>, <c>rolled_back</c>, <c>committed</c>, <c>unknown</c>; null if the request did not belong
@@ -79,6 +84,7 @@ internal sealed class NodeFailure(Uri server, string code, string message, Excep
                     RetryAfter = response.Headers.RetryAfter?.Delta ?? TimeSpan.Zero,
                     SqliteCode = Number(json.RootElement, "sqlite_code") ?? 0,
                     Statement = Number(json.RootElement, "statement"),
+                    Counters = SessionCountersJson.Read(json.RootElement),
                     TransactionState = Text(json.RootElement, "state"),
                 };
             }
@@ -89,7 +95,10 @@ internal sealed class NodeFailure(Uri server, string code, string message, Excep
         }
 
         return response.StatusCode == HttpStatusCode.RequestEntityTooLarge
-            ? new(server, "too_large", "The request exceeds the size limit of a proxy. Nothing was done; send smaller requests.") { Status = status }
+            ? new(server, "too_large", "The request exceeds the size limit of a proxy. Nothing was done; send smaller requests.")
+            {
+                Status = status,
+            }
             : NotADistDbNode(server, status);
     }
 

@@ -18,6 +18,7 @@ internal static class RequestJson
     /// </summary>
     public static ReadOnlyMemory<byte> Query(
         BoundStatement statement,
+        SessionCounters? counters,
         string database,
         string? id,
         DistDbConsistency consistency,
@@ -33,6 +34,7 @@ internal static class RequestJson
                     : "exec"
             );
             WriteStatement(json, statement);
+            SessionCountersJson.Write(json, counters);
             json.WriteString("database", database);
             if (id is not null)
             {
@@ -49,11 +51,18 @@ internal static class RequestJson
         });
 
     /// <summary>Writes <c>POST /query</c> with several statements as one atomic write.</summary>
-    public static ReadOnlyMemory<byte> Transaction(IReadOnlyList<BoundStatement> statements, string database, string id, int? timeoutMs) =>
+    public static ReadOnlyMemory<byte> Transaction(
+        IReadOnlyList<BoundStatement> statements,
+        SessionCounters? counters,
+        string database,
+        string id,
+        int? timeoutMs
+    ) =>
         Write(json =>
         {
             json.WriteString("command", "exec");
             WriteStatements(json, "transaction", statements);
+            SessionCountersJson.Write(json, counters);
             json.WriteString("database", database);
             json.WriteString("id", id);
             WriteTimeout(json, timeoutMs);
@@ -86,20 +95,19 @@ internal static class RequestJson
             WriteMinIndex(json, minIndex);
         });
 
-    /// <summary>Writes <c>POST /transactions/{id}</c>.</summary>
-    public static ReadOnlyMemory<byte> Steps(IReadOnlyList<BoundStatement> statements, string? end = null, string? id = null) =>
+    /// <summary>Writes <c>POST /transactions/{id}</c> with statements.</summary>
+    public static ReadOnlyMemory<byte> Steps(IReadOnlyList<BoundStatement> statements, SessionCounters counters) =>
         Write(json =>
         {
-            if (statements.Count > 0)
-            {
-                WriteStatements(json, "statements", statements);
-            }
+            WriteStatements(json, "statements", statements);
+            SessionCountersJson.Write(json, counters);
+        });
 
-            if (end is not null)
-            {
-                json.WriteBoolean(end, true);
-            }
-
+    /// <summary>Writes <c>POST /transactions/{id}</c> with <c>commit</c> or <c>rollback</c>.</summary>
+    public static ReadOnlyMemory<byte> End(string end, string? id = null) =>
+        Write(json =>
+        {
+            json.WriteBoolean(end, true);
             if (id is not null)
             {
                 json.WriteString("id", id);

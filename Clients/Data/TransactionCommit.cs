@@ -58,7 +58,7 @@ internal sealed class TransactionCommit(Cluster cluster, Uri server, string path
     {
         var commit = new Ask(path)
         {
-            Body = _ => RequestJson.Steps([], "commit", _id),
+            Body = _ => RequestJson.End("commit", _id),
             MayWrite = true,
             Timeout = timeout,
         };
@@ -110,7 +110,7 @@ internal sealed class TransactionCommit(Cluster cluster, Uri server, string path
     {
         var write = new Ask("/query")
         {
-            Body = timeoutMs => RequestJson.Transaction([BoundStatement.Nothing], database, _id, timeoutMs),
+            Body = timeoutMs => RequestJson.Transaction([BoundStatement.Nothing], counters: null, database, _id, timeoutMs),
             MayWrite = true,
             Id = _id,
             WaitsForTurn = true,

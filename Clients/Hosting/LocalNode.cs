@@ -10,6 +10,7 @@ using ClientValue = data::DistDb.Node.Commands.SqlValue;
 using ClientValueKind = data::DistDb.Node.Commands.SqlValueKind;
 using NodeValue = node::DistDb.Node.Commands.SqlValue;
 using NodeValueKind = node::DistDb.Node.Commands.SqlValueKind;
+using SessionCounters = data::DistDb.Node.Commands.SessionCounters;
 using StatementResult = data::DistDb.Data.StatementResult;
 
 namespace DistDb.Hosting;
@@ -21,6 +22,7 @@ internal sealed class LocalNode(Func<ClusterNode?> find) : ILocalNode
     public async ValueTask<(StatementResult Result, long Index)?> TryQueryAsync(
         string database,
         BoundStatement statement,
+        SessionCounters counters,
         bool isStrong,
         long minIndex,
         TimeSpan timeout,
@@ -33,7 +35,10 @@ internal sealed class LocalNode(Func<ClusterNode?> find) : ILocalNode
         }
 
         var time = timeout == Timeout.InfiniteTimeSpan || timeout > node.RequestTimeout ? node.RequestTimeout : timeout;
-        var query = new Statement(statement.Sql, StatementParameters.FromPositional([.. statement.Values.Select(ToNode)]));
+        var query = new Statement(statement.Sql, StatementParameters.FromPositional([.. statement.Values.Select(ToNode)]))
+        {
+            Counters = new(counters.LastInsertRowid, counters.Changes),
+        };
         switch (
             await node.QueryAsync(database, query, new(isStrong, new(minIndex)), new ReadLimits(time), cancellation).ConfigureAwait(false)
         )

@@ -1,4 +1,6 @@
+using System.Text.Json;
 using System.Text.Json.Serialization;
+using DistDb.Node.Commands;
 using Microsoft.AspNetCore.Mvc;
 
 namespace DistDb.Node.Api;
@@ -31,6 +33,8 @@ namespace DistDb.Node.Api;
 [JsonSerializable(typeof(BeginTransactionAnswer))]
 [JsonSerializable(typeof(QueuedWriteAnswer))]
 [JsonSerializable(typeof(ProblemDetails))]
+[JsonSerializable(typeof(SessionCounters))]
+[JsonSerializable(typeof(JsonElement))]
 [JsonSerializable(typeof(string))]
 [JsonSerializable(typeof(int))]
 public sealed partial class ApiJsonContext : JsonSerializerContext;

@@ -25,9 +25,9 @@ internal sealed record CommandSchema(CommandKind Kind, string Name, params IRead
     private static readonly Dictionary<string, CommandSchema> _byName = (
         (CommandSchema[])
             [
-                new(CommandKind.Exec, "exec", "query", "params", "transaction", "foreign_keys", "wait"),
-                new(CommandKind.Query, "query", "query", "params", "max_rows"),
-                new(CommandKind.Run, "run", "query", "params", "max_rows"),
+                new(CommandKind.Exec, "exec", "query", "params", "transaction", "foreign_keys", "wait", "counters"),
+                new(CommandKind.Query, "query", "query", "params", "max_rows", "counters"),
+                new(CommandKind.Run, "run", "query", "params", "max_rows", "counters"),
                 new(CommandKind.CreateDatabase, "create_db", "if_not_exists", "foreign_keys"),
                 new(CommandKind.DropDatabase, "drop_db", "if_exists"),
                 new(CommandKind.CreateTable, "create_table", "table", "columns", "data", "if_not_exists"),

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Text.Json;
 using DistDb.Node.Commands;
 
 namespace DistDb.Node.Api;
@@ -67,6 +68,12 @@ internal static class Problem
             _ => problem,
         };
     }
+
+    /// <summary>The member with the counters of the client's connection; none for null.</summary>
+    public static KeyValuePair<string, object?>[] MembersOf(SessionCounters? counters) =>
+        counters is null
+            ? []
+            : [new(SessionCountersJson.Name, JsonSerializer.SerializeToElement(counters, ApiJsonContext.Default.SessionCounters))];
 
     /// <summary>The error if a request's body could not be read.</summary>
     /// <param name="exception">ASP.NET Core's exception.</param>

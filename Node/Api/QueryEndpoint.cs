@@ -67,6 +67,13 @@ internal sealed class QueryEndpoint(
     private Task ServeAsync(HttpContext context, QueryRequest request, MemoryReservation memory, long started)
     {
         context.Features.Set(CommandSchema.Of(request.Command));
+        if (request.Statements is [var first, ..])
+        {
+            request = request with
+            {
+                Statements = [first with { Counters = request.Counters ?? SessionCounters.Unknown }, .. request.Statements.Skip(1)],
+            };
+        }
 
         // Only SQLite can tell whether the statement is a write. Then its role is checked on the leader, or below.
         var access = ClientAccess.Of(context);
@@ -200,8 +207,13 @@ internal sealed class QueryEndpoint(
         result switch
         {
             WriteResult.Done { Index: var index, Results: var results } => AnswerAsync(context, index, started, (json, asObjects) =>
-                WriteResults(json, request, results, asObjects)
-            ),
+            {
+                WriteResults(json, request, results, asObjects);
+                SessionCountersJson.Write(
+                    json,
+                    request.Counters is null ? null : StatementResult.CountersAfter(results) ?? request.Counters
+                );
+            }),
             WriteResult.NotDone { Failure: var failure } => FailAsync(
                 context,
                 request,
@@ -300,7 +312,9 @@ internal sealed class QueryEndpoint(
             case FailureCode.OutcomeUnknown:
                 return Problem.ToResult(failure, [new("id", request.Id)]).ExecuteAsync(context);
             default:
-                return Problem.ToResult(failure).ExecuteAsync(context);
+                return Problem
+                    .ToResult(failure, Problem.MembersOf(request.Counters is null ? null : failure.Counters))
+                    .ExecuteAsync(context);
         }
     }
 }

@@ -31,6 +31,9 @@ internal sealed record QueryRequest
     /// <summary>Whether foreign keys are not enforced during the request.</summary>
     public bool WithoutForeignKeys { get; init; }
 
+    /// <summary>The counters of the client's connection; null if it has none.</summary>
+    public SessionCounters? Counters { get; init; }
+
     /// <summary>The idempotency key, or null.</summary>
     public string? Id { get; init; }
 

@@ -80,6 +80,9 @@ internal static class QueryRequestParser
             case "transaction":
                 fields.Transaction = ReadStatements(ref reader, name);
                 break;
+            case SessionCountersJson.Name:
+                fields.Counters = ReadCounters(ref reader);
+                break;
             case "database":
                 fields.Database = StrictJson.ReadOptionalText(ref reader, name);
                 break;
@@ -173,6 +176,39 @@ internal static class QueryRequestParser
             default:
                 throw new System.Diagnostics.UnreachableException($"{name} of {fields.Kind}");
         }
+    }
+
+    /// <summary>Reads the counters of a client's connection, or null.</summary>
+    /// <exception cref="RequestRejectedException">The value is invalid.</exception>
+    public static SessionCounters? ReadCounters(ref Utf8JsonReader reader)
+    {
+        if (reader.TokenType == JsonTokenType.Null)
+        {
+            return null;
+        }
+
+        StrictJson.Expect(ref reader, JsonTokenType.StartObject, "\"counters\"", "an object with \"last_insert_rowid\" and \"changes\"");
+        var counters = SessionCounters.Unknown;
+        var seen = new HashSet<string>(StringComparer.Ordinal);
+        while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
+        {
+            var name = reader.GetString()!;
+            reader.Read();
+            counters = name switch
+            {
+                _ when !seen.Add(name) => throw StrictJson.Bad($"The field \"counters.{name}\" is given twice."),
+                "changes" => counters with { Changes = StrictJson.ReadCount(ref reader, "counters.changes", "a number of rows") },
+                "last_insert_rowid" => reader.TokenType switch
+                {
+                    JsonTokenType.Null => counters,
+                    JsonTokenType.Number when reader.TryGetInt64(out var rowid) => counters with { LastInsertRowid = rowid },
+                    _ => throw StrictJson.Bad("\"counters.last_insert_rowid\" must be an integer of 64 bits."),
+                },
+                _ => throw StrictJson.Bad($"Unknown field \"counters.{name}\". Known fields: last_insert_rowid, changes."),
+            };
+        }
+
+        return counters;
     }
 
     /// <summary>Reads an array of statements with at least one element.</summary>

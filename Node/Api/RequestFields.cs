@@ -14,6 +14,8 @@ internal sealed class RequestFields(CommandKind kind)
 
     public List<Statement>? Transaction { get; set; }
 
+    public SessionCounters? Counters { get; set; }
+
     public string? Database { get; set; }
 
     public string? Id { get; set; }
@@ -80,6 +82,7 @@ internal sealed class RequestFields(CommandKind kind)
         {
             Command = Kind,
             Id = Id,
+            Counters = Counters,
             IsQueued = !Waits,
             IsStrong = isStrong,
             MinIndex = MinIndex,

@@ -96,7 +96,8 @@ internal static class TransactionEndpoints
                         Database = database.Value,
                         Mode = mode,
                         WithoutForeignKeys = !request.ForeignKeys,
-                        MinIndex = request.MinIndex >= 0 ? new(request.MinIndex) : throw StrictJson.Bad("\"min_index\" cannot be negative."),
+                        MinIndex =
+                            request.MinIndex >= 0 ? new(request.MinIndex) : throw StrictJson.Bad("\"min_index\" cannot be negative."),
                         Client = QueryEndpoint.ClientOf(context),
                         Token = access.Token,
                     },
@@ -225,6 +226,7 @@ internal static class TransactionEndpoints
 
         if (!native.IsRolledBack && native.CommittedIndex is null)
         {
+            native.Counters = steps.Counters ?? native.Counters;
             foreach (var statement in steps.Statements)
             {
                 if (
@@ -240,7 +242,10 @@ internal static class TransactionEndpoints
                     );
                 }
 
-                var outcome = await transaction.RunAsync(statement, node.RequestTimeout, context.RequestAborted).ConfigureAwait(false);
+                var outcome = await transaction
+                    .RunAsync(statement with { Counters = native.Counters }, node.RequestTimeout, context.RequestAborted)
+                    .ConfigureAwait(false);
+                native.Counters = outcome.Result?.Counters ?? outcome.Failure?.Counters ?? native.Counters;
                 if (outcome.Failure is { } failure)
                 {
                     native.IsRolledBack = transaction.IsOver;
@@ -251,7 +256,8 @@ internal static class TransactionEndpoints
                             {
                                 StatementIndex = results.Count,
                             },
-                            native.IsRolledBack ? "rolled_back" : "open"
+                            native.IsRolledBack ? "rolled_back" : "open",
+                            steps.Counters is null ? null : native.Counters
                         )
                         .ConfigureAwait(false);
                     return;
@@ -306,6 +312,7 @@ internal static class TransactionEndpoints
             }
 
             json.WriteEndArray();
+            SessionCountersJson.Write(json, steps.Counters is null ? null : native.Counters);
             json.WriteString(
                 "state"u8,
                 native.CommittedIndex is not null ? "committed"u8
@@ -328,16 +335,15 @@ internal static class TransactionEndpoints
         return FailAsync(context, schema, new(code, $"{why} The transaction {advice}."), state);
     }
 
-    private static Task FailAsync(HttpContext context, SchemaGate schema, Failure failure, string state) =>
-        (
-            failure.Code == FailureCode.NotMaster
-                ? Problem.ToResult(
-                    schema.Refusal() with
-                    {
-                        StatementIndex = failure.StatementIndex,
-                    },
-                    [new("master", schema.MasterAddress), new("state", state)]
-                )
-                : Problem.ToResult(failure, [new("state", state)])
-        ).ExecuteAsync(context);
+    private static Task FailAsync(HttpContext context, SchemaGate schema, Failure failure, string state, SessionCounters? counters = null)
+    {
+        Dictionary<string, object?> members = new(Problem.MembersOf(counters)) { ["state"] = state };
+        if (failure.Code == FailureCode.NotMaster)
+        {
+            failure = schema.Refusal() with { StatementIndex = failure.StatementIndex };
+            members["master"] = schema.MasterAddress;
+        }
+
+        return Problem.ToResult(failure, members).ExecuteAsync(context);
+    }
 }

@@ -8,7 +8,14 @@ namespace DistDb.Node.Api;
 /// <param name="EndsWithCommit">Whether to commit after them.</param>
 /// <param name="EndsWithRollback">Whether to roll back after them.</param>
 /// <param name="Id">The commit's idempotency key, or null.</param>
-internal sealed record TransactionSteps(IReadOnlyList<Statement> Statements, bool EndsWithCommit, bool EndsWithRollback, string? Id);
+/// <param name="Counters">The counters of the client's connection; null to continue with those of the transaction.</param>
+internal sealed record TransactionSteps(
+    IReadOnlyList<Statement> Statements,
+    bool EndsWithCommit,
+    bool EndsWithRollback,
+    string? Id,
+    SessionCounters? Counters
+);
 
 /// <summary>Parses the body of <c>POST /transactions/{id}</c>, as strictly as <see cref="QueryRequestParser"/>.</summary>
 internal static class TransactionStepsParser
@@ -28,6 +35,7 @@ internal static class TransactionStepsParser
         );
         IReadOnlyList<Statement>? statements = null;
         string? id = null;
+        SessionCounters? counters = null;
         bool? commit = null,
             rollback = null;
         while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
@@ -48,10 +56,13 @@ internal static class TransactionStepsParser
                 case "id" when id is null:
                     id = StrictJson.ReadOptionalText(ref reader, name);
                     break;
-                case "statements" or "commit" or "rollback" or "id":
+                case SessionCountersJson.Name when counters is null:
+                    counters = QueryRequestParser.ReadCounters(ref reader);
+                    break;
+                case "statements" or "commit" or "rollback" or "id" or SessionCountersJson.Name:
                     throw StrictJson.Bad($"The field \"{name}\" is given twice.");
                 default:
-                    throw StrictJson.Bad($"Unknown field \"{name}\". Known fields: statements, commit, rollback, id.");
+                    throw StrictJson.Bad($"Unknown field \"{name}\". Known fields: statements, commit, rollback, id, counters.");
             }
         }
 
@@ -66,7 +77,7 @@ internal static class TransactionStepsParser
             _ when id is { Length: 0 or > WriteCommand.IdempotencyKeyLengthMax } => throw StrictJson.Bad(
                 $"\"id\" must have 1 to {WriteCommand.IdempotencyKeyLengthMax} characters."
             ),
-            _ => new(statements ?? [], commit is true, rollback is true, id),
+            _ => new(statements ?? [], commit is true, rollback is true, id, counters),
         };
     }
 }

@@ -98,4 +98,7 @@ public sealed record Failure(FailureCode Code, string Detail, int? SqliteCode = 
     /// node reserves it and sends the write again; clients never receive this failure.
     /// </summary>
     public long? ResultBytes { get; init; }
+
+    /// <summary>The counters after the failed statement; null if they are unchanged.</summary>
+    public SessionCounters? Counters { get; init; }
 }

@@ -41,7 +41,8 @@ namespace DistDb.Node.Commands;
 ///            13 delete saved query: database: text, name: text
 ///            14 like 10, and rebuild full-text indexes
 /// optional   has value: bool, [text]
-/// statement  sql: text, form: byte (0 positional, 1 named), count, count x ([name: text] value)
+/// statement  sql: text, flags: byte (1 named parameters, 2 counters), [counters], count, count x ([name: text] value)
+/// counters   flags: byte (1 rowid, 2 changes), [rowid: signed], [changes: signed]
 /// value      kind: byte (SqlValueKind), then signed | 8 bytes | text | bytes
 /// </code>
 /// </summary>
@@ -77,6 +78,7 @@ public static class LogCommandCodec
     private const byte OperationUseSqlite = 14;
     private const byte FormPositional = 0;
     private const byte FormNamed = 1;
+    private const byte FormCounters = 2;
 
     public static byte[] Encode(LogCommand command)
     {
@@ -237,9 +239,16 @@ public static class LogCommandCodec
     public static void WriteStatement(WireWriter writer, Statement statement)
     {
         writer.WriteText(statement.Sql);
+        writer.WriteByte(
+            (byte)((statement.Parameters.Named is null ? FormPositional : FormNamed) | (statement.Counters is null ? 0 : FormCounters))
+        );
+        if (statement.Counters is { } counters)
+        {
+            WriteCounters(writer, counters);
+        }
+
         if (statement.Parameters.Named is { } named)
         {
-            writer.WriteByte(FormNamed);
             writer.WriteUnsigned((ulong)named.Count);
             foreach (var (name, value) in named)
             {
@@ -250,13 +259,33 @@ public static class LogCommandCodec
         else
         {
             var positional = statement.Parameters.Positional!;
-            writer.WriteByte(FormPositional);
             writer.WriteUnsigned((ulong)positional.Count);
             foreach (var value in positional)
             {
                 WriteValue(writer, value);
             }
         }
+    }
+
+    public static void WriteCounters(WireWriter writer, SessionCounters counters)
+    {
+        writer.WriteByte((byte)((counters.LastInsertRowid is null ? 0 : 1) | (counters.Changes is null ? 0 : 2)));
+        if (counters.LastInsertRowid is { } rowid)
+        {
+            writer.WriteSigned(rowid);
+        }
+
+        if (counters.Changes is { } changes)
+        {
+            writer.WriteSigned(changes);
+        }
+    }
+
+    /// <exception cref="InvalidDataException">The bytes are damaged.</exception>
+    public static SessionCounters ReadCounters(ref WireReader reader)
+    {
+        var has = reader.ReadByte();
+        return new((has & 1) != 0 ? reader.ReadSigned() : null, (has & 2) != 0 ? reader.ReadSigned() : null);
     }
 
     public static void WriteValue(WireWriter writer, SqlValue value)
@@ -541,6 +570,12 @@ public static class LogCommandCodec
     {
         var sql = reader.ReadText();
         var form = reader.ReadByte();
+        var counters = (form & FormCounters) != 0 ? ReadCounters(ref reader) : null;
+        return new(sql, ReadParameters(ref reader, form & ~FormCounters)) { Counters = counters };
+    }
+
+    private static StatementParameters ReadParameters(ref WireReader reader, int form)
+    {
         var count = reader.ReadCount();
         switch (form)
         {
@@ -551,7 +586,7 @@ public static class LogCommandCodec
                     positional[i] = ReadValue(ref reader);
                 }
 
-                return new(sql, count == 0 ? StatementParameters.None : StatementParameters.FromPositional(positional));
+                return count == 0 ? StatementParameters.None : StatementParameters.FromPositional(positional);
             case FormNamed:
                 var named = new KeyValuePair<string, SqlValue>[count];
                 for (var i = 0; i < count; i++)
@@ -562,7 +597,7 @@ public static class LogCommandCodec
 
                 try
                 {
-                    return new(sql, StatementParameters.FromBareNames(named));
+                    return StatementParameters.FromBareNames(named);
                 }
                 catch (ArgumentException e)
                 {

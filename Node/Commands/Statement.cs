@@ -3,7 +3,14 @@ namespace DistDb.Node.Commands;
 /// <summary>A SQL statement from a client: its text and parameters.</summary>
 /// <param name="Sql">The text; not validated here, but by the database.</param>
 /// <param name="Parameters">The values to bind.</param>
-public sealed record Statement(string Sql, StatementParameters Parameters);
+public sealed record Statement(string Sql, StatementParameters Parameters)
+{
+    /// <summary>
+    /// The counters before it; null to continue with those of the previous statement of its write. If no statement of a write has any, as
+    /// in logs of earlier versions, they begin at 0 and 1, and results do not contain them.
+    /// </summary>
+    public SessionCounters? Counters { get; init; }
+}
 
 /// <summary>
 /// The values of a statement's parameters: by position for <c>?</c>, or by name for <c>:name</c>, <c>@name</c>, <c>$name</c>.

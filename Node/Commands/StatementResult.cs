@@ -4,7 +4,15 @@ namespace DistDb.Node.Commands;
 /// <param name="RowsAffected">Rows inserted, updated or deleted directly; 0 for a statement that only reads or changes the schema.</param>
 /// <param name="LastInsertId">The last rowid inserted so far by the write that contains the statement; 0 for none.</param>
 /// <param name="Rows">The returned rows, or null for a statement without columns.</param>
-public sealed record StatementResult(long RowsAffected, long LastInsertId, RowSet? Rows);
+public sealed record StatementResult(long RowsAffected, long LastInsertId, RowSet? Rows)
+{
+    /// <summary>The counters after the statement; null if it cannot change them.</summary>
+    public SessionCounters? Counters { get; init; }
+
+    /// <summary>The counters after the last of some statements; null if none can change them.</summary>
+    public static SessionCounters? CountersAfter(IEnumerable<StatementResult> results) =>
+        results.LastOrDefault(result => result.Counters is not null)?.Counters;
+}
 
 /// <summary>Rows of a result.</summary>
 /// <param name="Columns">Column names, in order; may contain duplicates.</param>

@@ -3,7 +3,7 @@ namespace DistDb.Node.Commands;
 /// <summary>
 /// Encodes the results of a write, to store them with its idempotency key and to send them to other nodes.
 /// <code>
-/// results  count, count x (rows affected: signed, last insert id: signed, has rows: bool, [row set])
+/// results  count, count x (rows affected: signed, last insert id: signed, flags: byte (1 rows, 2 counters), [row set], [counters])
 /// row set  columns: count, count x (name: text, type: text), rows: count, count x (value per column)
 /// </code>
 /// </summary>
@@ -16,10 +16,15 @@ public static class StatementResultCodec
         {
             writer.WriteSigned(result.RowsAffected);
             writer.WriteSigned(result.LastInsertId);
-            writer.WriteBool(result.Rows is not null);
+            writer.WriteByte((byte)((result.Rows is null ? 0 : 1) | (result.Counters is null ? 0 : 2)));
             if (result.Rows is { } rows)
             {
                 WriteRows(writer, rows);
+            }
+
+            if (result.Counters is { } counters)
+            {
+                LogCommandCodec.WriteCounters(writer, counters);
             }
         }
     }
@@ -30,7 +35,11 @@ public static class StatementResultCodec
         var results = new StatementResult[reader.ReadCount()];
         for (var i = 0; i < results.Length; i++)
         {
-            results[i] = new(reader.ReadSigned(), reader.ReadSigned(), reader.ReadBool() ? ReadRows(ref reader) : null);
+            var (rowsAffected, lastInsertId, has) = (reader.ReadSigned(), reader.ReadSigned(), reader.ReadByte());
+            results[i] = new(rowsAffected, lastInsertId, (has & 1) != 0 ? ReadRows(ref reader) : null)
+            {
+                Counters = (has & 2) != 0 ? LogCommandCodec.ReadCounters(ref reader) : null,
+            };
         }
 
         return results;

@@ -44,6 +44,7 @@ internal sealed unsafe class Connection : IDisposable
         Library = library;
         Path = System.IO.Path.GetFullPath(path);
         Authorizer = new(forWrites, extensions) { Bypass = true };
+        Counters = new(this);
         _self = GCHandle.Alloc(this);
         Interlocked.Add(ref _fileHandleCount, HandleCountMax);
         try
@@ -95,6 +96,7 @@ internal sealed unsafe class Connection : IDisposable
             MathFunctions.Register(Sqlite, _handle);
             Bm25Function.Register(this);
             DecimalFunctions.Register(Sqlite, _handle);
+            CounterFunctions.Register(Sqlite, _handle, GCHandle.ToIntPtr(_self));
             RegexpFunction.Register(Sqlite, _handle, GCHandle.ToIntPtr(_self));
             ConnectionCallbacks.Install(Sqlite, _handle, GCHandle.ToIntPtr(_self));
 
@@ -147,6 +149,9 @@ internal sealed unsafe class Connection : IDisposable
     public Authorizer Authorizer { get; }
 
     public StatementTimeout Limit { get; } = new();
+
+    /// <summary>The results of <c>last_insert_rowid()</c> and <c>changes()</c> in clients' statements.</summary>
+    public CounterFunctions Counters { get; }
 
     /// <summary>
     /// Set when a row got the highest possible rowid. SQLite would choose the next one at random, differently on every replica, so the
@@ -470,6 +475,7 @@ internal sealed unsafe class Connection : IDisposable
 
     public void Dispose()
     {
+        Counters.Dispose();
         if (_handle != 0)
         {
             _ = Sqlite.sqlite3_close_v2(_handle);

@@ -42,8 +42,8 @@ namespace DistDb.Node.Transport;
 /// 34 ReplayVote             index observation:8 bytes is-question:bool
 /// 40 MembershipRequest      number kind:byte (1 join, 2 remove, 3 address) node [log-id:8 bytes address | address]
 /// 41 MembershipRefused      number failure
-///    failure                code:byte detail flags:byte (1 SQLite code, 2 statement, 4 result bytes)
-///                           [SQLite code] [statement] [result bytes]
+///    failure                code:byte detail flags:byte (1 SQLite code, 2 statement, 4 result bytes, 8 counters)
+///                           [SQLite code] [statement] [result bytes] [counters]
 /// </code>
 /// A kind never changes. A new kind needs a new <see cref="ProtocolVersion"/>, and a case in <see cref="ForVersion"/>.
 /// </summary>
@@ -630,7 +630,12 @@ public static class PeerMessageCodec
         writer.WriteByte((byte)failure.Code);
         writer.WriteText(failure.Detail);
         writer.WriteByte(
-            (byte)((failure.SqliteCode is null ? 0 : 1) | (failure.StatementIndex is null ? 0 : 2) | (failure.ResultBytes is null ? 0 : 4))
+            (byte)(
+                (failure.SqliteCode is null ? 0 : 1)
+                | (failure.StatementIndex is null ? 0 : 2)
+                | (failure.ResultBytes is null ? 0 : 4)
+                | (failure.Counters is null ? 0 : 8)
+            )
         );
         if (failure.SqliteCode is { } code)
         {
@@ -646,6 +651,11 @@ public static class PeerMessageCodec
         {
             writer.WriteSigned(bytes);
         }
+
+        if (failure.Counters is { } counters)
+        {
+            LogCommandCodec.WriteCounters(writer, counters);
+        }
     }
 
     private static Failure ReadFailure(ref WireReader reader)
@@ -656,6 +666,7 @@ public static class PeerMessageCodec
         return new(code, detail, (has & 1) != 0 ? reader.ReadInt32() : null, (has & 2) != 0 ? reader.ReadInt32() : null)
         {
             ResultBytes = (has & 4) != 0 ? reader.ReadSigned() : null,
+            Counters = (has & 8) != 0 ? LogCommandCodec.ReadCounters(ref reader) : null,
         };
     }
 

@@ -32,6 +32,9 @@ internal sealed class ShellSession(ClusterConnection cluster, TextWriter output,
     private bool _transactionHasForeignKeys;
     private long _index;
 
+    // Unknown while a write is in progress, and so after it has failed.
+    private SessionCounters _counters = SessionCounters.Initial;
+
     public ClusterConnection Cluster => cluster;
 
     /// <summary>Settings for commands that need their own connection.</summary>
@@ -197,7 +200,9 @@ internal sealed class ShellSession(ClusterConnection cluster, TextWriter output,
         {
             Id = NewId(),
             ForeignKeys = _transactionHasForeignKeys,
+            Counters = _counters,
         };
+        _counters = SessionCounters.Unknown;
         var start = Stopwatch.GetTimestamp();
         IReadOnlyList<TransactionResult> results;
         try
@@ -227,6 +232,7 @@ internal sealed class ShellSession(ClusterConnection cluster, TextWriter output,
             }
 
             _index = result.Index;
+            _counters = result.Counters ?? _counters;
         }
 
         Note($"Committed {Count(results.Count, "statement")}, {Count(results.Sum(result => result.RowsAffected), "row")} changed.");
@@ -256,7 +262,9 @@ internal sealed class ShellSession(ClusterConnection cluster, TextWriter output,
 
     private async Task SendAsync(NodeRequest request, CancellationToken cancellation)
     {
-        request = Fill(request);
+        var counters = _counters;
+        request = Fill(request) with { Counters = counters };
+        _counters = request.Command == "exec" ? SessionCounters.Unknown : counters;
         var printer = RowsPrinter.Create(Mode, output, _isTerminal);
         var start = Stopwatch.GetTimestamp();
         StatementAnswer answer;
@@ -269,6 +277,7 @@ internal sealed class ShellSession(ClusterConnection cluster, TextWriter output,
             await output.FlushAsync(CancellationToken.None).ConfigureAwait(false);
         }
 
+        _counters = answer.Counters ?? counters;
         var elapsed = Stopwatch.GetElapsedTime(start);
         if (answer.HasRows)
         {

@@ -253,7 +253,7 @@ public sealed class SqlRefusalTests : IDisposable
     }
 
     [Fact]
-    public void Last_insert_rowid_and_changes_apply_only_to_their_transaction()
+    public void Writes_of_earlier_versions_have_no_counters_and_begin_with_0_and_1()
     {
         _database.Do(
             "CREATE TABLE seen(id, count)",
@@ -267,6 +267,20 @@ public sealed class SqlRefusalTests : IDisposable
         _database.Execute(within).Should().BeOfType<WriteOutcome.Succeeded>();
         _database.Rows("SELECT id, count FROM seen").Rows.Select(row => $"{row[0]} {row[1]}").Should().Equal("0 1", "81 2");
         _database.Value("SELECT last_insert_rowid()").Integer.Should().Be(0);
+    }
+
+    [Fact]
+    public void Logged_savepoints_keep_the_names_that_earlier_versions_accepted()
+    {
+        var write = _database.Transaction(
+            Sql("SAVEPOINT select"),
+            Sql("SAVEPOINT Ä"),
+            Sql("INSERT INTO t VALUES (80, 1)"),
+            Sql("ROLLBACK TO ä"),
+            Sql("RELEASE select")
+        );
+        _database.Execute(write with { Interactive = new(Guid.NewGuid()) }).Should().BeOfType<WriteOutcome.Succeeded>();
+        _database.Rows("SELECT * FROM t WHERE rowid = 80").Rows.Should().BeEmpty();
     }
 
     /// <summary>A foreign key may refer to a table that does not exist yet.</summary>

@@ -92,6 +92,11 @@ internal sealed class Workload(int seed)
             0 => Transaction(_random.Next(2, 6)),
             _ => Single(Statement()),
         };
+        SessionCounters?[] counters = [null, SessionCounters.Unknown, new(_sequence, _sequence % 3), new(-_sequence, _sequence)];
+        command = command with
+        {
+            Statements = [command.Statements[0] with { Counters = counters[_sequence % 4] }, .. command.Statements.Skip(1)],
+        };
         if (_random.Next(15) != 0)
         {
             return command;

@@ -18,6 +18,7 @@ internal static class FuzzJson
         "min_index",
         "max_rows",
         "timeout_ms",
+        "counters",
         "database",
         "is_master",
         "is_replicated",

@@ -171,11 +171,18 @@ public sealed class PeerMessageCodecTests
                 random.Next(2) == 0
                     ? default
                     : new(ActivityTraceId.CreateRandom(), ActivitySpanId.CreateRandom(), ActivityTraceFlags.Recorded, isRemote: true)
-            ),
+            )
+            {
+                IsQueued = Bool(),
+                Predecessor = random.Long(),
+            },
             11 => new WriteRefused(
                 Id(),
                 term,
                 new(FailureCode.Constraint, random.Text(), Bool() ? null : random.Next(5000), Bool() ? null : random.Next(9))
+                {
+                    Counters = Bool() ? null : new(Bool() ? null : random.Long(), Bool() ? null : random.Long()),
+                }
             ),
             12 => new WriteRemembered(Id(), term, Index(), random.Results()),
             13 => new RaftPeerMessage(new InstallSnapshot(_from, _to, term, Index(), new(random.Long()), random.Long())),

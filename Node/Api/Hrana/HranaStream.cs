@@ -11,8 +11,8 @@ using DistDb.Node.Replication.Writes;
 namespace DistDb.Node.Api.Hrana;
 
 /// <summary>
-/// A client's stream, which corresponds to a SQLite connection. It belongs to one node, and has a transaction, stored texts and settings.
-/// Batons ensure that only one request uses it at a time.
+/// A client's stream, which corresponds to a SQLite connection. It belongs to one node, and has a transaction, stored texts, settings and
+/// counters. Batons ensure that only one request uses it at a time.
 /// </summary>
 /// <param name="node">The node.</param>
 /// <param name="store">Limits the stored texts of all streams.</param>
@@ -28,6 +28,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
     private ClientTransaction? _transaction;
     private SavepointStack? _outerSavepoints;
     private Failure? _aborted;
+    private SessionCounters _counters = SessionCounters.Initial;
     private Statement? _lastSetting;
     private bool _isWithoutForeignKeys;
     private readonly StreamSettings _settings = new();
@@ -107,7 +108,8 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
         }
 
         var sql = statement.Statement.Sql;
-        var (result, failure) = await RunAsync(statement.Statement, request).ConfigureAwait(false);
+        var (result, failure) = await RunAsync(statement.Statement with { Counters = _counters }, request).ConfigureAwait(false);
+        _counters = result?.Counters ?? failure?.Counters ?? _counters;
         if (failure is null)
         {
             return new HranaOutcome(result, null);
@@ -224,10 +226,10 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
         var preamble = _settings.Preamble;
         var write = NewWrite(request) with
         {
-            Statements = [.. preamble, .. whole.Statements.Select(s => s.Statement)],
+            Statements = [.. preamble, .. whole.Statements.Select((s, i) => s.Statement with { Counters = i == 0 ? _counters : null })],
             IsTransaction = true,
         };
-        switch (await node.WriteAsync(write, node.RequestTimeout, request.Memory, request.Cancellation).ConfigureAwait(false))
+        switch (await WriteAsync(write, request).ConfigureAwait(false))
         {
             case WriteResult.Done { Results: var results }:
                 _settings.Used();
@@ -428,7 +430,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
         var preamble = _settings.Preamble;
         var write = NewWrite(request) with { Statements = [.. preamble, statement], IsTransaction = preamble.Count > 0 };
         _settings.Used();
-        return await node.WriteAsync(write, node.RequestTimeout, request.Memory, request.Cancellation).ConfigureAwait(false) switch
+        return await WriteAsync(write, request).ConfigureAwait(false) switch
         {
             WriteResult.Done { Results: var results } => (results[^1], null),
             WriteResult.NotDone { Failure: var failure } => (
@@ -437,6 +439,18 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
             ),
             var result => throw new System.Diagnostics.UnreachableException(result.GetType().Name),
         };
+    }
+
+    private async Task<WriteResult> WriteAsync(WriteCommand write, HranaRequest request)
+    {
+        var result = await node.WriteAsync(write, node.RequestTimeout, request.Memory, request.Cancellation).ConfigureAwait(false);
+        _counters = result switch
+        {
+            WriteResult.Done { Results: var results } => StatementResult.CountersAfter(results) ?? _counters,
+            WriteResult.NotDone { Failure.Code: FailureCode.OutcomeUnknown } => SessionCounters.Unknown,
+            _ => _counters,
+        };
+        return result;
     }
 
     private WriteCommand NewWrite(HranaRequest request) =>

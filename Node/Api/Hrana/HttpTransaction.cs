@@ -1,3 +1,4 @@
+using DistDb.Node.Commands;
 using DistDb.Node.Replication.Transactions;
 
 namespace DistDb.Node.Api.Hrana;
@@ -18,6 +19,9 @@ internal sealed class HttpTransaction(ClientTransaction transaction)
 
     /// <summary>The log index of its commit; null if it was not committed.</summary>
     public long? CommittedIndex { get; set; }
+
+    /// <summary>The counters after its last statement.</summary>
+    public SessionCounters Counters { get; set; } = SessionCounters.Unknown;
 
     public bool IsRolledBack { get; set; }
 

@@ -164,6 +164,11 @@ internal sealed unsafe class Sqlite3(nint library)
         nameof(sqlite3_changes)
     );
 
+    public readonly delegate* unmanaged<nint, int> sqlite3_total_changes = (delegate* unmanaged<nint, int>)Export(
+        library,
+        nameof(sqlite3_total_changes)
+    );
+
     public readonly delegate* unmanaged<nint, long> sqlite3_last_insert_rowid = (delegate* unmanaged<nint, long>)Export(
         library,
         nameof(sqlite3_last_insert_rowid)

@@ -70,6 +70,7 @@ internal sealed class DatabaseReader : IDisposable
             }
 
             SetLimit(left, cancellationToken);
+            _connection.Counters.Values = statement.Counters;
             var outcome = BeginRead(prepared, statement.Parameters, limits);
             isInUse = outcome is ReadOutcome.RowsBegun;
             return outcome;

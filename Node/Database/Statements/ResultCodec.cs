@@ -4,7 +4,7 @@ namespace DistDb.Node.Database.Statements;
 
 /// <summary>
 /// Encodes a write's results for the table of idempotency keys: a version byte, then the format of <see cref="StatementResultCodec"/>. They
-/// are part of the database file, so any change of the format needs a new version.
+/// are part of the database file, so a change needs a new version unless stored results keep their meaning.
 /// </summary>
 internal static class ResultCodec
 {

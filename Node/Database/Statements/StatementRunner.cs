@@ -39,23 +39,31 @@ internal sealed unsafe class StatementRunner(Connection connection)
 
         connection.ReservedRowidUsed = false;
         connection.Capture?.Prepare();
+        if (statement.Kind != StatementKind.Read)
+        {
+            connection.Counters.BeginWrite();
+        }
+
+        RowSet? rows;
         BeginSteps(statement);
         try
         {
-            failure = Step(statement, collectRows, out var rows);
-            if (failure is not null)
-            {
-                return false;
-            }
-
-            var rowsAffected = statement.Kind == StatementKind.RowWrite ? connection.Changes : 0;
-            result = new(rowsAffected, connection.LastInsertId, rows);
-            return true;
+            failure = Step(statement, collectRows, out rows);
         }
         finally
         {
             EndSteps();
+            connection.Counters.EndWrite(statement.Kind, hasFailed: failure is not null);
         }
+
+        if (failure is not null)
+        {
+            return false;
+        }
+
+        var rowsAffected = statement.Kind == StatementKind.RowWrite ? connection.Changes : 0;
+        result = new(rowsAffected, connection.LastInsertId, rows) { Counters = connection.Counters.Values };
+        return true;
     }
 
     /// <summary>Binds a statement's parameters.</summary>

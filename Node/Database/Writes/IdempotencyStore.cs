@@ -124,7 +124,7 @@ internal sealed class IdempotencyStore(
 
     private static long OldestKept(EntryContext stamp) => stamp.TimeMs - (long)DatabaseOptions.RequestRetention.TotalMilliseconds;
 
-    /// <summary>Hash of the client's request, without the write's id, which differs when a client repeats it.</summary>
+    /// <summary>Hash of the client's request, without the write's id and counters, which can differ when a client repeats it.</summary>
     private static byte[] Fingerprint(WriteCommand command)
     {
         var writer = new WireWriter();
@@ -138,7 +138,7 @@ internal sealed class IdempotencyStore(
         writer.WriteUnsigned((ulong)command.Statements.Count);
         foreach (var statement in command.Statements)
         {
-            LogCommandCodec.WriteStatement(writer, statement);
+            LogCommandCodec.WriteStatement(writer, statement with { Counters = null });
         }
 
         return SHA256.HashData(writer.Written.Span);

@@ -40,6 +40,7 @@ internal sealed class InteractiveSession(
         }
 
         statements.SetLimits(limit, rights.ResultBytesMax, rights.ResultBytesMax);
+        connection.Counters.Values = statement.Counters;
         Failure? failure;
         StatementResult? result = null;
         var kind = InteractiveStatementKind.Control;
@@ -61,6 +62,7 @@ internal sealed class InteractiveSession(
         }
 
         statements.RemoveLimits();
+        failure = failure is null ? null : failure with { Counters = connection.Counters.Values };
         if (!connection.InTransaction)
         {
             // After an interrupt or ON CONFLICT ROLLBACK, SQLite has rolled back the whole transaction.

@@ -37,6 +37,7 @@ internal sealed class StatementExecutor(
     public void Begin(bool withoutForeignKeys)
     {
         _summaries.Clear();
+        connection.Counters.Values = null;
         if (withoutForeignKeys)
         {
             settings.SwitchForeignKeysOff();
@@ -75,6 +76,7 @@ internal sealed class StatementExecutor(
     public Failure? Run(Statement statement, bool isTransaction, WriteRights rights, bool collectRows, out StatementResult result)
     {
         result = null!;
+        connection.Counters.Values = statement.Counters ?? connection.Counters.Values;
         if (Pragma.Parse(statement.Sql) is { } pragma && TransactionSettings.IsChange(pragma))
         {
             _summaries.Add(StatementSummary.Select);

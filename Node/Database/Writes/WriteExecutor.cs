@@ -155,7 +155,9 @@ internal sealed class WriteExecutor(
         if (failure is not null)
         {
             savepoint.Rollback();
-            return new WriteOutcome.Failed(failure);
+
+            // The client of an interactive transaction already has the counters.
+            return new WriteOutcome.Failed(command.Interactive is null ? failure with { Counters = connection.Counters.Values } : failure);
         }
 
         var observation = Observe(results);
@@ -225,7 +227,14 @@ internal sealed class WriteExecutor(
             }
 
             // SQLite checks deferred foreign keys at COMMIT, where a violation would affect all writes of the entry.
-            return connection.HasForeignKeyViolation ? TransactionSettings.ForeignKeyViolation : null;
+            if (!connection.HasForeignKeyViolation)
+            {
+                return null;
+            }
+
+            // As in SQLite, where the statement itself fails if it ends the transaction.
+            connection.Counters.Values = connection.Counters.Values is { } counters ? counters with { Changes = 0 } : null;
+            return TransactionSettings.ForeignKeyViolation;
         }
         finally
         {

@@ -5,8 +5,8 @@ namespace DistDb.Node.Database.Writes;
 /// <summary>
 /// The savepoint of a write, so that it can fail without affecting other writes of the entry.
 /// <para>The effect of a write must depend only on the content, the write and the entry's context. So before each write, the clock and the
-/// random numbers are set from the context. <c>last_insert_rowid()</c> and <c>changes()</c>, which survive a rollback but not a restart,
-/// are set to 0 and 1. Replicas use the same savepoints as the leader, because full-text indexes write their data at savepoints.</para>
+/// random numbers are set from the context. SQLite's last rowid and number of changes, which survive a rollback but not a restart, are
+/// set to 0 and 1. Replicas use the same savepoints as the leader, because full-text indexes write their data at savepoints.</para>
 /// </summary>
 internal sealed class WriteSavepoint(Connection connection, WriterSchema schema, ChangeCapture changes, ChangeLog changeLog) : IDisposable
 {

@@ -88,6 +88,17 @@ public sealed class ShellScriptTests(SharedNode shared) : IClassFixture<SharedNo
     }
 
     [Fact]
+    public async Task Statements_see_the_last_rowid_and_changes_of_the_session()
+    {
+        const string Log = "INSERT INTO child VALUES (last_insert_rowid() * 10 + changes(), 1);";
+        await CreateAsync();
+
+        await RunAsync($"{Parents} SELECT changes(); {Log} BEGIN; {Log} COMMIT; {Log}", "distdb shell --database $DB < script.sql");
+
+        (await QueryAsync("SELECT id FROM child WHERE id > 2")).Should().Be("[[22],[221],[2211]]");
+    }
+
+    [Fact]
     public async Task Foreign_keys_remain_disabled_until_enabled_again()
     {
         await CreateAsync();

@@ -1,0 +1,129 @@
+using System.Runtime.InteropServices;
+using DistDb.Node.Commands;
+using DistDb.Node.Database.Native;
+
+namespace DistDb.Node.Database.Statements;
+
+/// <summary>
+/// Replaces <c>last_insert_rowid()</c> and <c>changes()</c> by functions that return the values of the client's connection, because many
+/// clients share a SQLite connection.
+/// <para>Within a statement that writes, rows and triggers change SQLite's own values, and SQLite restores them after each trigger. So
+/// they are set to markers before it, and the functions return the client's value while SQLite has the marker.</para>
+/// </summary>
+internal sealed unsafe class CounterFunctions(Connection connection) : IDisposable
+{
+    /// <summary>No row can have it (<see cref="Connection.ReservedRowidUsed"/>).</summary>
+    private const long RowidMarker = long.MaxValue;
+
+    /// <summary>
+    /// The marker for this and all higher numbers of changes; lower ones are their own marker. SQLite's number can only be set by changing
+    /// so many rows. This one is fast enough, and unlikely to be that of a statement in a trigger.
+    /// </summary>
+    private const long ChangesMarkerMax = 251;
+
+    private readonly InternalStatement _setChanges = connection.CreateInternal(
+        "WITH RECURSIVE n(i) AS (SELECT 1 WHERE ?1 > 0 UNION ALL SELECT i + 1 FROM n WHERE i < ?1) "
+            + "INSERT INTO _distdb_state SELECT s.* FROM _distdb_state AS s, n WHERE true ON CONFLICT (id) DO UPDATE SET pin = 0"
+    );
+
+    // During a statement that writes: SQLite's values before it.
+    private (long LastInsertId, int TotalChanges)? _before;
+
+    /// <summary>The client's values, before and after each statement; null to use SQLite's.</summary>
+    public SessionCounters? Values { get; set; }
+
+    private long ChangesMarker => Math.Min(Values?.Changes ?? 1, ChangesMarkerMax);
+
+    private int TotalChanges => connection.Sqlite.sqlite3_total_changes(connection.Handle);
+
+    /// <summary>Registers the functions. The context is a handle to the <see cref="Connection"/>.</summary>
+    public static void Register(Sqlite3 sqlite, nint database, nint connection)
+    {
+        SqlFunction.Register(sqlite, database, "last_insert_rowid"u8, arguments: 0, SqlFunction.Flags, connection, CallLastInsertRowid);
+        SqlFunction.Register(sqlite, database, "changes"u8, arguments: 0, SqlFunction.Flags, connection, CallChanges);
+    }
+
+    /// <summary>Must be called before a statement that writes.</summary>
+    /// <exception cref="StorageFailedException">The storage failed.</exception>
+    public void BeginWrite()
+    {
+        if (Values is null)
+        {
+            return;
+        }
+
+        if (connection.Changes != ChangesMarker)
+        {
+            _setChanges.Bind(1, ChangesMarker).Run();
+        }
+
+        _before = (connection.LastInsertId, TotalChanges);
+        connection.LastInsertId = RowidMarker;
+    }
+
+    /// <summary>Must be called after each statement. Updates <see cref="Values"/> if it has written.</summary>
+    /// <param name="kind">The statement's kind.</param>
+    /// <param name="hasFailed">Whether it will be rolled back.</param>
+    public void EndWrite(StatementKind kind, bool hasFailed)
+    {
+        if (_before is not { } before)
+        {
+            return;
+        }
+
+        var changes =
+            kind != StatementKind.RowWrite ? Changes()
+            : hasFailed ? 0
+            : connection.Changes;
+        Values = new(LastInsertRowid(), changes);
+        _before = null;
+        if (connection.LastInsertId == RowidMarker)
+        {
+            connection.LastInsertId = before.LastInsertId;
+        }
+    }
+
+    public void Dispose() => _setChanges.Dispose();
+
+    private long? LastInsertRowid() =>
+        Values is not null && (_before is null || connection.LastInsertId == RowidMarker)
+            ? Values.LastInsertRowid
+            : connection.LastInsertId;
+
+    private long? Changes() =>
+        (Values, _before) switch
+        {
+            (null, _) => connection.Changes,
+            (_, null) => Values.Changes,
+            _ when connection.Changes != ChangesMarker => connection.Changes,
+
+            // The marker for an unknown number is 1, which is common in triggers.
+            ({ Changes: null }, { } before) when before.TotalChanges != TotalChanges => connection.Changes,
+            _ => Values.Changes,
+        };
+
+    private static void CallLastInsertRowid(Sqlite3 sqlite, nint context, int count, nint* arguments) =>
+        Return(sqlite, context, Of(sqlite, context).LastInsertRowid(), "last_insert_rowid()", "inserted a row", "last_insert_id");
+
+    private static void CallChanges(Sqlite3 sqlite, nint context, int count, nint* arguments) =>
+        Return(sqlite, context, Of(sqlite, context).Changes(), "changes()", "was an INSERT, UPDATE or DELETE", "rows_affected");
+
+    private static void Return(Sqlite3 sqlite, nint context, long? value, string function, string source, string field)
+    {
+        if (value is { } known)
+        {
+            sqlite.sqlite3_result_int64(context, known);
+            return;
+        }
+
+        SqlFunction.Fail(
+            sqlite,
+            context,
+            $"{function} is unknown: no earlier statement of this request {source}, and the request has no connection, or one whose last "
+                + $"write had an unknown outcome. Send both statements in one transaction, or use \"{field}\" of the earlier response."
+        );
+    }
+
+    private static CounterFunctions Of(Sqlite3 sqlite, nint context) =>
+        ((Connection)GCHandle.FromIntPtr(sqlite.sqlite3_user_data(context)).Target!).Counters;
+}
