@@ -215,6 +215,16 @@ internal sealed partial class BackupSchedule(
             // The newest backup is never too old. If this node was paused since it got the lock, deleting is still safe: the others have
             // already deleted the same backups. Those of other clusters expire first, whatever their clocks showed.
             var backups = (await target.ListAsync(cancellationToken).ConfigureAwait(false)).OrderBy(b => b.Cluster == cluster).ToList();
+
+            // The best backup of another cluster may be the only copy of its data, for example if this one was started empty by mistake.
+            backups.RemoveAll(
+                backups
+                    .Where(b => b.Cluster is not null && b.Cluster != cluster)
+                    .GroupBy(b => b.Cluster)
+                    .Select(own => own.Last())
+                    .ToList()
+                    .Contains
+            );
             var oldest = options.KeptAge is { } age ? time.GetUtcNow() - age : DateTimeOffset.MinValue;
             var expired = backups.SkipLast(1).Where((b, i) => i < backups.Count - options.KeptCount || b.MadeAt < oldest);
             await target.DeleteAsync(expired, cancellationToken).ConfigureAwait(false);

@@ -239,7 +239,6 @@ public sealed class BackupScheduleTests : IDisposable
 
     [Theory]
     [InlineData("aaaaaaaa-5")]
-    [InlineData("bbbbbbbb-50")]
     [InlineData("50")]
     public async Task Backup_from_a_fast_clock_does_not_make_the_best_one_expire(string other)
     {
@@ -253,6 +252,20 @@ public sealed class BackupScheduleTests : IDisposable
         await UntilWaitingAsync(_notes, 1);
 
         Names.Should().Equal("distdb-20261128T165914Z-aaaaaaaa-7.tar");
+    }
+
+    [Fact]
+    public async Task Best_backup_of_another_cluster_is_kept()
+    {
+        _cluster = new("aaaaaaaa-0000-0000-0000-000000000000");
+        Directory.CreateDirectory(Folder);
+        File.WriteAllText(Path.Combine(Folder, "distdb-20200101T000000Z-bbbbbbbb-5.tar"), "");
+        File.WriteAllText(Path.Combine(Folder, "distdb-20210101T000000Z-bbbbbbbb-2.tar"), "");
+        using var schedule = await StartAsync(keptCount: 1, keptAge: _hour);
+
+        await UntilWaitingAsync(_notes, 1);
+
+        Names.Should().Equal("distdb-20200101T000000Z-bbbbbbbb-5.tar", "distdb-20261128T155914Z-aaaaaaaa-7.tar");
     }
 
     private static string Sum(string content) => Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(content)));
