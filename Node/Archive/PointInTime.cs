@@ -161,7 +161,10 @@ public static class PointInTime
                 entryCount,
                 foreignKeys,
                 log.SqliteFingerprints.Any(f => SqliteLibrary.Find(f) is null)
-            );
+            )
+            {
+                ClusterId = backup.ClusterId!.Value,
+            };
         }
         catch (Exception e)
             when (e is StorageFailedException or IOException or UnauthorizedAccessException or SqliteException or InvalidDataException)

@@ -19,6 +19,9 @@ public sealed record PointInTimeResult(
     bool IsOtherSqlite
 )
 {
+    /// <summary>The cluster whose log was replayed.</summary>
+    public Guid ClusterId { get; init; }
+
     /// <summary>The last entry and its time, for messages.</summary>
     public string Point => PointInTime.Describe(Index, TimeMs);
 }

@@ -18,6 +18,9 @@ internal sealed class Replay(
     InvocationConfiguration console
 )
 {
+    /// <summary>If the target is the end of the archive: where the cluster's log ends.</summary>
+    private LogEnd? _endAfterLast;
+
     /// <summary>The point to stop at.</summary>
     public PointInTimeTarget Target { get; private set; } = target;
 
@@ -25,7 +28,7 @@ internal sealed class Replay(
     /// <exception cref="NodeException">No majority is available.</exception>
     public async Task ConfirmEndAsync(ConnectionSettings settings, CancellationToken cancellation)
     {
-        if (Target.TimeMs is null)
+        if (Target.TimeMs is null && Target != PointInTimeTarget.Last)
         {
             return;
         }
@@ -35,7 +38,8 @@ internal sealed class Replay(
         var read = NodeRequest.Query("SELECT 1") with { Consistency = "strong" };
         var rows = await cluster.AskAsync(node => cluster.Client.QueryAsync(node, read, cancellation), cancellation).ConfigureAwait(false);
         var status = await cluster.Client.GetStatusAsync(cluster.Current, cancellation).ConfigureAwait(false);
-        Target = Target with { CurrentEnd = status.ClusterId is { } id ? new(id, rows.Index, nowMs) : null };
+        LogEnd? end = status.ClusterId is { } id ? new(id, rows.Index, nowMs) : null;
+        (Target, _endAfterLast) = Target.TimeMs is null ? (Target, end) : (Target with { CurrentEnd = end }, null);
     }
 
     /// <summary>Creates a database file as of the target point and reports the result.</summary>
@@ -89,6 +93,18 @@ internal sealed class Replay(
                         $"{result.Database}: as of {result.Point}; {result.EntryCount} "
                             + $"{(result.EntryCount == 1 ? "entry" : "entries")} applied since the backup at entry "
                             + $"{result.BackupIndex}."
+                    )
+                )
+                .ConfigureAwait(false);
+        }
+
+        if (_endAfterLast is { } end && results.Exists(result => result.ClusterId == end.ClusterId && result.Index < end.Index))
+        {
+            await console
+                .Error.WriteLineAsync(
+                    string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"Warning: the cluster is at entry {end.Index}. Its latest entries are not archived yet, and their writes are not restored."
                     )
                 )
                 .ConfigureAwait(false);

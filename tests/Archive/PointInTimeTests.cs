@@ -128,7 +128,7 @@ public sealed class PointInTimeTests : IDisposable
         Rows(Rebuild(backup, PointInTimeTarget.At(4)).Path).Should().Be(2);
         var (path, result) = Rebuild(backup, PointInTimeTarget.At(3));
         Rows(path).Should().Be(1);
-        result.Should().Be(new PointInTimeResult("main", 3, last - 4000, 2, 1, true, false));
+        result.Should().Be(new PointInTimeResult("main", 3, last - 4000, 2, 1, true, false) { ClusterId = _cluster });
         Rows(Rebuild(backup, PointInTimeTarget.At(2)).Path).Should().Be(0, "that is the backup itself");
         Rows(Rebuild(path, PointInTimeTarget.At(4)).Path).Should().Be(2, "what was rebuilt is a backup, too");
         if (!OperatingSystem.IsWindows())

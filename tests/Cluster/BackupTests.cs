@@ -149,6 +149,26 @@ public sealed class BackupTests : IDisposable
     }
 
     [Fact]
+    public async Task Restore_to_the_end_of_the_archive_warns_about_later_writes()
+    {
+        var (archive, backup) = (Path.Combine(_folder.FullName, "archive"), Path.Combine(_folder.FullName, "main.db"));
+        await using var cluster = await TestCluster.StartAsync(0, "--archive", archive);
+        (await RunAsync(BackupTool.Create(), cluster.Master, "main", "--to", backup)).ExitCode.Should().Be(ExitCode.Success);
+        await ShouldWriteAsync(cluster, """{"command":"exec","query":"CREATE TABLE archived(a)"}""");
+
+        // A stop completes the archive. From then on, the node writes another one.
+        await cluster.Master.StopAsync();
+        Directory.Move(archive, archive + "-old");
+        await cluster.RestartAsync(cluster.Master);
+        await ShouldWriteAsync(cluster, """{"command":"exec","query":"CREATE TABLE later(a)"}""");
+
+        string[] arguments = ["copy", "--from", backup, "--archive", archive + "-old", "--at", "last"];
+        var (exitCode, error) = await RunAsync(RestoreTool.Create(), cluster.Master, arguments);
+        exitCode.Should().Be(ExitCode.Success, error);
+        error.Should().Contain("Its latest entries are not archived yet");
+    }
+
+    [Fact]
     public async Task Database_can_be_restored_to_a_point_in_time()
     {
         var archive = Path.Combine(_folder.FullName, "archive");
