@@ -39,7 +39,7 @@ public sealed class ClassificationTests : IDisposable
     [InlineData("SELECT * FROM f WHERE f MATCH 'x'")]
     [InlineData("SELECT * FROM f4 WHERE f4 MATCH 'x'")]
     [InlineData("SELECT * FROM r WHERE x0 < 1")]
-    [InlineData("SELECT random(), 'now', total_changes(), sqlite_version()")]
+    [InlineData("SELECT random(), 'now', sqlite_version()")]
     [InlineData("SELECT name FROM sqlite_master")]
     [InlineData("SELECT name FROM pragma_table_info('t')")]
     [InlineData("SELECT '_distdb_state', 'VACUUM', \"a\" FROM t")]
@@ -178,7 +178,6 @@ public sealed class ClassificationTests : IDisposable
     }
 
     [Theory]
-    [InlineData("INSERT INTO u(a) SELECT total_changes()")]
     [InlineData("INSERT INTO u(a) SELECT sqlite_version()")]
     [InlineData("INSERT INTO u(a) SELECT sqlite_source_id()")]
     [InlineData("INSERT INTO u(a) SELECT sqlite_compileoption_get(0)")]
@@ -191,6 +190,15 @@ public sealed class ClassificationTests : IDisposable
         _database.Query(sql).Should().NotBeOfType<ReadOutcome.Failed>();
         _database.Fail(sql).Code.Should().Be(FailureCode.Forbidden);
     }
+
+    [Fact]
+    public void Total_changes_is_rejected_in_queries() =>
+        _database
+            .Query("SELECT total_changes()")
+            .Should()
+            .BeOfType<ReadOutcome.Failed>()
+            .Which.Failure.Code.Should()
+            .Be(FailureCode.Forbidden);
 
     [Fact]
     public void Defaults_triggers_and_views_are_checked_when_used()

@@ -50,10 +50,10 @@ internal static class SqlRefusals
             "SELECT fts3_tokenizer('simple')",
             "INSERT INTO t(b) SELECT fts3_tokenizer('simple', x'00')"
         ),
+        new("`total_changes()`", "INSERT INTO t(b) VALUES (total_changes())"),
         new(
-            "in writes: `total_changes()`, `sqlite_version()`, `sqlite_source_id()`, `sqlite_compileoption_get()`, "
+            "in writes: `sqlite_version()`, `sqlite_source_id()`, `sqlite_compileoption_get()`, "
                 + "`sqlite_compileoption_used()`, `fts5_source_id()`",
-            "INSERT INTO t(b) VALUES (total_changes())",
             "UPDATE t SET b = sqlite_version()",
             "DELETE FROM t WHERE b <> sqlite_source_id()",
             "INSERT INTO t(b) VALUES (sqlite_compileoption_get(1))",

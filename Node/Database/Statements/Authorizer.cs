@@ -168,6 +168,9 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
                         )
                 );
 
+            case AuthorizerAction.Function when !forWrites && Is(second, "total_changes"u8):
+                return Refuse("total_changes() is not available: clients share SQLite's connections. Add up \"rows_affected\" instead.");
+
             case AuthorizerAction.Function:
                 return Is(second, "load_extension"u8) || Is(second, "fts3_tokenizer"u8)
                         ? Refuse($"{Text(second)}() is not available: it accesses the node's process.")
@@ -243,10 +246,8 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
     /// <summary>Records that a write called one of <see cref="OwnStateFunctions"/>.</summary>
     public void RefuseOwnStateFunction() =>
         Refusal =
-            "total_changes(), sqlite_version(), sqlite_source_id(), sqlite_compileoption_*() and the like are not "
-            + "available in writes, nor in "
-            + "the defaults and triggers that writes use: their results may differ between replicas. Query them first and send the "
-            + "values as parameters.";
+            "total_changes(), sqlite_version(), sqlite_source_id(), sqlite_compileoption_*() and the like are not available in writes, nor in "
+            + "the defaults and triggers that writes use: their results may differ between replicas. Send the values as parameters.";
 
     /// <summary>Records that a column default called an extension's function that is not deterministic.</summary>
     public void RefuseUnstableFunction() =>
