@@ -19,6 +19,17 @@ public sealed record VirtualTableDefinition(string Module, IReadOnlyList<string>
         return new(tokens.Take().Text.ToLowerInvariant(), tokens.TakeList());
     }
 
+    /// <summary>
+    /// Whether a table may be a shadow table of this one. SQLite decides by the name alone, but some virtual tables do without one of their
+    /// module's shadow tables. A table of that name then belongs to the user.
+    /// </summary>
+    /// <param name="name">The name of this virtual table.</param>
+    /// <param name="table">The name of the other table.</param>
+    /// <param name="sql">The definition of the other table.</param>
+    public bool MayOwn(string name, string table, string sql) =>
+        table.StartsWith(name + "_", StringComparison.OrdinalIgnoreCase)
+        && !LacksShadow(table[(name.Length + 1)..].ToLowerInvariant(), sql);
+
     /// <summary>The values of an option of FTS4 or FTS5, without quotes. FTS3 has no options, and takes such arguments for columns.</summary>
     public IEnumerable<string> Options(string name)
     {
@@ -32,4 +43,20 @@ public sealed record VirtualTableDefinition(string Module, IReadOnlyList<string>
             }
         }
     }
+
+    private bool LacksShadow(string suffix, string sql) =>
+        (Module, suffix) switch
+        {
+            ("fts4" or "fts5", "content") => Content is not null && !Options("contentless_unindexed").Contains("1"),
+            ("fts3", "docsize") => true,
+            ("fts4", "docsize") => Options("matchinfo").Any(),
+            ("fts5", "docsize") => Options("columnsize").LastOrDefault() == "0",
+
+            // FTS3 creates it on demand.
+            ("fts3", "stat") => !sql.EndsWith("(id INTEGER PRIMARY KEY, value BLOB)", StringComparison.Ordinal),
+            ("vec0", "auxiliary") => !Arguments.Any(argument => argument.StartsWith('+')),
+            ("vec0", _) when suffix.Split("vector_chunks") is ["", var digits] && int.TryParse(digits, out var number) => number
+                >= Arguments.Count(argument => argument.Contains('[', StringComparison.Ordinal)),
+            _ => false,
+        };
 }

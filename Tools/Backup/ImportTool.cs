@@ -61,6 +61,17 @@ public static class ImportTool
                     throw new ToolException($"There is no file {path}.", ExitCode.WrongUsage);
                 }
 
+                using (var content = File.OpenRead(path))
+                {
+                    if (!content.CanSeek)
+                    {
+                        throw new ToolException(
+                            $"{path} is a pipe, which cannot be read twice. Save it in a file first.",
+                            ExitCode.WrongUsage
+                        );
+                    }
+                }
+
                 if (parsed.GetValue(table) is { } target)
                 {
                     using var cluster = await ClusterConnection.OpenAsync(settings, cancellation).ConfigureAwait(false);

@@ -8,7 +8,8 @@ namespace DistDb.Tools.Shell;
 /// <param name="Table">The table that it belongs to.</param>
 /// <param name="Sql">Its CREATE statement.</param>
 /// <param name="IsVirtual">Whether it is a virtual table.</param>
-internal sealed record DumpObject(string Type, string Name, string Table, string Sql, bool IsVirtual);
+/// <param name="MayBeShadow">Whether its table has the name of a virtual table's shadow table.</param>
+internal sealed record DumpObject(string Type, string Name, string Table, string Sql, bool IsVirtual, bool MayBeShadow);
 
 /// <summary>A table whose rows are dumped.</summary>
 /// <param name="Name">Its name.</param>
@@ -27,16 +28,19 @@ internal sealed class DumpSchema
     /// Lists the schema objects. It is also part of the query for the rows, to check that both belong to the same commit.
     /// </summary>
     public const string ObjectsSql = $"""
-        SELECT m.type, m.name, m.tbl_name, m.sql, m.rootpage = 0 FROM sqlite_master AS m
+        SELECT m.type, m.name, m.tbl_name, m.sql, m.rootpage = 0, m.tbl_name IN ({Node.Database.Statements.StoredTables.Shadows})
+        FROM sqlite_master AS m
         WHERE m.sql IS NOT NULL AND m.name NOT LIKE 'sqlite\_%' ESCAPE '\' AND substr(m.tbl_name, 1, 8) <> '_distdb_' COLLATE NOCASE
-            AND m.tbl_name NOT IN ({Node.Database.Statements.StoredTables.Shadows})
         """;
+
+    /// <summary>The columns of <see cref="ObjectsSql"/>.</summary>
+    public const int ObjectColumnCount = 6;
 
     private const string ColumnsSql = """
         SELECT list.name, info.name, info.pk, upper(info.type), info.hidden, list.wr,
             EXISTS (SELECT 1 FROM pragma_index_list(list.name) WHERE origin = 'pk')
         FROM pragma_table_list AS list, pragma_table_xinfo(list.name) AS info
-        WHERE list.schema = 'main' AND list.type IN ('table', 'virtual') AND substr(list.name, 1, 8) <> '_distdb_' COLLATE NOCASE
+        WHERE list.schema = 'main' AND list.type <> 'view' AND substr(list.name, 1, 8) <> '_distdb_' COLLATE NOCASE
         ORDER BY list.name, info.cid
         """;
 
@@ -48,8 +52,11 @@ internal sealed class DumpSchema
         Objects = objects;
         HasSequences = own.Contains("sqlite_sequence");
         HasStatistics = own.Contains("sqlite_stat1");
-        StoredTables = [.. objects.Where(o => o is { Type: "table", IsVirtual: false })];
         VirtualTables = [.. objects.Where(o => o is { Type: "table", IsVirtual: true })];
+        StoredTables = [.. objects.Where(o => o is { Type: "table", IsVirtual: false } && !IsShadow(o))];
+
+        bool IsShadow(DumpObject table) =>
+            table.MayBeShadow && VirtualTables.Any(v => VirtualTableDefinition.Parse(v.Sql).MayOwn(v.Name, table.Name, table.Sql));
     }
 
     public IReadOnlyList<DumpObject> Objects { get; }
@@ -82,7 +89,7 @@ internal sealed class DumpSchema
 
     /// <summary>Parses a row of <see cref="ObjectsSql"/>.</summary>
     public static DumpObject Read(SqlValue[] row) =>
-        new(row[0].Text, row[1].Text, row[2].Text, row[3].Text, row[0].Text == "table" && row[4] == SqlValue.From(1));
+        new(row[0].Text, row[1].Text, row[2].Text, row[3].Text, row[0].Text == "table" && row[4] == SqlValue.From(1), row[5].Integer != 0);
 
     /// <summary>Selects the columns of a table to dump.</summary>
     /// <param name="table">The table.</param>

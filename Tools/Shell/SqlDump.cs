@@ -179,6 +179,14 @@ internal sealed class SqlDump(ShellSession session, TextWriter output) : IRowsSi
             WriteLine($"INSERT INTO {SqlName.Quote(table)} ({SqlName.Quote(table)}) VALUES ('rebuild');");
         }
 
+        foreach (var pragma in (string[])["user_version", "application_id"])
+        {
+            if ((await session.QueryAsync($"PRAGMA {pragma}", cancellation).ConfigureAwait(false)).Rows is [[{ Integer: not 0 } value]])
+            {
+                WriteLine($"PRAGMA {pragma}={value};");
+            }
+        }
+
         if (_schema.HasStatistics)
         {
             WriteLine("ANALYZE;");
@@ -209,10 +217,10 @@ internal sealed class SqlDump(ShellSession session, TextWriter output) : IRowsSi
     private string Select(int first)
     {
         var tables = _tables.Skip(first).Take(TablesOfSelect).ToArray();
-        var width = tables.Select(table => Math.Min(table.Columns.Count, ColumnsOfSelect + 1)).Append(5).Max();
+        var width = tables.Select(table => Math.Min(table.Columns.Count, ColumnsOfSelect + 1)).Append(DumpSchema.ObjectColumnCount).Max();
         var sql = new StringBuilder().Append(
             CultureInfo.InvariantCulture,
-            $"SELECT -1, * {Nulls(5)} FROM ({DumpSchema.ObjectsSql} ORDER BY m.rowid)"
+            $"SELECT -1, * {Nulls(DumpSchema.ObjectColumnCount)} FROM ({DumpSchema.ObjectsSql} ORDER BY m.rowid)"
         );
         for (var i = 0; i < tables.Length; i++)
         {

@@ -102,6 +102,34 @@ public sealed partial class RoundTripTests(SharedNode shared) : IClassFixture<Sh
         await ShouldSurviveAsync(original, feature.Module);
     }
 
+    [Theory]
+    [InlineData("v_content", "fts5(a, content=v_content)")]
+    [InlineData("v_content", "fts4(a, content='')")]
+    [InlineData("v_docsize", "fts5(a, columnsize=0)")]
+    [InlineData("v_stat", "fts3(a)")]
+    public async Task Dump_has_the_version_and_tables_that_are_named_like_shadow_tables(string table, string module)
+    {
+        var (database, copy, dump) = (NewDatabase(), NewDatabase(), Path.Combine(_folder.FullName, "dump.sql"));
+        (await Cluster.Master.PostAsync($$"""{"command":"create_db","database":"{{database}}"}""")).IsOk.Should().BeTrue();
+        var script = $"CREATE TABLE {table} AS SELECT 'kept' AS a; CREATE VIRTUAL TABLE v USING {module}; PRAGMA user_version = 7;";
+        await RunAsync("shell", "--database", database, "-c", script, "-c", $".dump {dump}");
+
+        await RunAsync("import", copy, dump);
+        var query = $"SELECT * FROM {table}, pragma_user_version";
+        (await Cluster.Master.PostAsync($$"""{"command":"query","database":"{{copy}}","query":"{{query}}"}"""))
+            .Rows.Should()
+            .Be("""[["kept",7]]""");
+    }
+
+    [Fact]
+    public async Task Import_rejects_a_pipe()
+    {
+        var command = $"echo 'CREATE TABLE t(a);' | distdb import piped /dev/stdin --url {Cluster.Master.Address}";
+        var (exitCode, output) = await BashCommand.RunAsync(_folder.FullName, command);
+        exitCode.Should().Be(ExitCode.WrongUsage, output);
+        output.Should().Contain("Save it in a file first");
+    }
+
     private static void Insert(SqliteConnection connection, string sql, object value)
     {
         using var command = connection.CreateCommand();
