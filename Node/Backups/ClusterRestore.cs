@@ -104,7 +104,7 @@ internal sealed partial class ClusterRestore(
         await RollForwardAsync(folder, cancellationToken).ConfigureAwait(false);
 
         var backups = Directory.GetFiles(folder, "*.db").Order(StringComparer.Ordinal).Select(Describe).ToList();
-        foreach (var (name, _, _, _, foreignKeys) in backups)
+        foreach (var (name, _, _, _, foreignKeys, _) in backups)
         {
             List<string> warnings = [];
             if (

@@ -281,7 +281,8 @@ internal sealed partial class DatabaseTransfers(
                         content.Index,
                         content.TimeMs,
                         writes.Applied.ClusterId,
-                        !content.WithoutForeignKeys.Contains(database.Name)
+                        !content.WithoutForeignKeys.Contains(database.Name),
+                        databases.Library.Version
                     )
                 );
             }

@@ -57,6 +57,11 @@ internal static class OddContent
                 "INSERT INTO fa(fa) VALUES ('rebuild')",
                 "DROP TABLE text1",
             ],
+            ["full text that differs from its content"] =
+            [
+                "CREATE TABLE text3(j, a AS (j ->> 'a')) && INSERT INTO text3 VALUES (json_object('a', 'Running'))",
+                "CREATE VIRTUAL TABLE stems USING fts5(a, content=text3) && INSERT INTO stems(rowid, a) VALUES (1, 'run')",
+            ],
             ["full text of a view"] =
             [
                 "CREATE VIEW text2 AS SELECT 1 AS rowid, 'word' AS a",

@@ -117,8 +117,8 @@ public sealed class OptionTests : IDisposable
         await ShouldPrintAsync("token revoke reader", "reader");
         await ShouldPrintAsync("backup main --to {folder}/main.db", "main");
         await ShouldPrintAsync("backup main --to {folder}/main.db --force --consistency local", "main");
-        await ShouldPrintAsync("backup --to {folder}/all.tar", "all.tar");
-        await ShouldPrintAsync("restore renamed --source main --from {folder}/all.tar", "renamed");
+        await ShouldPrintAsync("backup --to {folder}/all.tar --force", "all.tar");
+        await ShouldPrintAsync("restore renamed --source main --from {folder}/all.tar --replace", "renamed");
         await ShouldPrintAsync("restore copy --from {folder}/main.db", "copy");
         await cluster.WaitUntilAsync("the log is archived", async () =>
             (

@@ -11,7 +11,7 @@ internal static class BackupFile
     /// <summary>Creates the table, which has one row.</summary>
     private const string Create =
         $"CREATE TABLE {Table}(database TEXT NOT NULL, applied_index INTEGER NOT NULL, time_ms INTEGER NOT NULL, "
-        + "cluster_id BLOB, foreign_keys INTEGER NOT NULL)";
+        + "cluster_id BLOB, foreign_keys INTEGER NOT NULL, sqlite_version TEXT)";
 
     private const string Table = InternalSchema.Prefix + "backup";
 
@@ -35,12 +35,13 @@ internal static class BackupFile
                 PlainSqlite.Run(connection, Create);
                 using (var insert = connection.CreateCommand())
                 {
-                    insert.CommandText = $"INSERT INTO {Table} VALUES ($database, $index, $time, $cluster, $foreignKeys)";
+                    insert.CommandText = $"INSERT INTO {Table} VALUES ($database, $index, $time, $cluster, $foreignKeys, $sqlite)";
                     insert.Parameters.AddWithValue("$database", description.Database);
                     insert.Parameters.AddWithValue("$index", description.Index);
                     insert.Parameters.AddWithValue("$time", description.TimeMs);
                     insert.Parameters.AddWithValue("$cluster", description.ClusterId?.ToByteArray() ?? (object)DBNull.Value);
                     insert.Parameters.AddWithValue("$foreignKeys", description.ForeignKeys ? 1 : 0);
+                    insert.Parameters.AddWithValue("$sqlite", description.SqliteVersion ?? (object)DBNull.Value);
                     insert.ExecuteNonQuery();
                 }
 
@@ -73,7 +74,9 @@ internal static class BackupFile
             }
 
             using var command = connection.CreateCommand();
-            command.CommandText = $"SELECT database, applied_index, time_ms, cluster_id, foreign_keys FROM {Table}";
+
+            // Earlier backups lack the last column.
+            command.CommandText = $"SELECT *, NULL FROM {Table}";
             using var row = command.ExecuteReader();
             return row.Read()
                 ? new(
@@ -81,7 +84,8 @@ internal static class BackupFile
                     row.GetInt64(1),
                     row.GetInt64(2),
                     row.IsDBNull(3) ? null : new Guid((byte[])row[3]),
-                    row.GetInt64(4) != 0
+                    row.GetInt64(4) != 0,
+                    row.IsDBNull(5) ? null : row.GetString(5)
                 )
                 : null;
         }
@@ -99,4 +103,12 @@ internal static class BackupFile
 /// <param name="TimeMs">That entry's time, in milliseconds since 1970 UTC.</param>
 /// <param name="ClusterId">The cluster's id.</param>
 /// <param name="ForeignKeys">Whether the database enforces foreign keys.</param>
-internal sealed record BackupDescription(string Database, long Index, long TimeMs, Guid? ClusterId, bool ForeignKeys);
+/// <param name="SqliteVersion">The version of SQLite that executed its writes; null if unknown.</param>
+internal sealed record BackupDescription(
+    string Database,
+    long Index,
+    long TimeMs,
+    Guid? ClusterId,
+    bool ForeignKeys,
+    string? SqliteVersion = null
+);

@@ -45,10 +45,10 @@ internal sealed class ImportedFile
     private readonly string _path;
     private readonly SqliteExtensions _extensions;
     private readonly List<string> _warnings;
-    private readonly bool _isBackup;
+    private readonly BackupDescription? _backup;
 
     private ImportedFile(string path, SqliteExtensions extensions, List<string> warnings) =>
-        (_path, _extensions, _warnings, _isBackup) = (path, extensions, warnings, BackupFile.Describe(path) is not null);
+        (_path, _extensions, _warnings, _backup) = (path, extensions, warnings, BackupFile.Describe(path));
 
     private static string OtherValues =>
         $"SQLite {SqliteLibrary.Bundled.Version} may compute other values than the version that wrote the file. "
@@ -198,7 +198,9 @@ internal sealed class ImportedFile
         using var connection = Connection.OpenWriter(_path, foreignKeys: false, extensions: _extensions);
         connection.OwnSchema = [];
         connection.RunInternal("BEGIN");
-        var report = new ComputedContent(connection).Recompute();
+
+        // An application may have filled a full-text index with other text than its content, so a rebuild needs a reason.
+        var report = new ComputedContent(connection).Recompute(rebuildsFullText: _backup?.SqliteVersion != SqliteLibrary.Bundled.Version);
         _warnings.AddRange(report.Warnings);
         connection.RunInternal("COMMIT");
         return report.Violations;
@@ -240,7 +242,7 @@ internal sealed class ImportedFile
     /// <summary>Rejects invalid rows. In a backup, they are only a warning, because the database had them too.</summary>
     private Failure? RefusalOfRows(string problem, string advice)
     {
-        if (!_isBackup)
+        if (_backup is null)
         {
             return Refuse(FailureCode.Constraint, $"{problem} {advice}");
         }
@@ -300,10 +302,7 @@ internal sealed class ImportedFile
                 // An FTS4 table can take its columns from an ordinary one. Tables that may be shadow tables wait for the second write.
                 List<Definition> tables =
                 [
-                    .. schema.Where(o =>
-                        o is { Type: "table", IsVirtual: false }
-                        && !virtualTables.Exists(v => o.Name.StartsWith(v.Name + "_", StringComparison.OrdinalIgnoreCase))
-                    ),
+                    .. schema.Where(o => o is { Type: "table", IsVirtual: false } && !MayBeShadow(o)),
                     .. virtualTables,
                 ];
                 writer.Begin(new(1, 0, 0));
@@ -322,6 +321,9 @@ internal sealed class ImportedFile
                 }
 
                 writer.Commit();
+
+                bool MayBeShadow(Definition table) =>
+                    virtualTables.Exists(v => VirtualTableDefinition.Parse(v.Sql).MayOwn(v.Name, table.Name, table.Sql));
             }
 
             PlainSqlite.Attach(connection, scratch, "scratch");
@@ -371,7 +373,7 @@ internal sealed class ImportedFile
             var failed = schema[failure.StatementIndex ?? 0];
             var isReserved = failed.Name.StartsWith(InternalSchema.Prefix, StringComparison.OrdinalIgnoreCase);
             var lacksModule = failed.IsVirtual && failure.Code == FailureCode.Forbidden;
-            if (!_isBackup || isReserved || lacksModule || writer.TransactionLost)
+            if (_backup is null || isReserved || lacksModule || writer.TransactionLost)
             {
                 return Refuse(
                     FailureCode.BadRequest,
