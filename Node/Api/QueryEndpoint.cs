@@ -43,21 +43,27 @@ internal sealed class QueryEndpoint(
             await ServeAsync(context, request, memory, started).ConfigureAwait(false);
         });
 
-    private Task FindWriteAsync(HttpContext context, string id)
-    {
-        var access = ClientAccess.Of(context);
-        return queued.Find(id) is { } write && access.MayUse(write.Request.Database.Value)
-            ? AnswerAsync(context, write)
-            : Problem.AnswerAsync(
-                context,
-                new(
+    private Task FindWriteAsync(HttpContext context, string id) => ClientRequest.ServeAsync(context, gate, budget, Problem.AnswerAsync, _ =>
+        {
+            var name = context.Request.Query["database"] is { Count: > 0 } given ? given.ToString() : DatabaseName.Main.Value;
+            if (!DatabaseName.TryParse(name, out var database))
+            {
+                throw new RequestRejectedException(
+                    FailureCode.BadRequest,
+                    $"\"{name}\" is not a valid database name: {DatabaseName.Rule}."
+                );
+            }
+
+            ClientAccess.Of(context).Require(database);
+            var write = queued.Find(database.Value, id)
+                ?? throw new RequestRejectedException(
                     FailureCode.NoSuchWrite,
-                    $"Node {node.Id} does not know the write \"{id}\". Ask the node that accepted it; it keeps results for "
-                        + $"{QueuedWrites.KeptFor.TotalMinutes} minutes, or until it restarts. A write that you sent with an \"id\" can be "
-                        + "sent again: it is executed only once."
-                )
-            );
-    }
+                    $"Node {node.Id} does not know the write \"{id}\" in the database \"{database}\" (?database=). Ask the node that "
+                        + $"accepted it; it keeps results for {QueuedWrites.KeptFor.TotalMinutes} minutes, or until it restarts. A write "
+                        + "that you sent with an \"id\" can be sent again: it is executed only once."
+                );
+            return AnswerAsync(context, write);
+        });
 
     private Task HistoryAsync(HttpContext context) =>
         ClientRequest.ServeAsync(context, gate, budget, Problem.AnswerAsync, memory =>

@@ -1,3 +1,6 @@
+using System.Text;
+using DistDb.Node.Api;
+using DistDb.Node.Replication.Writes;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Api;
@@ -108,6 +111,42 @@ public sealed class QueuedWriteTests(ApiCluster api)
         ).Status.Should().BeOneOf(202, 200);
         (await ResultAsync(node, "queued-two")).Json.GetProperty("results").GetArrayLength().Should().Be(2);
         (await Cluster[2].GetAsync("/writes/queued-two")).Code.Should().Be("no_such_write", "only the other node accepted it");
+    }
+
+    [Fact]
+    public async Task Databases_have_their_own_ids_and_results()
+    {
+        var node = Cluster.Master;
+        (await node.ExecAsync("CREATE DATABASE queued_other")).IsOk.Should().BeTrue();
+        await node.PostAsync("""{"command":"exec","query":"DELETE FROM t WHERE a = 77","id":"queued-same","wait":false}""");
+        await node.PostAsync("""{"command":"exec","query":"DELETE FROM t","database":"queued_other","id":"queued-same","wait":false}""");
+        (await ResultAsync(node, "queued-same?database=queued_other")).Code.Should().Be("sql_error");
+        (await ResultAsync(node, "queued-same")).Status.Should().Be(200);
+        (await node.GetAsync("/writes/queued-same?database=../x")).Code.Should().Be("bad_request");
+        (await node.ExecAsync("DROP DATABASE queued_other")).IsOk.Should().BeTrue();
+    }
+
+    [Fact]
+    public void Results_of_a_busy_database_do_not_displace_those_of_another()
+    {
+        var writes = new QueuedWrites(TimeProvider.System, resultsMax: 4);
+        Add("quiet", "0");
+        foreach (var id in Enumerable.Range(0, 10))
+        {
+            Add("busy", $"{id}");
+        }
+
+        writes.Find("quiet", "0").Should().NotBeNull();
+        Enumerable.Range(0, 10).Where(id => writes.Find("busy", $"{id}") is not null).Should().Equal(7, 8, 9);
+
+        void Add(string database, string id) =>
+            writes.Add(
+                id,
+                QueryRequestParser.Parse(
+                    Encoding.UTF8.GetBytes($$"""{"command":"exec","query":"DELETE FROM t","database":"{{database}}"}""")
+                ),
+                Task.FromResult<WriteResult>(new WriteResult.Done(new(1), []))
+            );
     }
 
     [Theory]

@@ -423,7 +423,7 @@ public sealed partial class DatabaseSetTests : IDisposable
     }
 
     [Fact]
-    public void Idempotency_keys_are_shared_by_all_databases()
+    public void Idempotency_keys_belong_to_their_database()
     {
         Create("a");
         Do("a", "CREATE TABLE t(a)");
@@ -431,22 +431,19 @@ public sealed partial class DatabaseSetTests : IDisposable
         Once("a", "INSERT INTO t VALUES (1) RETURNING a", "k").Should().BeOfType<WriteOutcome.Succeeded>();
         var again = Once("a", "INSERT INTO t VALUES (1) RETURNING a", "k").Should().BeOfType<WriteOutcome.Remembered>().Subject;
         again.Results.Single().Rows!.Rows.Single()[0].Should().Be(SqlValue.From(1));
-        Once("main", "INSERT INTO t VALUES (1) RETURNING a", "k")
+        Once("main", "INSERT INTO t VALUES (2)", "k").Should().BeOfType<WriteOutcome.Succeeded>();
+        Once("a", "INSERT INTO t VALUES (2)", "k")
             .Should()
             .BeOfType<WriteOutcome.Failed>()
             .Which.Failure.Code.Should()
             .Be(FailureCode.IdReused);
         Rows("a").Should().Be(1);
-        Rows("main").Should().Be(0);
+        Rows("main").Should().Be(1);
 
         Drop("a");
         Create("a");
         Do("a", "CREATE TABLE t(a)");
-        Once("a", "INSERT INTO t VALUES (1) RETURNING a", "k")
-            .Should()
-            .BeOfType<WriteOutcome.Failed>()
-            .Which.Failure.Code.Should()
-            .Be(FailureCode.IdReused);
+        Once("a", "INSERT INTO t VALUES (3)", "k").Should().BeOfType<WriteOutcome.Succeeded>();
     }
 
     [Fact]

@@ -279,12 +279,6 @@ public sealed class DatabaseWriter : IDisposable
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public Dictionary<long, ulong> ReadOverruled() => _state.ReadOverruled();
 
-    /// <summary>The stored result for a write's idempotency key; null if it has none, or a new one.</summary>
-    internal WriteOutcome? FindRequest(WriteCommand command) => _writes.FindRequest(_stamp, command);
-
-    /// <summary>Stores the idempotency key of a write to another database, which stores the results.</summary>
-    internal void RememberKey(WriteCommand command) => _ = _writes.Remember(_stamp, command, []);
-
     /// <summary>Stores the cluster's id and its first settings, as part of the open entry.</summary>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public void SetClusterId(Guid id, SchemaPolicy policy = default)

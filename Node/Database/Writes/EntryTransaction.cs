@@ -127,33 +127,10 @@ internal sealed class EntryTransaction(EntryContext context, DatabaseCache datab
             );
         }
 
-        // Idempotency keys are valid for the whole cluster: main knows all of them, and which database has the results.
-        var known = Main.FindRequest(command);
-        if (known is WriteOutcome.Failed)
-        {
-            return known;
-        }
-
-        var database = Use(command.Database)!;
-        if (known is WriteOutcome.Remembered { Index: var index })
-        {
-            return database.Writer.FindRequest(command) is not null
-                ? database.Writer.Execute(command, ordinal, rights, limit)
-                : new WriteOutcome.Failed(
-                    new(
-                        FailureCode.IdReused,
-                        $"The id \"{command.IdempotencyKey}\" was used in entry {index}, for a write to the "
-                            + $"database \"{command.Database}\", which was dropped since then; use a new id for each "
-                            + "write."
-                    )
-                );
-        }
-
-        var outcome = database.Writer.Execute(command, ordinal, rights, limit);
+        var outcome = Use(command.Database)!.Writer.Execute(command, ordinal, rights, limit);
         if (outcome is WriteOutcome.Succeeded)
         {
             _touched[command.Database] = Context.Index;
-            Main.RememberKey(command);
         }
 
         return outcome;
@@ -312,10 +289,6 @@ internal sealed class EntryTransaction(EntryContext context, DatabaseCache datab
         else
         {
             _touched[command.Database] = Context.Index;
-            if (IsMainBehind)
-            {
-                Main.RememberKey(command);
-            }
         }
     }
 

@@ -89,14 +89,15 @@ internal sealed class WriteExecutor(
         }
     }
 
-    /// <inheritdoc cref="DatabaseWriter.FindRequest"/>
-    /// <param name="stamp">The open entry.</param>
-    public WriteOutcome? FindRequest(EntryContext stamp, WriteCommand command) =>
+    public void Dispose() => _requests.Dispose();
+
+    /// <summary>The stored result for a write's idempotency key; null if it has none, or a new one.</summary>
+    private WriteOutcome? FindRequest(EntryContext stamp, WriteCommand command) =>
         command.IdempotencyKey is null ? null : _requests.Find(command, stamp);
 
     /// <summary>Stores a write's results if it has an idempotency key.</summary>
     /// <returns>Why the write must fail, or null.</returns>
-    public Failure? Remember(EntryContext stamp, WriteCommand command, StatementResult[] results, long bytesMax = long.MaxValue)
+    private Failure? Remember(EntryContext stamp, WriteCommand command, StatementResult[] results, long bytesMax = long.MaxValue)
     {
         if (command.IdempotencyKey is null)
         {
@@ -116,8 +117,6 @@ internal sealed class WriteExecutor(
         _requests.Store(command, stamp, bytes);
         return null;
     }
-
-    public void Dispose() => _requests.Dispose();
 
     private static Failure NoMemorySetApart(long resultBytes) =>
         new(FailureCode.TooLarge, $"The result has {resultBytes} bytes, which exceeds the memory that the requesting node has reserved.")
