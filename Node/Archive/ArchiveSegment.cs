@@ -50,7 +50,7 @@ internal sealed partial record ArchiveSegment(string Path, Guid ClusterId, NodeI
     public static string NameStartOf(Guid clusterId, NodeId node) => $"{NameStart}{clusterId:n}-node{node}-";
 
     [GeneratedRegex(
-        @"^distdb-log-(?<cluster>[0-9a-f]{32})-node(?<node>\d{1,4})-(?<first>\d{1,18})-(?<last>\d{1,18})\.db$",
+        @"^distdb-log-(?<cluster>[0-9a-f]{32})-node(?<node>[0-9]{1,4})-(?<first>[0-9]{1,18})-(?<last>[0-9]{1,18})\.db$",
         RegexOptions.CultureInvariant
     )]
     private static partial Regex Names();

@@ -104,8 +104,9 @@ internal sealed class ArchiveUploader(string folder, Func<ObjectStore> open, Tim
 
             return true;
         }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        catch (Exception e) when (e is not OperationCanceledException || !cancellationToken.IsCancellationRequested)
         {
+            // No failure of an upload is a reason to stop the node: the segments are on disk.
             if (_failureReportedAt is not { } reportedAt || time.GetElapsedTime(reportedAt) >= _failureReportInterval)
             {
                 _failureReportedAt = time.GetTimestamp();

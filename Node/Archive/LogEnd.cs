@@ -40,7 +40,7 @@ internal sealed partial record LogEnd(Guid ClusterId, long Index, long TimeMs)
     }
 
     [GeneratedRegex(
-        @"^(?<start>distdb-log-(?<cluster>[0-9a-f]{32})-node\d{1,4}-end-)(?<index>\d{1,18})-(?<time>\d{1,14})$",
+        @"^(?<start>distdb-log-(?<cluster>[0-9a-f]{32})-node[0-9]{1,4}-end-)(?<index>[0-9]{1,18})-(?<time>[0-9]{1,14})$",
         RegexOptions.CultureInvariant
     )]
     private static partial Regex Names();

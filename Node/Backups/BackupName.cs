@@ -72,7 +72,7 @@ internal sealed partial record BackupName(DateTimeOffset MadeAt, long Index, str
 
     // An index without leading zeros, so that each backup has only one name.
     [GeneratedRegex(
-        @"^distdb-(?<time>\d{8}T\d{6}Z)-((?<cluster>[0-9a-f]{8})-)?(?<index>0|[1-9]\d{0,17})\.tar$",
+        @"^distdb-(?<time>[0-9]{8}T[0-9]{6}Z)-((?<cluster>[0-9a-f]{8})-)?(?<index>0|[1-9][0-9]{0,17})\.tar$",
         RegexOptions.CultureInvariant
     )]
     private static partial Regex Names();

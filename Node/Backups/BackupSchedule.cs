@@ -1,5 +1,4 @@
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
 
 namespace DistDb.Node.Backups;
 
@@ -94,6 +93,10 @@ internal sealed partial class BackupSchedule(
         base.Dispose();
     }
 
+    /// <summary>Whether the node is stopping. Any other failure is retried, because a backup does not change the node's data.</summary>
+    private static bool IsStop(Exception e, CancellationToken cancellationToken) =>
+        e is OperationCanceledException && cancellationToken.IsCancellationRequested;
+
     /// <summary>The time of the next backup; null if the target cannot be used, which is logged.</summary>
     private async Task<DateTimeOffset?> FindDueAsync(CancellationToken cancellationToken)
     {
@@ -102,7 +105,7 @@ internal sealed partial class BackupSchedule(
             await target.PrepareAsync(cancellationToken).ConfigureAwait(false);
             return NextAfter(await FindNewestAsync(cancellationToken).ConfigureAwait(false));
         }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        catch (Exception e) when (!IsStop(e, cancellationToken))
         {
             LogFailed(target.Name, e.Message.TrimEnd('.'), RetryInterval);
             return null;
@@ -182,7 +185,7 @@ internal sealed partial class BackupSchedule(
             await DeleteOldAsync(name.Cluster, cancellationToken).ConfigureAwait(false);
             return true;
         }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException or StorageFailedException)
+        catch (Exception e) when (!IsStop(e, cancellationToken))
         {
             LogFailed(target.Name, e.Message.TrimEnd('.'), RetryInterval);
             return false;
@@ -234,7 +237,7 @@ internal sealed partial class BackupSchedule(
                 await PruneArchive(backups.Min(b => b.Index), cancellationToken).ConfigureAwait(false);
             }
         }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        catch (Exception e) when (!IsStop(e, cancellationToken))
         {
             LogNotDeleted(target.Name, e.Message.TrimEnd('.'));
         }

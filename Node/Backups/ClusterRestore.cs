@@ -1,6 +1,5 @@
 using DistDb.Node.Archive;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Replication;
 
@@ -72,9 +71,9 @@ internal sealed partial class ClusterRestore(
                 folder.Delete(recursive: true);
             }
         }
-        catch (Exception e)
-            when (e is IOException or UnauthorizedAccessException or InvalidDataException or PointInTimeException or StorageFailedException)
+        catch (Exception e) when (e is not OperationCanceledException || !cancellationToken.IsCancellationRequested)
         {
+            // The files come from outside, and the libraries that read them can throw anything.
             return e.Message;
         }
     }

@@ -17,6 +17,9 @@ internal sealed class ObjectStore(ObjectLocation location, IAmazonS3 client, Tim
     /// <summary>The client's own default is 24 days. A part of an upload must be sent within this time.</summary>
     private static readonly TimeSpan _defaultTimeout = TimeSpan.FromMinutes(2);
 
+    /// <summary>Much more than the locks and the test objects have.</summary>
+    private const int SmallObjectBytesMax = 64 << 10;
+
     /// <summary>The region that most stores other than Amazon's expect, or ignore.</summary>
     private const string DefaultRegion = "us-east-1";
 
@@ -85,6 +88,7 @@ internal sealed class ObjectStore(ObjectLocation location, IAmazonS3 client, Tim
     {
         var folder = Location.KeyOf("");
         List<string> names = [];
+        HashSet<string?> pages = [];
         string? next = null;
         do
         {
@@ -103,8 +107,14 @@ internal sealed class ObjectStore(ObjectLocation location, IAmazonS3 client, Tim
                     cancellationToken
                 )
                 .ConfigureAwait(false);
-            names.AddRange((page.S3Objects ?? []).Select(o => o.Key[folder.Length..]).Where(n => n.Length > 0));
+            var objects = page.S3Objects ?? [];
             next = page.IsTruncated == true ? page.NextContinuationToken : null;
+            if (objects.Exists(o => o?.Key?.StartsWith(folder + start, StringComparison.Ordinal) != true) || !pages.Add(next))
+            {
+                throw new ObjectStoreException($"{Location}: the store sent an invalid list of objects", isTransient: true);
+            }
+
+            names.AddRange(objects.Select(o => o.Key[folder.Length..]).Where(n => n.Length > 0));
         } while (next is not null);
 
         return names;
@@ -141,7 +151,10 @@ internal sealed class ObjectStore(ObjectLocation location, IAmazonS3 client, Tim
                     using var response = await client
                         .GetObjectAsync(new() { BucketName = Location.Bucket, Key = Location.KeyOf(name) }, token)
                         .ConfigureAwait(false);
-                    using var content = new MemoryStream();
+
+                    // It cannot grow, so a larger object is an invalid response.
+                    using var content = new MemoryStream(new byte[SmallObjectBytesMax]);
+                    content.SetLength(0);
                     await response.ResponseStream.CopyToAsync(content, token).WaitAsync(Timeout, token).ConfigureAwait(false);
                     return (content.ToArray(), response.ETag);
                 }

@@ -11,6 +11,9 @@ namespace DistDb.Node.Transport;
 /// <param name="server">The DNS server; null for the operating system's.</param>
 internal sealed class SeedResolver(IPEndPoint? server)
 {
+    /// <summary>More than any cluster has. This node connects to each host, so a reply must not name thousands.</summary>
+    private const int HostsMax = 256;
+
     // Without a cache, because names are resolved only while a node is missing, and it may have moved.
     private LookupClient Client =>
         field ??= new(
@@ -26,7 +29,7 @@ internal sealed class SeedResolver(IPEndPoint? server)
     public static bool IsService(Uri seed) => seed.Host.StartsWith('_');
 
     /// <summary>Returns the nodes that a seed stands for; at least one.</summary>
-    /// <exception cref="IOException">The name has no records, or the DNS server does not respond.</exception>
+    /// <exception cref="IOException">The name has no records, or the DNS server sends no valid reply.</exception>
     public async Task<IReadOnlyList<HostAddress>> ResolveAsync(Uri seed, CancellationToken cancellationToken)
     {
         if (!IsName(seed))
@@ -37,12 +40,13 @@ internal sealed class SeedResolver(IPEndPoint? server)
         // One failed query must not hide the nodes that the others find.
         var problem = "it has no records";
         List<HostAddress> hosts = [];
-        foreach (var name in IsService(seed) ? await TryAsync(FindTargetsAsync(seed, cancellationToken)).ConfigureAwait(false) : [seed])
+        var targets = IsService(seed) ? await TryAsync(FindTargetsAsync(seed, cancellationToken)).ConfigureAwait(false) : [(seed.IdnHost, seed)];
+        foreach (var (name, url) in targets.Take(HostsMax))
         {
             foreach (var family in (AddressFamily[])[AddressFamily.InterNetwork, AddressFamily.InterNetworkV6])
             {
-                var ips = await TryAsync(FindIpsAsync(name.IdnHost, family, cancellationToken)).ConfigureAwait(false);
-                hosts.AddRange(ips.Select(ip => new HostAddress(name, ip)));
+                var ips = await TryAsync(FindIpsAsync(name, family, cancellationToken)).ConfigureAwait(false);
+                hosts.AddRange(ips.Take(HostsMax - hosts.Count).Select(ip => new HostAddress(url, ip)));
             }
         }
 
@@ -54,23 +58,34 @@ internal sealed class SeedResolver(IPEndPoint? server)
             {
                 return await query.ConfigureAwait(false);
             }
-            catch (Exception e) when (e is SocketException or DnsResponseException or ArgumentException or UriFormatException)
+            catch (Exception e)
             {
-                // The library's message for a timeout contains the id of the query, so it would be logged again and again.
-                problem = e is DnsResponseException { DnsError: var error, Code: var code }
-                    ? code is DnsResponseCode.ConnectionTimeout or DnsResponseCode.Unassigned
-                        ? "the DNS server does not respond"
-                        : error
-                    : e.Message;
+                // The library can throw anything for an invalid reply. Its messages contain the id of the query, so they would be logged
+                // again and again.
+                cancellationToken.ThrowIfCancellationRequested();
+                problem = e switch
+                {
+                    DnsResponseException { Code: DnsResponseCode.ConnectionTimeout or DnsResponseCode.Unassigned } =>
+                        "the DNS server does not respond",
+                    DnsResponseException { DnsError: var error } => error,
+                    SocketException => e.Message,
+                    _ => $"the DNS server sent an invalid reply ({e.GetType().Name})",
+                };
                 return [];
             }
         }
     }
 
-    private async Task<Uri[]> FindTargetsAsync(Uri seed, CancellationToken cancellationToken)
+    private async Task<(string Name, Uri Url)[]> FindTargetsAsync(Uri seed, CancellationToken cancellationToken)
     {
         var response = await Client.QueryAsync(seed.IdnHost, QueryType.SRV, QueryClass.IN, cancellationToken).ConfigureAwait(false);
-        return [.. response.Answers.SrvRecords().Select(r => new UriBuilder(seed.Scheme, r.Target.Value.TrimEnd('.'), r.Port).Uri)];
+        return
+        [
+            .. response
+                .Answers.SrvRecords()
+                .Select(r => (Name: r.Target.Value.TrimEnd('.'), new UriBuilder(seed.Scheme, r.Target.Value.TrimEnd('.'), r.Port).Uri))
+                .Where(target => target.Name.Length > 0),
+        ];
     }
 
     private async Task<IPAddress[]> FindIpsAsync(string name, AddressFamily family, CancellationToken cancellationToken)

@@ -41,6 +41,23 @@ public sealed class BackupBucketTests : IAsyncLifetime
         tar.GetNextEntry().Should().BeNull();
     }
 
+    [Theory]
+    [InlineData(ObjectStoreFault.ForeignObject)]
+    [InlineData(ObjectStoreFault.RepeatedPage)]
+    public async Task Invalid_list_is_a_failure_of_the_store(ObjectStoreFault fault)
+    {
+        using var target = Open("node-1");
+        _server.Fault = _ => fault;
+        await target
+            .Awaiting(t => t.ListAsync(CancellationToken.None))
+            .Should()
+            .ThrowAsync<ObjectStoreException>()
+            .WithMessage("*invalid list*");
+    }
+
+    [Fact]
+    public void Name_with_other_digits_is_not_a_backup() => BackupName.TryParse("distdb-20261128T155914Z-1\u0667.tar").Should().BeNull();
+
     [Fact]
     public async Task Nodes_share_a_store_with_conditional_writes()
     {

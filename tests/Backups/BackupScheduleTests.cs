@@ -22,6 +22,7 @@ public sealed class BackupScheduleTests : IDisposable
     private bool _isReady = true;
     private bool _awaitsRestore;
     private Failure? _failure;
+    private Exception? _exception;
     private long _index = 7;
     private Guid? _cluster;
 
@@ -35,6 +36,20 @@ public sealed class BackupScheduleTests : IDisposable
             : [];
 
     public void Dispose() => _place.Delete(recursive: true);
+
+    [Fact]
+    public async Task Unexpected_exception_is_logged_and_the_backup_is_tried_again()
+    {
+        _exception = new FormatException("unexpected");
+        using var schedule = await StartAsync();
+        await UntilWaitingAsync(_notes, 1);
+        _notes.Last.Should().StartWith("Warning:").And.Contain("unexpected");
+
+        _exception = null;
+        _time.Advance(5 * _minute);
+        await UntilWaitingAsync(_notes, 2);
+        Names.Should().ContainSingle();
+    }
 
     [Fact]
     public async Task First_backup_is_made_immediately_with_checksums()
@@ -309,6 +324,11 @@ public sealed class BackupScheduleTests : IDisposable
 
     private async Task<(BackupArchive? Archive, Failure? Failure)> CollectAsync(string folder, CancellationToken cancellationToken)
     {
+        if (_exception is not null)
+        {
+            throw _exception;
+        }
+
         if (_failure is not null)
         {
             return (null, _failure);

@@ -125,7 +125,16 @@ internal sealed class FakeObjectStore : IAsyncDisposable
             return;
         }
 
-        var (status, answer) = fault == ObjectStoreFault.Unavailable ? (503, Error("SlowDown")) : Execute(context, content);
+        var (status, answer) = fault switch
+        {
+            ObjectStoreFault.Unavailable => (503, Error("SlowDown")),
+            ObjectStoreFault.ForeignObject => (200, Xml(new("ListBucketResult", new XElement("Contents", new XElement("Key", "a"))))),
+            ObjectStoreFault.RepeatedPage => (
+                200,
+                Xml(new("ListBucketResult", new XElement("IsTruncated", "true"), new XElement("NextContinuationToken", "a")))
+            ),
+            _ => Execute(context, content),
+        };
         await ResponseGate;
         if (fault == ObjectStoreFault.LostResponse)
         {

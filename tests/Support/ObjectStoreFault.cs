@@ -22,4 +22,10 @@ public enum ObjectStoreFault
 
     /// <summary>It responds with an empty ETag, as s3rver does while the object is overwritten.</summary>
     EmptyETag,
+
+    /// <summary>It lists an object that is not in the requested folder.</summary>
+    ForeignObject,
+
+    /// <summary>It lists the first page again and again.</summary>
+    RepeatedPage,
 }
