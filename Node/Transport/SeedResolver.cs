@@ -40,7 +40,9 @@ internal sealed class SeedResolver(IPEndPoint? server)
         // One failed query must not hide the nodes that the others find.
         var problem = "it has no records";
         List<HostAddress> hosts = [];
-        var targets = IsService(seed) ? await TryAsync(FindTargetsAsync(seed, cancellationToken)).ConfigureAwait(false) : [(seed.IdnHost, seed)];
+        var targets = IsService(seed)
+            ? await TryAsync(FindTargetsAsync(seed, cancellationToken)).ConfigureAwait(false)
+            : [(seed.IdnHost, seed)];
         foreach (var (name, url) in targets.Take(HostsMax))
         {
             foreach (var family in (AddressFamily[])[AddressFamily.InterNetwork, AddressFamily.InterNetworkV6])
@@ -76,6 +78,15 @@ internal sealed class SeedResolver(IPEndPoint? server)
         }
     }
 
+    /// <summary>
+    /// An SRV name without its service and protocol. TLS verifies this name (RFC 6125), because anyone who can forge a reply could choose
+    /// the target's.
+    /// </summary>
+    private static string DomainOf(Uri seed) =>
+        string.Join('.', seed.IdnHost.Split('.').SkipWhile(label => label.StartsWith('_'))) is { Length: > 0 } domain
+            ? domain
+            : seed.IdnHost;
+
     private async Task<(string Name, Uri Url)[]> FindTargetsAsync(Uri seed, CancellationToken cancellationToken)
     {
         var response = await Client.QueryAsync(seed.IdnHost, QueryType.SRV, QueryClass.IN, cancellationToken).ConfigureAwait(false);
@@ -83,7 +94,7 @@ internal sealed class SeedResolver(IPEndPoint? server)
         [
             .. response
                 .Answers.SrvRecords()
-                .Select(r => (Name: r.Target.Value.TrimEnd('.'), new UriBuilder(seed.Scheme, r.Target.Value.TrimEnd('.'), r.Port).Uri))
+                .Select(r => (Name: r.Target.Value.TrimEnd('.'), new UriBuilder(seed.Scheme, DomainOf(seed), r.Port).Uri))
                 .Where(target => target.Name.Length > 0),
         ];
     }

@@ -47,15 +47,18 @@ public sealed class DiscoveryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
-    public async Task Srv_records_have_the_ports_and_the_names_for_tls()
+    public async Task Srv_records_have_the_ports_and_tls_verifies_the_configured_domain()
     {
         using var authority = new TestAuthority();
-        authority.Issue("127.0.0.1", "machine.test");
+        authority.Issue("127.0.0.1", "db.test");
         var ports = Enumerable.Range(FreePorts.Find(3), 3).ToList();
-        _dns.Serve(["--host-record=machine.test,127.0.0.1", .. ports.Select(port => $"--srv-host=_distdb._tcp.test,machine.test,{port}")]);
+        _dns.Serve([
+            "--host-record=machine.test,127.0.0.1",
+            .. ports.Select(port => $"--srv-host=_distdb._tcp.db.test,machine.test,{port}"),
+        ]);
         foreach (var (id, port) in ports.OrderDescending().Index())
         {
-            string[] options = ["--port", $"{port}", "--peers", "_distdb._tcp.test", "--dns-server", _dns.Address, .. authority.Options];
+            string[] options = ["--port", $"{port}", "--peers", "_distdb._tcp.db.test", "--dns-server", _dns.Address, .. authority.Options];
             _cluster.Add(id, new($"https://127.0.0.1:{port}"), authority.Trust, options).Start();
         }
 
