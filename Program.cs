@@ -25,7 +25,17 @@ internal static class Program
             return ExitCode.Failure;
         }
 
-        DotNetEnv.Env.NoClobber().Load();
+        try
+        {
+            DotNetEnv.Env.NoClobber().Load();
+        }
+        catch (Exception e)
+        {
+            // The parser's message quotes the file, which may contain secrets.
+            var reason = e is IOException or UnauthorizedAccessException ? e.Message : "Each line must have the form NAME=value.";
+            await Console.Error.WriteLineAsync($"distdb: The file .env cannot be read. {reason}").ConfigureAwait(false);
+            return ExitCode.Failure;
+        }
 
         // A node handles signals itself and has its own shutdown timeout. The parser would end it too early.
         return await ToolRunner.InvokeAsync(CreateRoot(), args, new() { ProcessTerminationTimeout = null }).ConfigureAwait(false);

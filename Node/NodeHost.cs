@@ -62,12 +62,12 @@ internal static partial class NodeHost
         try
         {
             RequireFreePort(settings.Location);
+            using var traces = StartTraces(settings);
             var app = Build(settings);
             await using (app.ConfigureAwait(false))
             {
                 var logger = app.Services.GetRequiredService<ILoggerFactory>().CreateLogger(typeof(NodeHost).FullName!);
                 SetFilesAside(settings, logger);
-                using var traces = TraceExport.Endpoint is null ? null : new TraceExport(settings.Location.Id.Value, BuildVersion.Current);
 
                 // Open the node's files first, so that errors in them are reported before any request is served.
                 var node = app.Services.GetRequiredService<ClusterNode>();
@@ -98,6 +98,36 @@ internal static partial class NodeHost
         {
             await Console.Error.WriteLineAsync(DescribeFailure(e, settings.Location.Port)).ConfigureAwait(false);
             return 1;
+        }
+    }
+
+    /// <summary>Starts to export spans, if a collector is configured. Errors omit the values, which may contain passwords.</summary>
+    /// <exception cref="SettingsException">One of OpenTelemetry's variables is invalid.</exception>
+    private static TraceExport? StartTraces(NodeSettings settings)
+    {
+        if (TraceExport.Collector is null)
+        {
+            return TraceExport.Endpoint is null
+                ? null
+                : throw new SettingsException(
+                    "OTEL_EXPORTER_OTLP_ENDPOINT or OTEL_EXPORTER_OTLP_TRACES_ENDPOINT is invalid; use a URL such as http://localhost:4318."
+                );
+        }
+
+        try
+        {
+            return new(settings.Location.Id.Value, BuildVersion.Current);
+        }
+        catch (Exception e)
+        {
+            // The library does not document its exceptions.
+            var names = Environment
+                .GetEnvironmentVariables()
+                .Keys.Cast<string>()
+                .Where(n => n.StartsWith("OTEL_", StringComparison.Ordinal));
+            throw new SettingsException(
+                $"OpenTelemetry rejects its settings ({e.GetType().Name}); check {string.Join(", ", names.Order(StringComparer.Ordinal))}."
+            );
         }
     }
 

@@ -120,7 +120,7 @@ public sealed record NodeSettings
                 + $"{Replication.HistoryAgeMax.TotalDays.ToString(CultureInfo.InvariantCulture)} days{(Replication.RecordsReads ? ", with reads" : "")}";
         yield return Replication.ChangesBytesMax == 0 ? "changes     off" : $"changes     {Replication.ChangesBytesMax} bytes per database";
         yield return $"log         {LogLevels.NameOf(LogLevel)}, as {LogFormat.ToString().ToLowerInvariant()}";
-        if (TraceExport.Endpoint is { } traces)
+        if (TraceExport.Collector is { } traces)
         {
             yield return $"traces      to {traces}";
         }

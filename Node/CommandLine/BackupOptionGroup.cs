@@ -157,8 +157,11 @@ internal sealed class BackupOptionGroup
     {
         if (ObjectLocation.IsLocation(path))
         {
-            return ObjectLocation.TryParse(path)?.ToString()
+            var location = ObjectLocation.TryParse(path)
                 ?? throw new SettingsException($"{option} is \"{path}\"; use a folder, or s3://bucket/prefix.");
+            return ObjectStore.FindConfigurationProblem() is { } problem
+                ? throw new SettingsException($"{option} cannot be used; check the AWS_* variables and the AWS profile. {problem}")
+                : location.ToString();
         }
 
         var full = Path.GetFullPath(path);

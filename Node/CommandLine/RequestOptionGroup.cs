@@ -96,6 +96,15 @@ internal sealed class RequestOptionGroup
             );
         }
 
+        // The node adds to these limits and multiplies them.
+        if (Math.Max(http.ConnectionsMax, pendingWritesMax) > 100_000_000 || Math.Max(pendingBytesMax, http.RequestMemoryBytes) > 1L << 40)
+        {
+            throw new SettingsException(
+                "--max-connections and --max-pending must be at most 100,000,000, "
+                    + "and --max-pending-bytes and --request-memory at most 1 TiB."
+            );
+        }
+
         if (parsed.GetValue(_connectionsPerAddressMax) is < 0 and var perAddressMax)
         {
             throw new SettingsException(

@@ -46,36 +46,35 @@ internal sealed class ObjectStore(ObjectLocation location, IAmazonS3 client, Tim
     /// Opens a folder with the standard configuration of AWS tools: <c>AWS_ENDPOINT_URL_S3</c>, <c>AWS_REGION</c>, credentials from the
     /// environment, a profile, or the machine's role. Sends no requests.
     /// </summary>
-    /// <exception cref="ObjectStoreException">The configuration is incomplete.</exception>
+    /// <exception cref="ObjectStoreException">The configuration is incomplete or invalid.</exception>
     public static ObjectStore Open(ObjectLocation location, TimeProvider time)
     {
-        var config = new AmazonS3Config { Timeout = _defaultTimeout };
-        var region = FallbackRegionFactory.GetRegionEndpoint(includeInstanceMetadata: true);
-        if (config.ServiceURL is { Length: > 0 } endpoint)
-        {
-            // MinIO, Ceph and others have no host name for each bucket.
-            config.ForcePathStyle = true;
-            config.AuthenticationRegion = region?.SystemName ?? DefaultRegion;
-
-            // Assigned explicitly, because the client prefers a region to an address that comes from the environment.
-            config.ServiceURL = endpoint;
-        }
-        else
-        {
-            config.RegionEndpoint = region
-                ?? throw new ObjectStoreException(
-                    $"{location} cannot be used, because no region is configured. Set AWS_REGION, or AWS_ENDPOINT_URL_S3 for a store other "
-                        + "than Amazon S3."
-                );
-        }
-
         try
         {
-            return new(location, new AmazonS3Client(config), time);
+            return new(location, new AmazonS3Client(Configure(location)), time);
         }
-        catch (AmazonClientException e)
+        catch (Exception e) when (e is not ObjectStoreException)
         {
             throw new ObjectStoreException($"{location} cannot be used: {e.Message}");
+        }
+    }
+
+    /// <summary>Checks the configuration, as far as this is possible without a network.</summary>
+    /// <returns>The problem, or null.</returns>
+    public static string? FindConfigurationProblem()
+    {
+        try
+        {
+            return
+                new AmazonS3Config().ServiceURL is { Length: > 0 } endpoint
+                && !(Uri.TryCreate(endpoint, UriKind.Absolute, out var url) && url.Scheme is "http" or "https")
+                ? "The endpoint is not a URL such as https://s3.example.org."
+                : null;
+        }
+        catch (Exception e)
+        {
+            // The client does not document its exceptions.
+            return e.Message;
         }
     }
 
@@ -300,6 +299,31 @@ internal sealed class ObjectStore(ObjectLocation location, IAmazonS3 client, Tim
             // The client does not check responses before it parses them, so it can throw anything. That must not stop the node.
             _ => new($"{Location}: the store sent an invalid response ({error.Message})", isTransient: true, error),
         };
+
+    private static AmazonS3Config Configure(ObjectLocation location)
+    {
+        var config = new AmazonS3Config { Timeout = _defaultTimeout };
+        var region = FallbackRegionFactory.GetRegionEndpoint(includeInstanceMetadata: true);
+        if (config.ServiceURL is { Length: > 0 } endpoint)
+        {
+            // MinIO, Ceph and others have no host name for each bucket.
+            config.ForcePathStyle = true;
+            config.AuthenticationRegion = region?.SystemName ?? DefaultRegion;
+
+            // Assigned explicitly, because the client prefers a region to an address that comes from the environment.
+            config.ServiceURL = endpoint;
+        }
+        else
+        {
+            config.RegionEndpoint = region
+                ?? throw new ObjectStoreException(
+                    $"{location} cannot be used, because no region is configured. Set AWS_REGION, or AWS_ENDPOINT_URL_S3 for a store other "
+                        + "than Amazon S3."
+                );
+        }
+
+        return config;
+    }
 
     private static string DescribeError(AmazonServiceException e) =>
         (e.StatusCode, e.ErrorCode) switch

@@ -12,7 +12,7 @@ namespace DistDb.Node.Telemetry;
 /// </summary>
 internal sealed class TraceExport : IDisposable
 {
-    private static readonly string[] _variables = ["OTEL_EXPORTER_OTLP_ENDPOINT", "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"];
+    private static readonly string[] _variables = ["OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "OTEL_EXPORTER_OTLP_ENDPOINT"];
 
     private readonly TracerProvider _provider;
 
@@ -30,9 +30,15 @@ internal sealed class TraceExport : IDisposable
             .AddOtlpExporter()
             .Build();
 
-    /// <summary>The configured endpoint; null if spans are not exported.</summary>
+    /// <summary>The configured endpoint; null if spans are not exported. It may contain a password, so do not log it.</summary>
     public static string? Endpoint =>
         _variables.Select(Environment.GetEnvironmentVariable).FirstOrDefault(value => !string.IsNullOrEmpty(value));
+
+    /// <summary>The collector's scheme, host and port; null if <see cref="Endpoint"/> is not an HTTP URL.</summary>
+    public static string? Collector =>
+        Uri.TryCreate(Endpoint, UriKind.Absolute, out var url) && url.Scheme is "http" or "https"
+            ? $"{url.Scheme}://{url.Authority}"
+            : null;
 
     /// <summary>Exports the remaining spans, with a short timeout.</summary>
     public void Dispose() => _provider.Dispose();

@@ -25,7 +25,7 @@ public sealed class TraceExportTests
             _ => [],
             _ => new Dictionary<string, string>
             {
-                ["OTEL_EXPORTER_OTLP_ENDPOINT"] = address,
+                ["OTEL_EXPORTER_OTLP_ENDPOINT"] = address.Replace("//", "//user:hidden@", StringComparison.Ordinal),
                 ["OTEL_EXPORTER_OTLP_PROTOCOL"] = "http/protobuf",
                 ["OTEL_BSP_SCHEDULE_DELAY"] = "100",
             }
@@ -49,6 +49,7 @@ public sealed class TraceExportTests
                 )
             )
         );
+        cluster[0].Log.Should().Contain($"to {address.TrimEnd('/')}").And.NotContain("hidden");
         collector.Stop();
         await receiving;
     }
