@@ -6,6 +6,7 @@ using DistDb.Node.Replication.Snapshots;
 using DistDb.Node.Replication.Transactions;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Storage;
+using DistDb.Node.Telemetry;
 using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication;
@@ -55,10 +56,10 @@ internal sealed partial class PeerMessageRouter(
                 repair.NoteCopyRefused();
                 break;
             case SnapshotRequest request:
-                _ = sender.OfferAsync(from, request.MinIndex);
+                _ = sender.OfferAsync(from, request.MinIndex).LogFailureAsync(logger, "Offering a snapshot");
                 break;
             case SnapshotChunkRequest request:
-                _ = sender.SendChunkAsync(from, request);
+                _ = sender.SendChunkAsync(from, request).LogFailureAsync(logger, "Sending a snapshot");
                 break;
             case SnapshotOffer offer:
                 // An offer from a later term may contain entries that the leader of this node's term never had. The next offer is accepted

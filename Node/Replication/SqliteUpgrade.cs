@@ -7,6 +7,7 @@ using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Members;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Storage;
+using DistDb.Node.Telemetry;
 using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication;
@@ -63,7 +64,7 @@ internal sealed partial class SqliteUpgrade(
         }
 
         _triedAtMs = Environment.TickCount64;
-        _change = ChangeAsync(newest);
+        _change = ChangeAsync(newest).LogFailureAsync(logger, "Changing the version of SQLite");
     }
 
     /// <summary>The cluster has changed to another SQLite.</summary>

@@ -3,6 +3,7 @@ using DistDb.Node.Database;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
+using DistDb.Node.Telemetry;
 
 namespace DistDb.Node.Replication;
 
@@ -56,7 +57,7 @@ internal sealed partial class TableStatistics(
         )
         {
             _lastMs = Environment.TickCount64;
-            _running = UpdateAsync();
+            _running = UpdateAsync().LogFailureAsync(logger, "Updating the statistics of tables");
         }
     }
 

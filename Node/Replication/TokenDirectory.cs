@@ -5,6 +5,7 @@ using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
+using DistDb.Node.Telemetry;
 
 namespace DistDb.Node.Replication;
 
@@ -76,7 +77,7 @@ internal sealed partial class TokenDirectory(
             && _catchUp is null or { IsCompleted: true }
         )
         {
-            _catchUp = CatchUpAsync();
+            _catchUp = CatchUpAsync().LogFailureAsync(logger, "Catching up after the start");
         }
     }
 
@@ -101,7 +102,7 @@ internal sealed partial class TokenDirectory(
             return;
         }
 
-        _initialToken = MakeInitialTokenAsync(hash);
+        _initialToken = MakeInitialTokenAsync(hash).LogFailureAsync(logger, "Adding the initial token");
     }
 
     private async Task MakeInitialTokenAsync(ReadOnlyMemory<byte> hash)

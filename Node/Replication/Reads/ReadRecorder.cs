@@ -1,6 +1,7 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Replication.Writes;
+using DistDb.Node.Telemetry;
 
 namespace DistDb.Node.Replication.Reads;
 
@@ -17,7 +18,7 @@ internal sealed partial class ReadRecorder(WriteService writer, TimeProvider tim
 
     private readonly Lock _lock = new();
     private List<RecordedRead> _held = [];
-    private bool _isBusy;
+    private Task _sending = Task.CompletedTask;
     private int _lostCount;
 
     public void Add(string client, string? token, string database, string sql)
@@ -44,17 +45,16 @@ internal sealed partial class ReadRecorder(WriteService writer, TimeProvider tim
         List<RecordedRead> lot;
         lock (_lock)
         {
-            if (_isBusy || _held.Count == 0)
+            if (!_sending.IsCompleted || _held.Count == 0)
             {
                 return;
             }
 
             lot = _held[..Math.Min(LotMax, _held.Count)];
             _held = _held[lot.Count..];
-            _isBusy = true;
         }
 
-        _ = SendAsync(lot);
+        _sending = SendAsync(lot).LogFailureAsync(logger, "Recording reads");
     }
 
     private async Task SendAsync(List<RecordedRead> lot)
@@ -63,7 +63,6 @@ internal sealed partial class ReadRecorder(WriteService writer, TimeProvider tim
         int lostCount;
         lock (_lock)
         {
-            _isBusy = false;
             lostCount = _lostCount + (result is WriteResult.Done ? 0 : lot.Count);
             _lostCount = 0;
         }
