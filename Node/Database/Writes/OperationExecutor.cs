@@ -52,6 +52,7 @@ internal sealed class OperationExecutor(ReplicaState state, DatabaseRegistry reg
                 {
                     registry.Drop(name, stamp.Index);
                     queries.DeleteAll(name);
+                    tokens.RemoveDatabase(name);
                     return null;
                 }
 

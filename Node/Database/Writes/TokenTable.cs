@@ -31,6 +31,13 @@ internal sealed class TokenTable(Connection connection) : IDisposable
 
     private readonly InternalStatement _remove = connection.CreateInternal("DELETE FROM _distdb_tokens WHERE name = ?1");
 
+    private readonly InternalStatement _removeOfDatabase = connection.CreateInternal("DELETE FROM _distdb_tokens WHERE databases = ?1");
+
+    private readonly InternalStatement _removeFromLists = connection.CreateInternal(
+        "UPDATE _distdb_tokens SET databases = trim(replace(',' || databases || ',', ',' || ?1 || ',', ','), ',') "
+            + "WHERE instr(',' || databases || ',', ',' || ?1 || ',')"
+    );
+
     private bool _isTouched;
 
     /// <summary>The tokens as of the last commit.</summary>
@@ -150,9 +157,26 @@ internal sealed class TokenTable(Connection connection) : IDisposable
         return null;
     }
 
+    /// <summary>
+    /// Removes a dropped database from all tokens, so that they are not valid for a new one with its name. Tokens for only this database
+    /// are revoked.
+    /// </summary>
+    /// <exception cref="StorageFailedException">The file cannot be written.</exception>
+    public void RemoveDatabase(string database)
+    {
+        _isTouched = true;
+
+        // This must come first, because an empty list means all databases.
+        _removeOfDatabase.Bind(1, database).Run();
+        _removeFromLists.Bind(1, database).Run();
+    }
+
     public void Dispose()
     {
-        foreach (var statement in (ReadOnlySpan<InternalStatement>)[_read, _count, _countOtherLasting, _add, _remove])
+        foreach (
+            var statement in (ReadOnlySpan<InternalStatement>)
+                [_read, _count, _countOtherLasting, _add, _remove, _removeOfDatabase, _removeFromLists]
+        )
         {
             statement.Dispose();
         }

@@ -88,7 +88,7 @@ internal sealed class ClientTransactions(
             var (client, token) = (transaction.Options.Client, transaction.Options.Token);
             if (ClientAddress.NeedsToken(client) && tokens.Current?.StillAccepts(token, tokens.Now) == false)
             {
-                var reason = token is null ? "The cluster now requires tokens." : $"The token \"{token.Name}\" was revoked or has expired.";
+                var reason = token is null ? "The cluster now requires tokens." : $"The token \"{token.Name}\" was revoked or has expired, or one of its databases was dropped.";
                 transaction.Lose(new(FailureCode.TransactionLost, $"{reason} The transaction was rolled back."));
             }
         }

@@ -1,0 +1,71 @@
+using System.Net.Http.Headers;
+using DistDb.Tests.Support;
+
+namespace DistDb.Tests.Api;
+
+/// <summary>A node whose clients have tokens for their own databases.</summary>
+public sealed class TenantTests(TenantTests.Fixture fixture) : IClassFixture<TenantTests.Fixture>
+{
+    private const string Admin = GuardedCluster.Admin;
+
+    [Fact]
+    public async Task Tokens_of_a_dropped_database_are_not_valid_for_a_new_one()
+    {
+        var only = await CreateTenantAsync("gone");
+        await CreateTenantAsync("gone_not");
+        var both = await CreateTokenAsync("both", "gone", "gone_not");
+        (await SelectAsync(both, "gone")).IsOk.Should().BeTrue();
+
+        await DoAsync("/query", """{"command":"drop_db","database":"gone"}""");
+        await DoAsync("/query", """{"command":"create_db","database":"gone"}""");
+
+        (await SelectAsync(only, "gone")).Code.Should().Be("unauthorized");
+        (await SelectAsync(both, "gone")).Code.Should().Be("forbidden");
+        (await SelectAsync(both, "main")).Code.Should().Be("forbidden");
+        (await SelectAsync(both, "gone_not")).IsOk.Should().BeTrue();
+    }
+
+    private Task<Answer> SelectAsync(string token, string database) =>
+        SendAsync(token, "/query", $$"""{"command":"query","query":"SELECT 1","database":"{{database}}"}""");
+
+    private async Task<string> CreateTenantAsync(string name)
+    {
+        await DoAsync("/query", $$"""{"command":"create_db","database":"{{name}}"}""");
+        return await CreateTokenAsync(name, name);
+    }
+
+    private async Task<string> CreateTokenAsync(string name, params string[] databases) =>
+        (await DoAsync("/tokens", $$"""{"name":"{{name}}","role":"schema","databases":["{{string.Join("\",\"", databases)}}"]}"""))
+            .Json.GetProperty("token")
+            .GetString()!;
+
+    private async Task<Answer> DoAsync(string path, string body)
+    {
+        var answer = await SendAsync(Admin, path, body);
+        answer.IsOk.Should().BeTrue(answer.Text);
+        return answer;
+    }
+
+    private Task<Answer> SendAsync(string token, string path, string? body = null) =>
+        fixture.Cluster.Master.SendAsync(
+            new(body is null ? HttpMethod.Get : HttpMethod.Post, path)
+            {
+                Content = body is null ? null : new StringContent(body),
+                Headers = { Authorization = new AuthenticationHeaderValue("Bearer", token) },
+            }
+        );
+
+    public sealed class Fixture : IAsyncLifetime
+    {
+        internal TestCluster Cluster { get; } =
+            TestCluster.Create(0, _ => [], _ => new Dictionary<string, string> { ["DISTDB_TOKEN"] = Admin });
+
+        public async Task InitializeAsync()
+        {
+            Cluster.StartAll();
+            await Cluster.WaitUntilReadyAsync();
+        }
+
+        public async Task DisposeAsync() => await Cluster.DisposeAsync();
+    }
+}
