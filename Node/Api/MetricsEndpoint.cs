@@ -13,6 +13,9 @@ internal static class MetricsEndpoint
     /// <param name="context">The request.</param>
     /// <param name="store">The metrics.</param>
     /// <param name="_">Created at the first request; from then on it provides the gauges.</param>
-    private static IResult Write(HttpContext context, MetricStore store, NodeGauges _) =>
-        Results.Text(store.Write(ClientAccess.Of(context).MayUse), ContentType);
+    private static IResult Write(HttpContext context, MetricStore store, NodeGauges _)
+    {
+        var access = ClientAccess.Of(context);
+        return Results.Text(store.Write(access.MayUse, showsMachine: access.Databases.Count == 0), ContentType);
+    }
 }

@@ -75,16 +75,18 @@ public sealed record NodeStatus
 
     public required double UptimeS { get; init; }
 
-    /// <summary>The node's machine; null from nodes with an older version.</summary>
+    /// <summary>The node's machine; null for tokens that are limited to some databases, and from older versions.</summary>
     public MachineStatus? Machine { get; init; }
 
-    /// <summary>Returns the status without databases that a client cannot use.</summary>
+    /// <summary>Returns the status without databases that a client cannot use, and then without the machine's details.</summary>
     internal NodeStatus For(ClientAccess access) =>
         access.Databases.Count == 0
             ? this
             : this with
             {
                 Databases = [.. Databases.Where(d => access.MayUse(d.Name))],
+                Machine = null,
+                Peers = [.. Peers.Select(p => p.Problem is null ? p : p with { Problem = "not connected" })],
                 Verification = Verification is not { } v
                     ? null
                     : v with

@@ -49,7 +49,8 @@ internal sealed class MetricStore : IDisposable
 
     /// <summary>Writes all metrics in text format 0.0.4, sorted by name.</summary>
     /// <param name="showsDatabase">Whether to include the series of a database.</param>
-    public string Write(Func<string, bool> showsDatabase)
+    /// <param name="showsMachine">Whether to include the metrics of the process and its runtime.</param>
+    public string Write(Func<string, bool> showsDatabase, bool showsMachine = true)
     {
         var text = new StringWriter(CultureInfo.InvariantCulture);
         lock (_lock)
@@ -60,7 +61,7 @@ internal sealed class MetricStore : IDisposable
             }
 
             _listener.RecordObservableInstruments();
-            foreach (var family in _families.Values)
+            foreach (var family in _families.Values.Where(f => showsMachine || f.Name.StartsWith("distdb_", StringComparison.Ordinal)))
             {
                 family.Write(text, showsDatabase);
             }

@@ -25,6 +25,19 @@ public sealed class TenantTests(TenantTests.Fixture fixture) : IClassFixture<Ten
         (await SelectAsync(both, "gone_not")).IsOk.Should().BeTrue();
     }
 
+    [Theory]
+    [InlineData("status", "disk_free_bytes")]
+    [InlineData("cluster", "open_files")]
+    [InlineData("metrics", "process_")]
+    [InlineData("metrics", "dotnet_thread")]
+    public async Task Tenants_do_not_see_details_of_the_machine(string route, string detail)
+    {
+        var answer = await SendAsync(await CreateTokenAsync(detail, "main"), "/" + route);
+        answer.Status.Should().Be(200);
+        answer.Text.Should().NotContain(detail);
+        (await SendAsync(Admin, "/" + route)).Text.Should().Contain(detail);
+    }
+
     private Task<Answer> SelectAsync(string token, string database) =>
         SendAsync(token, "/query", $$"""{"command":"query","query":"SELECT 1","database":"{{database}}"}""");
 
