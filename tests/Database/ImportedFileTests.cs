@@ -241,6 +241,23 @@ public sealed class ImportedFileTests : IDisposable
         failure.Detail.Should().NotContainAny("damage", "internal");
     }
 
+    [Theory]
+    [InlineData("type = 'TABLE'")]
+    [InlineData("type = CAST(type AS BLOB)")]
+    [InlineData("name = CAST(name AS BLOB)")]
+    [InlineData("name = 'T', sql = 'create table t(a)'")]
+    [InlineData("sql = 'create table t(a)'")]
+    public void Table_with_an_unusual_row_in_the_schema_is_never_lost(string change)
+    {
+        Make($"CREATE TABLE t(a); INSERT INTO t VALUES (1); PRAGMA writable_schema = ON; UPDATE sqlite_master SET {change}");
+        if (Prepare() is { } refusal)
+        {
+            refusal.Code.Should().Be(FailureCode.BadRequest);
+        }
+
+        Scalar("SELECT a FROM t").Should().Be(1L);
+    }
+
     private Failure? Prepare() => ImportedFile.Prepare(File, foreignKeys: true, SqliteExtensions.None, [], default);
 
     private void Make(string sql)

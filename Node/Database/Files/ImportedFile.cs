@@ -33,6 +33,13 @@ internal sealed class ImportedFile
                 <> EXISTS (SELECT 1 FROM temp.pragma_index_info(f.name, 'scratch')))
         """;
 
+    /// <summary>Returns objects whose row SQLite did not write. It can load them, but checks and copies would miss them.</summary>
+    private const string FindIrregularObjects = """
+        SELECT ifnull(CAST(name AS TEXT), '') FROM sqlite_master
+        WHERE ifnull(type, '') NOT IN ('table', 'index', 'view', 'trigger') OR typeof(name) <> 'text' OR typeof(tbl_name) <> 'text'
+            OR typeof(rootpage) <> 'integer' OR typeof(sql) NOT IN ('text', 'null')
+        """;
+
     private static readonly string[] _systemTables =
     [
         "CREATE TABLE sqlite_sequence(name,seq)",
@@ -91,6 +98,11 @@ internal sealed class ImportedFile
             {
                 cancellationToken.ThrowIfCancellationRequested();
 
+                if (PlainSqlite.Texts(connection, FindIrregularObjects) is [var irregular, ..])
+                {
+                    return RefuseIrregular(irregular);
+                }
+
                 // The file may be a copy of a node's file, or a backup.
                 DatabaseFile.DropInternals(connection);
 
@@ -132,6 +144,13 @@ internal sealed class ImportedFile
                 PlainSqlite.Run(connection, "PRAGMA auto_vacuum = INCREMENTAL");
                 DatabaseFile.Delete(rewritten);
                 PlainSqlite.Rewrite(connection, rewritten);
+
+                // SQLite silently omits objects that it does not recognize.
+                using var copy = PlainSqlite.Open(rewritten, extensions: _extensions);
+                if (NamesOf(connection).Except(NamesOf(copy), StringComparer.OrdinalIgnoreCase).FirstOrDefault() is { } lost)
+                {
+                    return RefuseIrregular(lost);
+                }
             }
 
             File.Move(rewritten, _path, overwrite: true);
@@ -419,6 +438,14 @@ internal sealed class ImportedFile
 
         return schema;
     }
+
+    private static IEnumerable<string> NamesOf(SqliteConnection connection) => Schema(connection).Select(o => o.Name);
+
+    private static Failure RefuseIrregular(string name) =>
+        Refuse(
+            FailureCode.BadRequest,
+            $"The row of {SqlName.Quote(name)} in sqlite_master was not written by SQLite, so the object cannot be copied. Correct the row."
+        );
 
     private static Failure Refuse(FailureCode code, string reason) => new(code, $"{reason} Nothing was changed.");
 
