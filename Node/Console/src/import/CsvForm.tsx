@@ -30,7 +30,7 @@ export function CsvForm(props: ImportFormProps) {
   const [summary, setSummary] = useState<CsvSummary | null>(null)
   const [error, setError] = useState<unknown>(null)
   /** The types that the user selected, by column. */
-  const [chosenTypes, setChosenTypes] = useState<Readonly<Record<string, string>>>({})
+  const [chosenTypes, setChosenTypes] = useState<ReadonlyMap<string, string>>(new Map())
   const [chosenKey, setChosenKey] = useState<string | null>(null)
   useEffect(() => {
     void separatorOf(file).then(setSeparator)
@@ -55,7 +55,7 @@ export function CsvForm(props: ImportFormProps) {
   const table = typedTable ?? suggestedTable(nameFrom(file), tables, columns)
   const existing = tables.find(t => t.name.toLowerCase() === table.trim().toLowerCase())
   const key = chosenKey ?? columns.find(c => c.isAscending)?.name ?? newKey
-  const typeOf = (column: CsvColumn) => chosenTypes[column.name] ?? column.type
+  const typeOf = (column: CsvColumn) => chosenTypes.get(column.name) ?? column.type
   const targets = columns.map(c =>
     existing
       ? existing.columns.find(e => e.name.toLowerCase() === c.name.toLowerCase())
@@ -134,7 +134,7 @@ export function CsvForm(props: ImportFormProps) {
                         w={96}
                         value={typeOf(c)}
                         data={types}
-                        onChange={type => setChosenTypes(all => ({ ...all, [c.name]: type! }))}
+                        onChange={type => setChosenTypes(all => new Map(all).set(c.name, type!))}
                       />
                     )}
                   </Table.Th>

@@ -37,7 +37,7 @@ export function RelatedMenu({ database, tables, keys, row }: RelatedMenuProps) {
               database={database}
               table={tables.find(t => t.name === key.table)!}
               columns={key.columns}
-              values={key.parentColumns.map(name => row[name] ?? null)}
+              values={key.parentColumns.map(name => (Object.hasOwn(row, name) ? row[name]! : null))}
             />
           ))}
       </Menu.Dropdown>

@@ -71,7 +71,8 @@ export function RowsView({ tables, foreignKeys, ...place }: RowsViewProps) {
       const key = keyOf(place, result!, row)
       const edit = key && edits.get(idOf({ database, table: table.name, key }))
       if (edit) {
-        found.set(row, new Map(table.columns.flatMap(({ name }, i) => (name in edit.after ? [[i, edit.after[name]!] as const] : []))))
+        const after = new Map(Object.entries(edit.after))
+        found.set(row, new Map(table.columns.flatMap(({ name }, i) => (after.has(name) ? [[i, after.get(name)!] as const] : []))))
       }
     }
 

@@ -70,7 +70,7 @@ const mustHaveChanged = { query: "SELECT CASE changes() WHEN 0 THEN json('no row
 function updateOf({ table, key, before, after }: RowEdit): { query: string; params: SqlValue[] } {
   const expected = Object.entries({ ...before, ...key })
   const assignments = Object.keys(after).map(name => `${quoteName(name)} = ?`)
-  const conditions = expected.map(([name]) => `${quoteName(table)}.${quoteName(name)} ${name in key ? '=' : 'IS'} ?`)
+  const conditions = expected.map(([name]) => `${quoteName(table)}.${quoteName(name)} ${Object.hasOwn(key, name) ? '=' : 'IS'} ?`)
   return {
     query: `UPDATE ${quoteName(table)} SET ${assignments.join(', ')} WHERE ${conditions.join(' AND ')}`,
     params: [...Object.values(after), ...expected.map(([, value]) => value)],

@@ -31,7 +31,8 @@ export function takesValue(operator: Operator): boolean {
 
 /** Combines all filters into one condition. Filters without a value are ignored. */
 export function conditionOf(filters: readonly Filter[], columns: readonly Column[]): { condition: Condition; problem: string | null } {
-  const condition: Record<string, Record<string, SqlValue>> = {}
+  // Not an object, because a column can have a name such as `constructor`.
+  const byColumn = new Map<string, Record<string, SqlValue>>()
   let problem: string | null = null
   for (const { column, operator, text } of filters) {
     const type = columns.find(c => c.name === column)?.type
@@ -40,15 +41,15 @@ export function conditionOf(filters: readonly Filter[], columns: readonly Column
     }
 
     const [key, value] = termOf(operator, text, type)
-    const terms = (condition[column] ??= {})
+    const terms = byColumn.get(column) ?? {}
     if (key in terms) {
       problem = `The filters on ${column} conflict. Only the last one is applied.`
     }
 
-    terms[key] = value
+    byColumn.set(column, { ...terms, [key]: value })
   }
 
-  return { condition, problem }
+  return { condition: Object.fromEntries(byColumn), problem }
 }
 
 function termOf(operator: Operator, text: string, type: string): [string, SqlValue] {
