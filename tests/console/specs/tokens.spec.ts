@@ -64,7 +64,14 @@ test('creates the first token and a read-only one, which hides all write control
   await page.getByRole('dialog').getByRole('button', { name: 'Revoke' }).click()
   await expect(other.getByRole('heading', { name: 'Sign in' })).toBeVisible()
 
-  // The token belongs to one tab.
+  // The token belongs to one tab. Signing out deletes the user's SQL.
+  await page.getByRole('link', { name: 'SQL', exact: true }).click()
+  await page.locator('.cm-content').fill("SELECT 'private'")
+  await page.keyboard.press('ControlOrMeta+Enter')
+  const stored = () => page.evaluate(() => Object.entries({ ...localStorage, ...sessionStorage }))
+  const keysWithSql = async () => (await stored()).filter(([, value]) => value.includes('private')).map(([key]) => key)
+  await expect.poll(keysWithSql).toEqual(expect.arrayContaining(['distdb.sql.tabs', 'distdb.sql.history']))
   await page.getByRole('button', { name: 'Sign out' }).click()
   await expect(page.getByRole('heading', { name: 'Sign in' })).toBeVisible()
+  expect(await keysWithSql()).toEqual([])
 })

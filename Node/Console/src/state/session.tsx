@@ -1,6 +1,8 @@
 import { createContext, useEffect, useMemo, useState, type ReactNode } from 'react'
 import type { Access, NewToken, Role } from '../api/types'
 import { useConnection, useConnectionState } from './cluster'
+import { pendingEdits } from './edits'
+import { importFile } from './imports'
 import { useRequired } from './required'
 
 /** The roles of tokens. Each includes the permissions of the previous ones. */
@@ -26,6 +28,18 @@ const tokenKey = 'distdb.token'
 /** The token that this tab had before it was reloaded, or null. */
 export function storedToken(): string | null {
   return sessionStorage.getItem(tokenKey)
+}
+
+/** Deletes everything in this browser that may contain the user's data. */
+function forgetWork(): void {
+  pendingEdits.discard([...pendingEdits.state.edits.values()])
+  importFile(null)
+  // The location can contain filters and SQL.
+  window.location.replace('#/')
+  sessionStorage.clear()
+  for (const key of ['distdb.sql.tabs', 'distdb.sql.tab', 'distdb.sql.history']) {
+    localStorage.removeItem(key)
+  }
 }
 
 const Context = createContext<Session | null>(null)
@@ -68,6 +82,7 @@ export function SessionProvider({ children }: { children: ReactNode }) {
       signIn: change,
       signOut: () => {
         showNewToken(null)
+        forgetWork()
         change(null)
       },
       newToken,
