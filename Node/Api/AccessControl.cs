@@ -169,7 +169,7 @@ internal sealed class AccessControl(
                 : rule.Needed ?? TokenRole.Read,
             node.Now
         );
-        if (access is not null && rule.Needed is not null && connections.AddClient(context) is { } full)
+        if (access is not null && rule.Needed is not null && connections.AddClient(context, access.Share) is { } full)
         {
             (access, refusal) = (null, full);
         }

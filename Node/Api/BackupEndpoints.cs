@@ -186,7 +186,7 @@ internal static class BackupEndpoints
         Func<string, Task<IResult>> handle
     ) => ClusterEndpoints.GuardAsync(context, async () =>
         {
-            if (!gate.TryEnter())
+            if (!gate.TryEnter(context))
             {
                 return Problem.ToResult(gate.Refusal);
             }
@@ -216,7 +216,7 @@ internal static class BackupEndpoints
             }
             finally
             {
-                gate.Leave();
+                gate.Leave(context);
                 if (Directory.Exists(folder))
                 {
                     Directory.Delete(folder, recursive: true);

@@ -35,7 +35,7 @@ internal static class ChangesEndpoint
         IHostApplicationLifetime lifetime
     )
     {
-        if (!gate.TryEnter())
+        if (!gate.TryEnter(context))
         {
             await Problem.AnswerAsync(context, gate.Refusal).ConfigureAwait(false);
             return;
@@ -59,7 +59,7 @@ internal static class ChangesEndpoint
         }
         finally
         {
-            gate.Leave();
+            gate.Leave(context);
         }
     }
 
@@ -201,7 +201,7 @@ internal static class ChangesEndpoint
                 return true;
             }
 
-            using var memory = budget.Open();
+            using var memory = budget.Open(ClientAccess.Of(context).Share);
             if (!memory.TryGrow(pieces.Sum(p => (long)p.Bytes.Length)))
             {
                 await CommentAsync("This node has reached its memory limit for requests (--request-memory).").ConfigureAwait(false);

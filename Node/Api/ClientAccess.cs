@@ -23,6 +23,9 @@ internal sealed record ClientAccess(StoredToken? Token)
     /// <summary>The token's name, or null.</summary>
     public string? TokenName => Token?.Name;
 
+    /// <inheritdoc cref="SharedLimit.ShareOf"/>
+    public string? Share => Token?.Share;
+
     /// <summary>The client's role.</summary>
     public TokenRole Role => Token?.Role ?? TokenRole.Admin;
 

@@ -21,7 +21,7 @@ internal static class ClientRequest
         Func<MemoryReservation, Task> serve
     )
     {
-        if (!gate.TryEnter())
+        if (!gate.TryEnter(context))
         {
             await refuse(context, gate.Refusal).ConfigureAwait(false);
             return;
@@ -29,7 +29,7 @@ internal static class ClientRequest
 
         try
         {
-            using var memory = budget.Open();
+            using var memory = budget.Open(ClientAccess.Of(context).Share);
             await serve(memory).ConfigureAwait(false);
         }
         catch (RequestRejectedException e)
@@ -46,7 +46,7 @@ internal static class ClientRequest
         }
         finally
         {
-            gate.Leave();
+            gate.Leave(context);
         }
     }
 }

@@ -27,7 +27,7 @@ internal sealed partial class ConnectionLimit(int clientsMax, int clientsPerAddr
     private readonly Lock _lock = new();
     private readonly LinkedList<ConnectionContext> _anonymous = [];
     private readonly Dictionary<IPAddress, int> _clientsByAddress = [];
-    private int _clientCount;
+    private readonly SharedLimit _clients = new(clientsMax);
 
     /// <summary>Connection middleware that counts open connections.</summary>
     public async Task TrackAsync(ConnectionContext connection, ConnectionDelegate next)
@@ -75,7 +75,8 @@ internal sealed partial class ConnectionLimit(int clientsMax, int clientsPerAddr
 
     /// <summary>Counts a request's connection as a client's. Returns the error if there are too many.</summary>
     /// <param name="context">An authorized request.</param>
-    public Failure? AddClient(HttpContext context)
+    /// <param name="share">The client's share, to which the connection belongs until it is closed.</param>
+    public Failure? AddClient(HttpContext context, string? share = null)
     {
         var place = context.Features.GetRequiredFeature<Place>();
         lock (_lock)
@@ -85,9 +86,11 @@ internal sealed partial class ConnectionLimit(int clientsMax, int clientsPerAddr
                 return null;
             }
 
-            if (_clientCount >= clientsMax)
+            if (!_clients.TryTake(share))
             {
-                return Refuse($"This node has reached its limit of {clientsMax} client connections (--max-connections).");
+                return Refuse(
+                    $"This node has reached its limit of {clientsMax} client connections (--max-connections), {SharedLimit.OrShare}."
+                );
             }
 
             var address = AddressOf(place.Connection);
@@ -96,6 +99,7 @@ internal sealed partial class ConnectionLimit(int clientsMax, int clientsPerAddr
                 var count = _clientsByAddress.GetValueOrDefault(address);
                 if (count >= clientsPerAddressMax)
                 {
+                    _clients.GiveBack(share);
                     return Refuse(
                         $"This node has reached its limit of {clientsPerAddressMax} connections from one address "
                             + "(--max-connections-per-address)."
@@ -106,8 +110,8 @@ internal sealed partial class ConnectionLimit(int clientsMax, int clientsPerAddr
             }
 
             place.IsClient = true;
+            place.Share = share;
             place.LeaveAnonymous();
-            _clientCount++;
             return null;
         }
     }
@@ -142,7 +146,7 @@ internal sealed partial class ConnectionLimit(int clientsMax, int clientsPerAddr
         lock (_lock)
         {
             place.JoinAnonymous();
-            if (_anonymous.Count + _clientCount <= clientsMax + AnonymousMin)
+            if (_anonymous.Count + _clients.Taken <= clientsMax + AnonymousMin)
             {
                 return null;
             }
@@ -163,7 +167,7 @@ internal sealed partial class ConnectionLimit(int clientsMax, int clientsPerAddr
                 return;
             }
 
-            _clientCount--;
+            _clients.GiveBack(place.Share);
             if (AddressOf(place.Connection) is { } address && --_clientsByAddress[address] == 0)
             {
                 _clientsByAddress.Remove(address);
@@ -186,6 +190,8 @@ internal sealed partial class ConnectionLimit(int clientsMax, int clientsPerAddr
         public ConnectionContext Connection => _node.Value;
 
         public bool IsClient { get; set; }
+
+        public string? Share { get; set; }
 
         public void JoinAnonymous() => anonymous.AddLast(_node);
 

@@ -12,21 +12,21 @@ internal static class DatabasesEndpoint
     private static Task<IResult> ListAsync(HttpContext context, DatabaseCatalog catalog, RequestGate gate, MemoryBudget budget) =>
         ClusterEndpoints.GuardAsync(context, async () =>
         {
-            if (!gate.TryEnter())
+            if (!gate.TryEnter(context))
             {
                 throw new RequestRejectedException(gate.Refusal);
             }
 
             try
             {
-                using var memory = budget.Open();
+                using var memory = budget.Open(ClientAccess.Of(context).Share);
                 var answer = await catalog.ReadAsync(ClientAccess.Of(context), memory, context.RequestAborted).ConfigureAwait(false);
                 AnswerHeaders.Set(context.Response, new LogIndex(answer.Index), new NodeId(answer.Node));
                 return Results.Json(answer, ApiJsonContext.Default.DatabasesAnswer);
             }
             finally
             {
-                gate.Leave();
+                gate.Leave(context);
             }
         });
 }

@@ -1,3 +1,5 @@
+using DistDb.Node.Commands;
+
 namespace DistDb.Node.Api;
 
 /// <summary>
@@ -6,8 +8,8 @@ namespace DistDb.Node.Api;
 internal sealed class FollowerGate()
     : Gate(
         FollowersMax,
-        $"This node has reached its limit of {FollowersMax} clients that follow changes. Nothing was done; use "
-            + "another node, or try again later."
+        $"This node has reached its limit of {FollowersMax} clients that follow changes, {SharedLimit.OrShare}. "
+            + "Nothing was done; use another node, or try again later."
     )
 {
     /// <summary>A few hundred MiB if all clients are slow.</summary>

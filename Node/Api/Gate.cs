@@ -7,10 +7,10 @@ namespace DistDb.Node.Api;
 /// <param name="refusal">The error for further requests.</param>
 internal abstract class Gate(int countMax, string refusal)
 {
-    private int _count;
+    private readonly SharedLimit _limit = new(countMax);
 
     /// <summary>The current number.</summary>
-    public int Count => Volatile.Read(ref _count);
+    public int Count => (int)_limit.Taken;
 
     /// <summary>The maximum number.</summary>
     public int CountMax { get; } = countMax;
@@ -18,17 +18,8 @@ internal abstract class Gate(int countMax, string refusal)
     /// <summary>The error for further requests.</summary>
     public Failure Refusal { get; } = new(FailureCode.Overloaded, refusal);
 
-    /// <summary>Enters until <see cref="Leave"/>. Returns false if the maximum is reached.</summary>
-    public bool TryEnter()
-    {
-        if (Interlocked.Increment(ref _count) <= CountMax)
-        {
-            return true;
-        }
+    /// <summary>Enters until <see cref="Leave"/>. Returns false if the maximum or the client's share is reached.</summary>
+    public bool TryEnter(HttpContext context) => _limit.TryTake(ClientAccess.Of(context).Share);
 
-        Leave();
-        return false;
-    }
-
-    public void Leave() => Interlocked.Decrement(ref _count);
+    public void Leave(HttpContext context) => _limit.GiveBack(ClientAccess.Of(context).Share);
 }

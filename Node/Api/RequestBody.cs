@@ -87,7 +87,8 @@ internal static class RequestBody
         {
             throw new RequestRejectedException(
                 FailureCode.Overloaded,
-                "This node has reached its memory limit for requests (--request-memory). Nothing was done; try again in a moment."
+                $"This node has reached its memory limit for requests (--request-memory), {SharedLimit.OrShare}. "
+                    + "Nothing was done; try again in a moment."
             );
         }
     }

@@ -1,3 +1,5 @@
+using DistDb.Node.Commands;
+
 namespace DistDb.Node.Api;
 
 /// <summary>Limits the number of concurrent requests to <c>/query</c> and <c>/databases</c>.</summary>
@@ -5,5 +7,6 @@ namespace DistDb.Node.Api;
 internal sealed class RequestGate(int requestsMax)
     : Gate(
         requestsMax,
-        $"This node has reached its limit of {requestsMax} concurrent requests (--max-requests). Nothing was done; try again in a moment."
+        $"This node has reached its limit of {requestsMax} concurrent requests (--max-requests), {SharedLimit.OrShare}. "
+            + "Nothing was done; try again in a moment."
     );

@@ -33,7 +33,7 @@ internal static class TransactionEndpoints
         RequestGate gate
     ) => ClusterEndpoints.GuardAsync(context, async () =>
         {
-            if (!gate.TryEnter())
+            if (!gate.TryEnter(context))
             {
                 return Problem.ToResult(gate.Refusal);
             }
@@ -128,7 +128,7 @@ internal static class TransactionEndpoints
             {
                 // Also if the client disconnected before it received the transaction's id.
                 transaction?.Dispose();
-                gate.Leave();
+                gate.Leave(context);
             }
         });
 

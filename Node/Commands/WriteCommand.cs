@@ -52,6 +52,9 @@ public sealed record WriteCommand
     /// <summary>The client's role. The leader checks the statements against it; replicas that apply the entry do not check again.</summary>
     public TokenRole Role { get; init; } = TokenRole.Admin;
 
+    /// <inheritdoc cref="SharedLimit.ShareOf"/>
+    public string? Share => SharedLimit.ShareOf(Token, Role);
+
     /// <summary>
     /// Maximum length of an idempotency key, in characters: enough for any UUID or hash with a prefix, but too short to store data in.
     /// </summary>

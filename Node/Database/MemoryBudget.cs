@@ -1,3 +1,5 @@
+using DistDb.Node.Commands;
+
 namespace DistDb.Node.Database;
 
 /// <summary>
@@ -7,27 +9,15 @@ namespace DistDb.Node.Database;
 /// <param name="bytesMax">The limit in bytes.</param>
 public sealed class MemoryBudget(long bytesMax)
 {
-    private long _taken;
-
     /// <summary>The limit in bytes.</summary>
     public long BytesMax { get; } = bytesMax;
 
     /// <summary>Bytes in use.</summary>
-    public long Taken => Interlocked.Read(ref _taken);
+    public long Taken => Limit.Taken;
+
+    internal SharedLimit Limit { get; } = new(bytesMax);
 
     /// <summary>Creates an empty reservation.</summary>
-    public MemoryReservation Open() => new(this);
-
-    internal bool TryTake(long bytes)
-    {
-        if (Interlocked.Add(ref _taken, bytes) <= BytesMax)
-        {
-            return true;
-        }
-
-        Interlocked.Add(ref _taken, -bytes);
-        return false;
-    }
-
-    internal void GiveBack(long bytes) => Interlocked.Add(ref _taken, -bytes);
+    /// <param name="share">See <see cref="SharedLimit.ShareOf"/>.</param>
+    public MemoryReservation Open(string? share = null) => new(this, share);
 }

@@ -4,18 +4,19 @@ namespace DistDb.Node.Database;
 public sealed class MemoryReservation : IDisposable
 {
     private readonly MemoryBudget _budget;
+    private readonly string? _share;
     private long _bytes;
 
-    internal MemoryReservation(MemoryBudget budget) => _budget = budget;
+    internal MemoryReservation(MemoryBudget budget, string? share) => (_budget, _share) = (budget, share);
 
     /// <summary>The limit of the whole budget in bytes.</summary>
     public long BytesMax => _budget.BytesMax;
 
-    /// <summary>Reserves more bytes, or none if that would exceed the budget.</summary>
+    /// <summary>Reserves more bytes, or none if that would exceed the budget or the client's share.</summary>
     /// <param name="bytes">How many, from 0.</param>
     public bool TryGrow(long bytes)
     {
-        if (!_budget.TryTake(bytes))
+        if (!_budget.Limit.TryTake(_share, bytes))
         {
             return false;
         }
@@ -26,7 +27,7 @@ public sealed class MemoryReservation : IDisposable
 
     public void Dispose()
     {
-        _budget.GiveBack(_bytes);
+        _budget.Limit.GiveBack(_share, _bytes);
         _bytes = 0;
     }
 }

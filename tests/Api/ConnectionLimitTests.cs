@@ -15,6 +15,16 @@ public sealed class ConnectionLimitTests
     private const string Token = "a-token-that-is-long-enough";
 
     [Fact]
+    public void Token_cannot_use_all_connections()
+    {
+        var limit = new ConnectionLimit(4, 4, NullLogger<ConnectionLimit>.Instance);
+        ((string[])["a", "a", "a", "b"])
+            .Select(token => limit.AddClient(Open(limit, "127.0.0.1").Request, token) is null)
+            .Should()
+            .Equal(true, true, false, true);
+    }
+
+    [Fact]
     public async Task Anonymous_connections_do_not_block_clients_or_peers()
     {
         await using var cluster = TestCluster.Create(

@@ -38,6 +38,53 @@ public sealed class TenantTests(TenantTests.Fixture fixture) : IClassFixture<Ten
         (await SendAsync(Admin, "/" + route)).Text.Should().Contain(detail);
     }
 
+    [Fact]
+    public async Task Tenant_cannot_open_all_transactions()
+    {
+        var (greedy, other) = (await CreateTenantAsync("opener"), await CreateTenantAsync("beginner"));
+        var count = 0;
+        while ((await SendAsync(greedy, "/transactions", """{"database":"opener"}""")) is { IsOk: true })
+        {
+            (++count).Should().BeLessThan(1000);
+        }
+
+        count.Should().Be(500);
+        (await SendAsync(other, "/transactions", """{"database":"beginner"}""")).IsOk.Should().BeTrue();
+    }
+
+    [Fact]
+    public async Task Tenant_cannot_open_all_change_feeds()
+    {
+        var (greedy, other) = (await CreateTenantAsync("follower"), await CreateTenantAsync("reader"));
+        var address = fixture.Cluster.Master.Address;
+        List<EventStream> feeds = [];
+        try
+        {
+            while (feeds.Count < 250)
+            {
+                feeds.Add(await EventStream.OpenAsync(address, "/changes?database=follower", token: greedy));
+            }
+
+            (await SendAsync(greedy, "/changes?database=follower")).Code.Should().Be("overloaded");
+            feeds.Add(await EventStream.OpenAsync(address, "/changes?database=reader", token: other));
+            (await feeds[^1].NextAsync()).Should().NotBeNull();
+        }
+        finally
+        {
+            feeds.ForEach(feed => feed.Dispose());
+        }
+    }
+
+    [Fact]
+    public async Task Tenant_cannot_use_all_memory_for_requests()
+    {
+        const string Query = """
+            {"command":"query","database":"main","max_rows":100,"query":"SELECT zeroblob(100000) FROM json_each('[1,2,3,4,5,6,7]')"}
+            """;
+        (await SendAsync(await CreateTokenAsync("hungry", "main"), "/query", Query)).Code.Should().Be("overloaded");
+        await DoAsync("/query", Query);
+    }
+
     private Task<Answer> SelectAsync(string token, string database) =>
         SendAsync(token, "/query", $$"""{"command":"query","query":"SELECT 1","database":"{{database}}"}""");
 
@@ -71,7 +118,7 @@ public sealed class TenantTests(TenantTests.Fixture fixture) : IClassFixture<Ten
     public sealed class Fixture : IAsyncLifetime
     {
         internal TestCluster Cluster { get; } =
-            TestCluster.Create(0, _ => [], _ => new Dictionary<string, string> { ["DISTDB_TOKEN"] = Admin });
+            TestCluster.Create(0, _ => ["--max-body", "65536", "--request-memory", "1000000", "--transaction-idle", "1h", "--transaction-timeout", "1h"], _ => new Dictionary<string, string> { ["DISTDB_TOKEN"] = Admin });
 
         public async Task InitializeAsync()
         {

@@ -31,10 +31,10 @@ public sealed class SavedQueryTests
     }
 
     [Fact]
-    public async Task The_total_length_of_saved_queries_is_limited()
+    public async Task Each_database_has_a_share_of_the_total_length()
     {
         await using var cluster = await TestCluster.StartAsync(size: 1);
-        var sql = new string('x', SavedQueryTable.TotalLengthMax / 2);
+        var sql = new string('x', SavedQueryTable.TotalLengthMax / 4);
         await DoAsync(cluster, 0, new SaveQueryOperation(new("main", "a", sql)));
         await DoAsync(cluster, 0, new SaveQueryOperation(new("main", "b", sql)));
         (await cluster[0].ChangeSavedQueriesAsync(new SaveQueryOperation(new("main", "c", "x")), default))
@@ -43,6 +43,8 @@ public sealed class SavedQueryTests
             .Which.Failure.Code.Should()
             .Be(FailureCode.Conflict);
         cluster[0].SavedQueries.Should().HaveCount(2);
+        await DoAsync(cluster, 0, new CreateDatabaseOperation("other", IfNotExists: false));
+        await DoAsync(cluster, 0, new SaveQueryOperation(new("other", "a", sql)));
         await DoAsync(cluster, 0, new SaveQueryOperation(new("main", "b", sql[1..])));
     }
 

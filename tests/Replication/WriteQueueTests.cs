@@ -31,6 +31,26 @@ public sealed class WriteQueueTests
         Take(queue).Should().BeEmpty();
     }
 
+    [Theory]
+    [InlineData(4, 1 << 20)]
+    [InlineData(100, 45_000)]
+    public void Token_can_fill_only_its_share(int countMax, int bytesMax)
+    {
+        var queue = Create(new() { PendingWritesMax = countMax, PendingBytesMax = bytesMax });
+        for (var round = 0; round < 2; round++)
+        {
+            Enumerable.Range(0, 10).Count(_ => Enqueue("greedy") is null).Should().Be(4);
+            Enqueue("other").Should().BeNull();
+            Take(queue).Should().HaveCount(5);
+        }
+
+        Failure? Enqueue(string token)
+        {
+            var write = Write(9900);
+            return queue.Enqueue(write with { Command = write.Command with { Token = token, Role = TokenRole.Write } });
+        }
+    }
+
     [Fact]
     public void Returned_writes_are_taken_first_and_in_order()
     {

@@ -61,26 +61,26 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
     public void Dispose()
     {
         Reset();
-        store.Count(-_stored.Values.Sum(s => s.Length));
+        store.StoredChars.GiveBack(Token?.Share, _stored.Values.Sum(s => s.Length));
         _stored.Clear();
     }
 
     /// <summary>Stores a text for later statements.</summary>
     public HranaFailure? StoreSql(int id, string sql)
     {
-        if (sql.Length > StoredTextLengthMax || !store.Count(sql.Length))
+        if (sql.Length > StoredTextLengthMax || !store.StoredChars.TryTake(Token?.Share, sql.Length))
         {
             return new(
                 "SQL_STORE_TOO_LARGE",
-                $"The SQL text exceeds the limit of {StoredTextLengthMax} characters, or the node's limit for all "
-                    + "streams. Send it with the statement instead."
+                $"The SQL text exceeds the limit of {StoredTextLengthMax} characters, the node's limit for all "
+                    + $"streams, {SharedLimit.OrShare}. Send it with the statement instead."
             );
         }
 
         CloseSql(id);
         if (_stored.Count >= StoredTextsMax)
         {
-            store.Count(-sql.Length);
+            store.StoredChars.GiveBack(Token?.Share, sql.Length);
             return new("SQL_STORE_TOO_MANY", $"A stream can store at most {StoredTextsMax} SQL texts; remove some with close_sql.");
         }
 
@@ -92,7 +92,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
     {
         if (_stored.Remove(id, out var sql))
         {
-            store.Count(-sql.Length);
+            store.StoredChars.GiveBack(Token?.Share, sql.Length);
         }
     }
 

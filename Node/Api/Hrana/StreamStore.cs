@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using DistDb.Node.Commands;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Transactions;
 
@@ -13,7 +14,7 @@ internal sealed class StreamStore(ClusterNode node) : BackgroundService
 {
     /// <summary>
     /// Maximum number of streams. Each needs a few hundred bytes in addition to its stored texts (<see cref="StoredCharsMax"/>). If there
-    /// are more, the one that was idle for the longest time is removed.
+    /// are more, the token with the most loses the one that was idle for the longest time.
     /// </summary>
     private const int StreamsMax = 10_000;
 
@@ -28,7 +29,9 @@ internal sealed class StreamStore(ClusterNode node) : BackgroundService
 
     private readonly ConcurrentDictionary<Guid, HranaStream> _streams = [];
     private readonly ConcurrentDictionary<Guid, HttpTransaction> _transactions = [];
-    private long _storedChars;
+
+    /// <summary>The characters of stored texts in all streams.</summary>
+    public SharedLimit StoredChars { get; } = new(StoredCharsMax);
 
     /// <summary>Stores a stream after a request.</summary>
     public void Keep(HranaStream stream)
@@ -37,7 +40,8 @@ internal sealed class StreamStore(ClusterNode node) : BackgroundService
         _streams[stream.Id] = stream;
         if (
             _streams.Count > StreamsMax
-            && _streams.Values.Where(s => s.IsAutocommit).MinBy(s => s.UsedAtMs) is { } oldest
+            && _streams.Values.Where(s => s.IsAutocommit).GroupBy(s => s.Token?.Name).MaxBy(own => own.Count())?.MinBy(s => s.UsedAtMs)
+                is { } oldest
             && _streams.TryRemove(oldest.Id, out _)
         )
         {
@@ -56,18 +60,6 @@ internal sealed class StreamStore(ClusterNode node) : BackgroundService
     public void Keep(HttpTransaction transaction) => _transactions[transaction.Id] = transaction;
 
     public HttpTransaction? Find(Guid id) => _transactions.GetValueOrDefault(id);
-
-    /// <summary>Adds stored characters, or removes them if negative. Returns false if there would be too many.</summary>
-    public bool Count(long chars)
-    {
-        if (Interlocked.Add(ref _storedChars, chars) <= StoredCharsMax || chars <= 0)
-        {
-            return true;
-        }
-
-        Interlocked.Add(ref _storedChars, -chars);
-        return false;
-    }
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {

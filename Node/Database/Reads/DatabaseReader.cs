@@ -255,7 +255,8 @@ internal sealed class DatabaseReader : IDisposable
                 {
                     exceeded = new(
                         FailureCode.Overloaded,
-                        "This node has reached its memory limit for requests (--request-memory). Nothing was done; try again in a moment."
+                        $"This node has reached its memory limit for requests (--request-memory), {SharedLimit.OrShare}. "
+                            + "Nothing was done; try again in a moment."
                     );
                 }
 

@@ -6,6 +6,12 @@ namespace DistDb.Node.Database.Writes;
 /// <summary>Executes the part of an operation that changes the content of <c>main</c>; <see cref="DatabaseSet"/> does the rest.</summary>
 internal sealed class OperationExecutor(ReplicaState state, DatabaseRegistry registry, TokenTable tokens, SavedQueryTable queries)
 {
+    /// <summary>Checks the limits for a new operation. One in the log is executed whatever the limits are now.</summary>
+    /// <returns>Why it is rejected, or null.</returns>
+    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
+    public Failure? CheckLimits(Operation operation) =>
+        operation is SaveQueryOperation { Query: var query } ? queries.CheckLimits(query) : null;
+
     /// <summary>Executes an operation as part of the open entry.</summary>
     /// <returns>Why it failed, or null.</returns>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
@@ -62,7 +68,13 @@ internal sealed class OperationExecutor(ReplicaState state, DatabaseRegistry reg
             case RevokeTokenOperation { Name: var name }:
                 return tokens.Remove(name);
             case SaveQueryOperation { Query: var query }:
-                return Exists(query.Database) ? queries.Save(query) : DatabaseSet.NoSuchDatabase(query.Database);
+                if (!Exists(query.Database))
+                {
+                    return DatabaseSet.NoSuchDatabase(query.Database);
+                }
+
+                queries.Save(query);
+                return null;
             case DeleteQueryOperation { Database: var database, Name: var name }:
                 return queries.Delete(database, name);
             default:

@@ -15,8 +15,13 @@ internal sealed class SavedQueryTable(Connection connection) : IDisposable
         "SELECT database, name, sql FROM _distdb_queries ORDER BY database, name"
     );
 
-    private readonly InternalStatement _measureOthers = connection.CreateInternal(
-        "SELECT count(*), ifnull(sum(length(sql)), 0) FROM _distdb_queries WHERE NOT (database = ?1 AND name = ?2)"
+    // All other queries, those of them in the same database, and the one that is replaced.
+    private readonly InternalStatement _measure = connection.CreateInternal(
+        """
+        SELECT count(*) FILTER (WHERE other), total(length) FILTER (WHERE other),
+            count(*) FILTER (WHERE other AND own), total(length) FILTER (WHERE other AND own), total(length) FILTER (WHERE NOT other)
+        FROM (SELECT length(sql) AS length, database = ?1 AS own, NOT (database = ?1 AND name = ?2) AS other FROM _distdb_queries)
+        """
     );
 
     private readonly InternalStatement _save = connection.CreateInternal("INSERT OR REPLACE INTO _distdb_queries VALUES (?1, ?2, ?3)");
@@ -56,26 +61,36 @@ internal sealed class SavedQueryTable(Connection connection) : IDisposable
         _isTouched = false;
     }
 
+    /// <summary>
+    /// Checks whether a query may be saved. Queries outlive tokens, so each database has a share of the limits (<see cref="SharedLimit"/>).
+    /// </summary>
+    /// <returns>Why not, or null.</returns>
+    /// <exception cref="StorageFailedException">The file cannot be read.</exception>
+    public Failure? CheckLimits(SavedQuery query)
+    {
+        _ = _measure.Bind(1, query.Database).Bind(2, query.Name).Step();
+        var isAllowed =
+            query.Sql.Length <= _measure.Integer(4)
+            || (
+                SharedLimit.Allows(CountMax, _measure.Integer(0), _measure.Integer(2), 1)
+                && SharedLimit.Allows(TotalLengthMax, _measure.Integer(1), _measure.Integer(3), query.Sql.Length)
+            );
+        _measure.Reset();
+        return isAllowed
+            ? null
+            : new(
+                FailureCode.Conflict,
+                $"The database \"{query.Database}\" has reached its share of the cluster's {CountMax} saved queries with {TotalLengthMax} "
+                    + "characters. Nothing was saved; delete some first."
+            );
+    }
+
     /// <summary>Saves a query.</summary>
-    /// <returns>Why it was not saved, or null.</returns>
     /// <exception cref="StorageFailedException">The file cannot be written.</exception>
-    public Failure? Save(SavedQuery query)
+    public void Save(SavedQuery query)
     {
         _isTouched = true;
-        _ = _measureOthers.Bind(1, query.Database).Bind(2, query.Name).Step();
-        var (count, length) = (_measureOthers.Integer(0), _measureOthers.Integer(1));
-        _measureOthers.Reset();
-        if (count >= CountMax || length + query.Sql.Length > TotalLengthMax)
-        {
-            return new(
-                FailureCode.Conflict,
-                $"The cluster has reached its limit of {CountMax} saved queries with {TotalLengthMax} characters. Nothing was saved; "
-                    + "delete some first."
-            );
-        }
-
         _save.Bind(1, query.Database).Bind(2, query.Name).Bind(3, query.Sql).Run();
-        return null;
     }
 
     /// <summary>Deletes a query.</summary>
@@ -103,7 +118,7 @@ internal sealed class SavedQueryTable(Connection connection) : IDisposable
 
     public void Dispose()
     {
-        foreach (var statement in (ReadOnlySpan<InternalStatement>)[_read, _measureOthers, _save, _delete, _deleteAll])
+        foreach (var statement in (ReadOnlySpan<InternalStatement>)[_read, _measure, _save, _delete, _deleteAll])
         {
             statement.Dispose();
         }

@@ -18,6 +18,9 @@ public sealed record StoredToken(
     ReadOnlyMemory<byte> Hash
 )
 {
+    /// <inheritdoc cref="SharedLimit.ShareOf"/>
+    public string? Share => SharedLimit.ShareOf(Name, Role);
+
     /// <summary>Whether it has expired.</summary>
     public bool HasExpired(DateTimeOffset now) => now.ToUnixTimeMilliseconds() >= ExpiresMs;
 

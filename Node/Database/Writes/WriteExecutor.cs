@@ -32,7 +32,9 @@ internal sealed class WriteExecutor(
     {
         if (command.Operation is { } operation)
         {
-            return ExecuteOperation(stamp, command, operation, ordinal, rights);
+            return operations.CheckLimits(operation) is { } exceeded
+                ? new WriteOutcome.Failed(exceeded)
+                : ExecuteOperation(stamp, command, operation, ordinal, rights);
         }
 
         if (command.Statements.Count == 0)

@@ -21,6 +21,7 @@ internal sealed class ClientTransactions(
 )
 {
     private readonly ConcurrentDictionary<ClientTransaction, byte> _transactions = [];
+    private readonly SharedLimit _limit = new(options.TransactionsMax);
 
     /// <summary>Settings.</summary>
     public ReplicationOptions Options => options;
@@ -45,11 +46,11 @@ internal sealed class ClientTransactions(
                     : null
             )
             ?? (
-                _transactions.Count >= options.TransactionsMax
+                !_limit.TryTake(transaction.Token?.Share)
                     ? new(
                         FailureCode.Overloaded,
-                        $"This node has reached its limit of {options.TransactionsMax} open transactions. Nothing "
-                            + "was done; try again in a moment, or use another node."
+                        $"This node has reached its limit of {options.TransactionsMax} open transactions, {SharedLimit.OrShare}. "
+                            + "Nothing was done; try again in a moment, or use another node."
                     )
                     : null
             );
@@ -68,7 +69,13 @@ internal sealed class ClientTransactions(
         writer.WriteAsync(commit, timeout, memory: null, cancellationToken);
 
     /// <summary>Removes a transaction that has ended.</summary>
-    public void Forget(ClientTransaction transaction) => _transactions.TryRemove(transaction, out _);
+    public void Forget(ClientTransaction transaction)
+    {
+        if (_transactions.TryRemove(transaction, out _))
+        {
+            _limit.GiveBack(transaction.Options.Token?.Share);
+        }
+    }
 
     /// <summary>The error for a transaction that could not begin, because there is no leader.</summary>
     public Failure NoLeader() =>
@@ -88,7 +95,9 @@ internal sealed class ClientTransactions(
             var (client, token) = (transaction.Options.Client, transaction.Options.Token);
             if (ClientAddress.NeedsToken(client) && tokens.Current?.StillAccepts(token, tokens.Now) == false)
             {
-                var reason = token is null ? "The cluster now requires tokens." : $"The token \"{token.Name}\" was revoked or has expired, or one of its databases was dropped.";
+                var reason = token is null
+                    ? "The cluster now requires tokens."
+                    : $"The token \"{token.Name}\" was revoked or has expired, or one of its databases was dropped.";
                 transaction.Lose(new(FailureCode.TransactionLost, $"{reason} The transaction was rolled back."));
             }
         }

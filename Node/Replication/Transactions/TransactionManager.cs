@@ -263,12 +263,16 @@ internal sealed class TransactionManager(
     private Failure? Refusal(TransactionStart start) =>
         start.Token is null && ClientAddress.NeedsToken(start.Client) && Tokens() is { All.Count: > 0 }
             ? new(FailureCode.Unauthorized, "This cluster now requires a token. Nothing was done.")
-        : _all.Count >= options.TransactionsMax
+        : !SharedLimit.Allows(options.TransactionsMax, _all.Count, CountOfShare(start), 1)
             ? new(
                 FailureCode.Overloaded,
-                "The leader has too many open transactions. The transaction was not begun; try again in a moment."
+                $"The leader has reached its limit of open transactions, {SharedLimit.OrShare}. The transaction was not begun; "
+                    + "try again in a moment."
             )
         : null;
+
+    private int CountOfShare(TransactionStart start) =>
+        SharedLimit.ShareOf(start.Token, start.Role) is { } share ? _all.Values.Count(t => t.Start.Token == share) : 0;
 
     private void Execute(LeaderTransaction transaction, TransactionRequest request)
     {

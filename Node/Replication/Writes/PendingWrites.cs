@@ -31,6 +31,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, ReplicationO
     private const long ResendBytes = 1 << 20;
 
     private readonly Lock _lock = new();
+    private readonly WaitingWrites _waiting = new(options.PendingWritesMax, options.PendingBytesMax);
 
     // In order, so that copies for a new leader are, too.
     private readonly SortedDictionary<long, Pending> _pending = [];
@@ -41,7 +42,6 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, ReplicationO
     private Term _appliedTerm;
     private long _nextSequence = 1;
     private long _oldest = 1;
-    private long _bytes;
 
     // Writes that have not been sent to the current leader yet, because too many bytes are in progress.
     private readonly SortedSet<long> _heldBack = [];
@@ -79,7 +79,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, ReplicationO
         {
             lock (_lock)
             {
-                return _bytes;
+                return _waiting.Bytes;
             }
         }
     }
@@ -106,12 +106,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, ReplicationO
             }
 
             var bytes = WriteSize.Of(write.Statements);
-
-            // Operations are few and small, and all writes may depend on one of them.
-            if (
-                write.Operation is null
-                && (_pending.Count >= options.PendingWritesMax || (_pending.Count > 0 && _bytes + bytes > options.PendingBytesMax))
-            )
+            if (!_waiting.Allows(write, bytes))
             {
                 return Task.FromResult<WriteResult>(new WriteResult.NotDone(Overloaded()));
             }
@@ -124,7 +119,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, ReplicationO
                 _queued.Add(command.Id.Sequence);
             }
 
-            _bytes += bytes;
+            _waiting.Add(command, bytes);
             AddCopy(pending);
         }
 
@@ -288,7 +283,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, ReplicationO
         _pending.Remove(pending.Command.Id.Sequence);
         _queued.Remove(pending.Command.Id.Sequence);
         _heldBack.Remove(pending.Command.Id.Sequence);
-        _bytes -= pending.Bytes;
+        _waiting.Remove(pending.Command, pending.Bytes);
         _forwardedBytes -= IsForwarded(pending) ? pending.Bytes : 0;
     }
 
@@ -459,7 +454,10 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, ReplicationO
     }
 
     private static Failure Overloaded() =>
-        new(FailureCode.Overloaded, "Too many writes are waiting on this node. This write was not executed; send it again in a moment.");
+        new(
+            FailureCode.Overloaded,
+            "Too many writes are waiting on this node, in total or of this token. This write was not executed; send it again in a moment."
+        );
 
     /// <summary>A write with a key may not have failed: it is not in the log either if an earlier attempt was executed.</summary>
     private static Failure Overtaken(Pending pending) =>

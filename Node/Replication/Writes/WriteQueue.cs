@@ -18,8 +18,8 @@ internal sealed class WriteQueue(ReplicationOptions options)
     private readonly LinkedList<QueuedWrite> _writes = new();
     private readonly DuplicateFilter _windows = new();
     private readonly Dictionary<string, Turn> _turns = [];
+    private readonly WaitingWrites _waiting = new(2L * options.PendingWritesMax, 2 * options.PendingBytesMax);
     private Term? _term;
-    private long _bytes;
     private int _asideCount;
 
     /// <summary>The number of waiting writes, and their approximate bytes.</summary>
@@ -29,7 +29,7 @@ internal sealed class WriteQueue(ReplicationOptions options)
         {
             lock (_lock)
             {
-                return (_writes.Count + _asideCount, _bytes);
+                return (_writes.Count + _asideCount, _waiting.Bytes);
             }
         }
     }
@@ -104,7 +104,7 @@ internal sealed class WriteQueue(ReplicationOptions options)
             _turns.Clear();
             _asideCount = 0;
             _windows.Clear();
-            _bytes = 0;
+            _waiting.Clear();
             return dropped;
         }
     }
@@ -134,15 +134,12 @@ internal sealed class WriteQueue(ReplicationOptions options)
 
         // Every node limits its own clients' writes, so a full queue means that many nodes are at their limit.
         var bytes = WriteSize.Of(write.Command.Statements);
-        var count = _writes.Count + _asideCount;
-        if (
-            write.Command.Operation is null
-            && (count >= 2 * options.PendingWritesMax || (count > 0 && _bytes + bytes > 2 * options.PendingBytesMax))
-        )
+        if (!_waiting.Allows(write.Command, bytes))
         {
             verdict = new(
                 FailureCode.Overloaded,
-                "Too many writes are waiting on the leader. This write was not executed; send it again in a moment."
+                "Too many writes are waiting on the leader, in total or of this token. "
+                    + "This write was not executed; send it again in a moment."
             );
             _windows.Refuse(id, verdict);
             return verdict;
@@ -160,7 +157,7 @@ internal sealed class WriteQueue(ReplicationOptions options)
                 DiscardsRows = write.IsQueued,
             }
         );
-        _bytes += bytes;
+        _waiting.Add(write.Command, bytes);
         return null;
     }
 
@@ -231,7 +228,7 @@ internal sealed class WriteQueue(ReplicationOptions options)
             taken.Add(next);
             written.Add(database);
             _writes.RemoveFirst();
-            _bytes -= next.Bytes;
+            _waiting.Remove(next.Command, next.Bytes);
         }
 
         return taken;
@@ -294,7 +291,7 @@ internal sealed class WriteQueue(ReplicationOptions options)
             foreach (var write in _writes.Where(IsUrgent).ToList())
             {
                 _writes.Remove(write);
-                _bytes -= write.Bytes;
+                _waiting.Remove(write.Command, write.Bytes);
                 taken.Add(write);
             }
 
@@ -318,7 +315,7 @@ internal sealed class WriteQueue(ReplicationOptions options)
             foreach (var write in writes.Reverse())
             {
                 _writes.AddFirst(write);
-                _bytes += write.Bytes;
+                _waiting.Add(write.Command, write.Bytes);
             }
 
             return true;
@@ -360,7 +357,7 @@ internal sealed class WriteQueue(ReplicationOptions options)
             {
                 turn.Aside.Remove(write);
                 _asideCount--;
-                _bytes -= write.Bytes;
+                _waiting.Remove(write.Command, write.Bytes);
                 taken.Add(write);
             }
         }

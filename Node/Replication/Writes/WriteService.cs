@@ -153,8 +153,8 @@ internal sealed class WriteService(
                                 + $"{memory.BytesMax} bytes for all requests (--request-memory). Nothing was done; return "
                                 + "fewer rows or columns."
                             : $"The write returns {needed} bytes, but this node has reached its memory limit for "
-                                + "requests (--request-memory). Nothing was done; try again in a moment, or return fewer "
-                                + "rows or columns."
+                                + $"requests (--request-memory), {SharedLimit.OrShare}. Nothing was done; try again in a moment, "
+                                + "or return fewer rows or columns."
                     )
                 );
             }
