@@ -80,6 +80,11 @@ public sealed record NodeSettings
         yield return $"writes      {Replication.PendingWritesMax} pending, {Replication.PendingBytesMax} bytes";
         yield return $"reads       {Database.ReaderCount} concurrent; rows up to {Database.ResultBytesMax} bytes; "
             + $"at most {Database.OpenDatabasesMax} open databases, compacted above {Database.FreePercentMax} % of free pages";
+        if (Database.DatabaseBytesMax > 0)
+        {
+            yield return $"databases   up to {Database.DatabaseBytesMax} bytes each";
+        }
+
         if (Database.Extensions != SqliteExtensions.None)
         {
             yield return $"extensions  {Database.Extensions.Fingerprint}";

@@ -33,13 +33,19 @@ internal sealed class DatabaseOptionGroup
         "Maximum size in bytes of a query's row, and of the result of a write or of a query with \"max_rows\"."
     );
 
+    private readonly Option<long> _databaseBytesMax = SettingOption.Create(
+        "--max-database",
+        _database.DatabaseBytesMax,
+        "Maximum size in bytes of each database; 0 for no limit. The leader's setting applies."
+    );
+
     private readonly Option<string> _extensions = SettingOption.Create(
         "--extensions",
         "",
         "Folder with SQLite extensions (*.so) to load. All nodes need the same files."
     );
 
-    public IEnumerable<Option> All => [_readers, _openDatabases, _freePercentMax, _resultBytesMax, _extensions];
+    public IEnumerable<Option> All => [_readers, _openDatabases, _freePercentMax, _resultBytesMax, _databaseBytesMax, _extensions];
 
     /// <param name="parsed">The command line.</param>
     /// <param name="requestTimeout">The timeout of a request.</param>
@@ -52,6 +58,7 @@ internal sealed class DatabaseOptionGroup
             OpenDatabasesMax = parsed.GetValue(_openDatabases),
             FreePercentMax = ReadPercent(parsed.GetValue(_freePercentMax)!),
             ResultBytesMax = parsed.GetValue(_resultBytesMax),
+            DatabaseBytesMax = parsed.GetValue(_databaseBytesMax),
             BusyTimeout = requestTimeout,
             Extensions = parsed.GetValue(_extensions) is { Length: > 0 } folder ? SqliteExtensions.Read(folder) : SqliteExtensions.None,
         };
@@ -68,6 +75,11 @@ internal sealed class DatabaseOptionGroup
         if (options.ResultBytesMax is < 1024 or > 1 << 30)
         {
             throw new SettingsException($"--max-result is {options.ResultBytesMax}; it must be from 1024 bytes to 1 GiB.");
+        }
+
+        if (options.DatabaseBytesMax is not 0 and (< 1 << 20 or > 1L << 44))
+        {
+            throw new SettingsException($"--max-database is {options.DatabaseBytesMax}; it must be 0 (no limit), or from 1 MiB to 16 TiB.");
         }
 
         return options;

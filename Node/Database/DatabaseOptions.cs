@@ -42,6 +42,9 @@ public sealed record DatabaseOptions
     [Range(1024, 1024 * 1024 * 1024)]
     public long ResultBytesMax { get; init; } = 64 * 1024 * 1024;
 
+    /// <summary>Maximum bytes of each database, if this node is the leader. Default 0, for no limit.</summary>
+    public long DatabaseBytesMax { get; init; }
+
     /// <summary>
     /// The SQLite to use. Unlike the other settings, it can change the result of a write, so <see cref="DatabaseSet"/> sets the one that
     /// the cluster uses.

@@ -85,6 +85,34 @@ public sealed class TenantTests(TenantTests.Fixture fixture) : IClassFixture<Ten
         await DoAsync("/query", Query);
     }
 
+    [Fact]
+    public async Task Full_database_rejects_new_rows_until_others_are_deleted()
+    {
+        const string Insert = "INSERT INTO t VALUES (zeroblob(600000))";
+        var token = await CreateTenantAsync("filled");
+        await ExecAsync(null, "CREATE TABLE t(a)", "CREATE VIEW v AS SELECT 1 AS a");
+        await ExecAsync(null, "CREATE TRIGGER g INSTEAD OF DELETE ON v BEGIN INSERT INTO t VALUES (zeroblob(900000)); END");
+
+        // The change feed still has the deleted rows.
+        await ExecAsync(null, Insert, "DELETE FROM t", Insert, "DELETE FROM t", Insert);
+        await ExecAsync("too_large", Insert);
+
+        // A trigger can exceed the limit, but not by much.
+        await ExecAsync(null, "DELETE FROM v");
+        await ExecAsync("too_large", "DELETE FROM v", "INSERT INTO t VALUES (1)", "CREATE TABLE u(a)");
+        await ExecAsync(null, "DELETE FROM t WHERE 0", "DROP TRIGGER g", "VACUUM", "DELETE FROM t", Insert);
+        (await SelectAsync(token, "filled")).IsOk.Should().BeTrue();
+
+        async Task ExecAsync(string? code, params string[] statements)
+        {
+            foreach (var sql in statements)
+            {
+                var answer = await SendAsync(token, "/query", $$"""{"command":"exec","query":"{{sql}}","database":"filled"}""");
+                (answer.IsOk ? null : answer.Code).Should().Be(code, $"{sql}: {answer.Text}");
+            }
+        }
+    }
+
     private Task<Answer> SelectAsync(string token, string database) =>
         SendAsync(token, "/query", $$"""{"command":"query","query":"SELECT 1","database":"{{database}}"}""");
 
@@ -118,7 +146,23 @@ public sealed class TenantTests(TenantTests.Fixture fixture) : IClassFixture<Ten
     public sealed class Fixture : IAsyncLifetime
     {
         internal TestCluster Cluster { get; } =
-            TestCluster.Create(0, _ => ["--max-body", "65536", "--request-memory", "1000000", "--transaction-idle", "1h", "--transaction-timeout", "1h"], _ => new Dictionary<string, string> { ["DISTDB_TOKEN"] = Admin });
+            TestCluster.Create(
+                0,
+                _ =>
+                    [
+                        "--max-body",
+                        "65536",
+                        "--max-database",
+                        "1048576",
+                        "--request-memory",
+                        "1000000",
+                        "--transaction-idle",
+                        "1h",
+                        "--transaction-timeout",
+                        "1h",
+                    ],
+                _ => new Dictionary<string, string> { ["DISTDB_TOKEN"] = Admin }
+            );
 
         public async Task InitializeAsync()
         {

@@ -28,6 +28,7 @@ public sealed class OptionTests : IDisposable
         ("--max-pending-bytes", "130000002", "130000002 bytes"),
         ("--readers", "5", "reads 5 concurrent"),
         ("--max-result", "60000001", "rows up to 60000001 bytes"),
+        ("--max-database", "900000001", "up to 900000001 bytes each"),
         ("--open-databases", "901", "901 open databases"),
         ("--compact-when", "25%", "compacted above 25 % of free pages"),
         ("--extensions", "extensions", "extensions numbers "),

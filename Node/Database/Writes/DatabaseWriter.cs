@@ -70,7 +70,8 @@ public sealed class DatabaseWriter : IDisposable
             new(_state, Registry, _tokens, _queries),
             statements,
             _interactive,
-            options.ResultBytesMax
+            options.ResultBytesMax,
+            options.DatabaseBytesMax
         );
     }
 

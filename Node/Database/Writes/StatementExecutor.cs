@@ -29,6 +29,9 @@ internal sealed class StatementExecutor(
     /// <summary>Summarizes the write's statements, of which there must be at least one.</summary>
     public StatementSummary Summary => StatementSummary.Of(_summaries);
 
+    /// <summary>Whether the write's statements only read, delete or drop. Their triggers may do more.</summary>
+    public bool OnlyDeletes { get; private set; }
+
     /// <inheritdoc cref="StatementRunner.KeptBytesLeft"/>
     public long KeptBytesLeft => _runner.KeptBytesLeft;
 
@@ -37,6 +40,7 @@ internal sealed class StatementExecutor(
     public void Begin(bool withoutForeignKeys)
     {
         _summaries.Clear();
+        OnlyDeletes = true;
         connection.Counters.Values = null;
         if (withoutForeignKeys)
         {
@@ -93,6 +97,7 @@ internal sealed class StatementExecutor(
         long? schemaVersion;
         AlterTableCheck? alterTable;
         _summaries.Add(prepared.Summary);
+        OnlyDeletes = OnlyDeletes && (kind == StatementKind.Read || FreesSpace(prepared.Summary, statement.Sql));
         try
         {
             if (FindRefusal(kind, isTransaction, rights) is { } refusal)
@@ -182,6 +187,12 @@ internal sealed class StatementExecutor(
             connection.Authorizer.IsDescribing = false;
         }
     }
+
+    /// <summary>The summary is not enough, because SQLite compiles inserts when a statement first uses an R-Tree.</summary>
+    private static bool FreesSpace(StatementSummary summary, string sql) =>
+        summary.Operation == "DELETE"
+        || summary == StatementSummary.Vacuum
+        || (new SqlTokens(sql) is var tokens && (tokens.IsKeyword("DELETE") || tokens.IsKeyword("DROP")));
 
     private Failure? FindRefusal(StatementKind kind, bool isTransaction, WriteRights rights) =>
         kind switch

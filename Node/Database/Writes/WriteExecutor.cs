@@ -14,6 +14,7 @@ namespace DistDb.Node.Database.Writes;
 /// <param name="statements">Executes single statements.</param>
 /// <param name="interactive">Executes statements of interactive transactions.</param>
 /// <param name="resultBytesMax">Maximum result bytes of a client's write.</param>
+/// <param name="databaseBytesMax">Maximum size of the database; 0 for no limit.</param>
 internal sealed class WriteExecutor(
     Connection connection,
     WriterTransaction transaction,
@@ -21,10 +22,12 @@ internal sealed class WriteExecutor(
     OperationExecutor operations,
     StatementExecutor statements,
     InteractiveStatementExecutor interactive,
-    long resultBytesMax
+    long resultBytesMax,
+    long databaseBytesMax
 ) : IDisposable
 {
     private readonly IdempotencyStore _requests = new(connection);
+    private readonly SizeLimit _size = new(connection, databaseBytesMax);
 
     /// <inheritdoc cref="DatabaseWriter.Execute"/>
     /// <param name="stamp">The open entry.</param>
@@ -91,7 +94,11 @@ internal sealed class WriteExecutor(
         }
     }
 
-    public void Dispose() => _requests.Dispose();
+    public void Dispose()
+    {
+        _requests.Dispose();
+        _size.Dispose();
+    }
 
     /// <summary>The stored result for a write's idempotency key; null if it has none, or a new one.</summary>
     private WriteOutcome? FindRequest(EntryContext stamp, WriteCommand command) =>
@@ -147,6 +154,7 @@ internal sealed class WriteExecutor(
 
     private WriteOutcome ExecuteStatements(EntryContext stamp, WriteCommand command, int ordinal, WriteRights rights, TimeSpan limit)
     {
+        var bytesBefore = _size.MeasureBefore(command);
         savepoint.Begin(stamp, ordinal, command.IdempotencyKey);
         statements.SetLimits(limit, resultBytesMax, rights.ResultBytesMax);
         var results = new StatementResult[command.Statements.Count];
@@ -168,7 +176,9 @@ internal sealed class WriteExecutor(
             return new WriteOutcome.Failed(InteractiveTransaction.Irreproducible);
         }
 
-        if (Remember(stamp, command, command.Interactive is null ? results : [], DatabaseOptions.RememberedBytesMax) is { } tooLarge)
+        var tooLarge = (bytesBefore is { } before ? _size.Check(before, statements.OnlyDeletes) : null)
+            ?? Remember(stamp, command, command.Interactive is null ? results : [], DatabaseOptions.RememberedBytesMax);
+        if (tooLarge is not null)
         {
             savepoint.Rollback();
             return new WriteOutcome.Failed(tooLarge);

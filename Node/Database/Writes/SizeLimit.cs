@@ -1,0 +1,69 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Database.Changes;
+
+namespace DistDb.Node.Database.Writes;
+
+/// <summary>
+/// Limits the size of a database. Only the leader checks it: pages are used differently on each replica, but a write that the leader has
+/// rejected is not in the log, and one that it has accepted is applied everywhere.
+/// </summary>
+/// <param name="connection">The writer's connection.</param>
+/// <param name="bytesMax">The limit; 0 for none.</param>
+internal sealed class SizeLimit(Connection connection, long bytesMax) : IDisposable
+{
+    private readonly InternalStatement _pageBytes = connection.CreateInternal("PRAGMA page_size");
+    private readonly InternalStatement _pages = connection.CreateInternal("PRAGMA page_count");
+    private readonly InternalStatement _freePages = connection.CreateInternal("PRAGMA freelist_count");
+
+    // The idempotency keys and the change feed have their own limits, and clients cannot delete them. A key also has a fingerprint, an
+    // index entry and unused space in its pages.
+    private readonly InternalStatement _internalBytes = connection.CreateInternal(
+        $"""
+        SELECT count * 128 + bytes * 3 / 2
+            + ifnull((SELECT sum FROM _distdb_changes ORDER BY id DESC LIMIT 1), 0)
+            - ifnull((SELECT sum - length(changes) - {ChangeLog.PieceOverhead} FROM _distdb_changes ORDER BY id LIMIT 1), 0)
+        FROM _distdb_request_totals
+        """
+    );
+
+    /// <summary>The size before a write; null if it is not limited. The node's own writes and restores are not.</summary>
+    /// <exception cref="StorageFailedException">The file cannot be read.</exception>
+    public long? MeasureBefore(WriteCommand write) =>
+        bytesMax == 0 || write.Client is null || DatabaseName.IsStaging(write.Database) ? null : Measure();
+
+    /// <summary>Checks the size after the statements of a write.</summary>
+    /// <param name="before">The result of <see cref="MeasureBefore"/>.</param>
+    /// <param name="onlyDeletes">Whether the statements only read, delete and drop.</param>
+    /// <returns>Why the write must fail, or null.</returns>
+    /// <exception cref="StorageFailedException">The file cannot be read.</exception>
+    public Failure? Check(long before, bool onlyDeletes)
+    {
+        // Deletes may need space, for example in a full-text index. But their triggers must not be a way around the limit.
+        var after = Measure();
+        return after <= (onlyDeletes ? Math.Max(2 * bytesMax, before) : bytesMax)
+            ? null
+            : new(
+                FailureCode.TooLarge,
+                $"The database would have {after} bytes, but its limit is {bytesMax} (--max-database). Nothing was changed; "
+                    + (onlyDeletes ? "drop the triggers that add rows." : "delete rows or drop tables first.")
+            );
+    }
+
+    public void Dispose()
+    {
+        foreach (var statement in (ReadOnlySpan<InternalStatement>)[_pageBytes, _pages, _freePages, _internalBytes])
+        {
+            statement.Dispose();
+        }
+    }
+
+    private static long Read(InternalStatement statement)
+    {
+        _ = statement.Step();
+        var value = statement.Integer(0);
+        statement.Reset();
+        return value;
+    }
+
+    private long Measure() => ((Read(_pages) - Read(_freePages)) * Read(_pageBytes)) - Read(_internalBytes);
+}

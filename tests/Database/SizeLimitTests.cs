@@ -1,0 +1,53 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Database.Writes;
+
+namespace DistDb.Tests.Database;
+
+public sealed class SizeLimitTests : IDisposable
+{
+    private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("distdb-size-limit-");
+
+    public void Dispose() => _folder.Delete(recursive: true);
+
+    [Theory]
+    [InlineData("TABLE t(a, b, c)")]
+    [InlineData("VIRTUAL TABLE t USING fts5(a, b, c)")]
+    [InlineData("VIRTUAL TABLE t USING rtree(a, b, c)")]
+    public void Replica_applies_writes_beyond_its_limit_and_as_the_leader_accepts_deletes(string table)
+    {
+        var path = Path.Combine(_folder.FullName, "main.db");
+        using (var follower = Open())
+        {
+            follower.Begin(new(1, 0, 0));
+            string[] log = [$"CREATE {table}", "INSERT INTO t VALUES (1, 2, 3)", "CREATE TABLE large AS SELECT zeroblob(3000000)"];
+            foreach (var (ordinal, sql) in log.Index())
+            {
+                follower
+                    .ReplayOverruling(new(Write(sql), default), ordinal, collectRows: false)
+                    .Should()
+                    .BeOfType<WriteOutcome.Succeeded>();
+            }
+
+            follower.Commit();
+        }
+
+        using var leader = Open();
+        leader.Begin(new(2, 0, 0));
+        Execute("DELETE FROM t", 0).Should().BeOfType<WriteOutcome.Succeeded>();
+        Execute("INSERT INTO t VALUES (1, 2, 3)", 1)
+            .Should()
+            .BeOfType<WriteOutcome.Failed>()
+            .Which.Failure.Code.Should()
+            .Be(FailureCode.TooLarge);
+        Execute("DROP TABLE t", 1).Should().BeOfType<WriteOutcome.Succeeded>();
+        Execute("DROP TABLE large", 2).Should().BeOfType<WriteOutcome.Succeeded>();
+        Execute($"CREATE {table}", 3).Should().BeOfType<WriteOutcome.Succeeded>();
+
+        DatabaseWriter Open() => DatabaseWriter.Open(path, new() { DatabaseBytesMax = 1 << 20 });
+
+        WriteOutcome Execute(string sql, int ordinal) =>
+            leader.Execute(Write(sql), ordinal, new(MayChangeSchema: true), Timeout.InfiniteTimeSpan);
+    }
+
+    private static WriteCommand Write(string sql) => new() { Statements = [new(sql, StatementParameters.None)], Client = "127.0.0.1" };
+}
