@@ -67,4 +67,12 @@ internal static class TestModule
     /// <summary>Compiles it as <c>tally.so</c>.</summary>
     /// <param name="folder">A folder, which is created if necessary.</param>
     public static Task CompileAsync(string folder) => CCompiler.CompileLibraryAsync(Source, Path.Combine(folder, "tally.so"));
+
+    /// <summary>Compiles it with the names that sqlite-vec uses: the module <c>vec0</c> and tables <c>*_vector_chunks00</c>.</summary>
+    /// <param name="folder">A folder, which is created if necessary.</param>
+    public static Task CompileAsVectorsAsync(string folder) =>
+        CCompiler.CompileLibraryAsync(
+            Source.Replace("\"tally", "\"vec0", StringComparison.Ordinal).Replace("_rows", "_vector_chunks00", StringComparison.Ordinal),
+            Path.Combine(folder, "vectors.so")
+        );
 }

@@ -138,6 +138,12 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
         }
 
         _asked = true;
+        if (_preparing && ChangedTableOf(action, first, second) is var changed && IsUndeclaredShadow(changed))
+        {
+            // The extension itself compiles its statements during execution.
+            return Refuse($"The name \"{Text(changed)}\" is reserved for an inner table of sqlite-vec; change its virtual table instead.");
+        }
+
         switch (action)
         {
             case AuthorizerAction.Select:
@@ -263,6 +269,24 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
             "fts5_locale() is not available in writes: its value would differ between replicas. Insert the text "
             + "without it, because SQLite's "
             + "tokenizers ignore locales.";
+
+    /// <summary>The table that an operation creates, changes or drops; empty for other operations.</summary>
+    private static ReadOnlySpan<byte> ChangedTableOf(AuthorizerAction action, ReadOnlySpan<byte> first, ReadOnlySpan<byte> second) =>
+        action switch
+        {
+            AuthorizerAction.Insert or AuthorizerAction.Update or AuthorizerAction.Delete => first,
+            AuthorizerAction.CreateTable or AuthorizerAction.DropTable => first,
+            AuthorizerAction.AlterTable or AuthorizerAction.CreateIndex or AuthorizerAction.CreateTrigger => second,
+            _ => [],
+        };
+
+    /// <summary>Whether a name is like those of <see cref="StoredTables.UndeclaredShadows"/>, which SQLite does not protect.</summary>
+    private bool IsUndeclaredShadow(ReadOnlySpan<byte> table) =>
+        table is [.. var start, >= (byte)'0' and <= (byte)'9', >= (byte)'0' and <= (byte)'9']
+        && "_vector_chunks"u8 is var suffix
+        && start.Length >= suffix.Length
+        && Is(start[^suffix.Length..], suffix)
+        && extensions.HasModule("vec0");
 
     private int DecideRowWrite(AuthorizerAction action, ReadOnlySpan<byte> table)
     {
