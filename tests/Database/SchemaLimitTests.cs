@@ -72,6 +72,16 @@ public sealed class SchemaLimitTests : IDisposable
     }
 
     [Fact]
+    public void Tables_named_like_pragma_functions_do_not_affect_internal_statements()
+    {
+        var names = "index_info index_list table_xinfo foreign_key_list user_version application_id".Split(' ');
+        _db.Do(["CREATE TABLE t(a)", .. names.Select(name => $"CREATE TABLE pragma_{name}(a)"), "INSERT INTO t VALUES (1)"]);
+
+        Digest().Damage.Should().BeNull();
+        Digest().Tables.Single(t => t.Name == "t").RowCount.Should().Be(1);
+    }
+
+    [Fact]
     public void Stored_tables_match_the_table_list_of_SQLite()
     {
         _db.Do(

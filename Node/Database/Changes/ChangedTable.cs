@@ -64,10 +64,10 @@ internal sealed class ChangedTable
         names.RemoveAll(t =>
             virtualTables.Exists(v => t.Name.StartsWith(v, StringComparison.OrdinalIgnoreCase)) && IsShadow(connection, t.Name)
         );
-        using var columns = connection.CreateInternal("SELECT name, type, pk, hidden FROM pragma_table_xinfo(?1)");
+        using var columns = connection.CreateInternal("SELECT name, type, pk, hidden FROM temp.pragma_table_xinfo(?1)");
 
         // If the primary key is not the rowid, it has an index. The type is not enough: INTEGER PRIMARY KEY DESC is not the rowid.
-        using var keyIndex = connection.CreateInternal("SELECT 1 FROM pragma_index_list(?1) WHERE origin = 'pk'");
+        using var keyIndex = connection.CreateInternal("SELECT 1 FROM temp.pragma_index_list(?1) WHERE origin = 'pk'");
         return names.ConvertAll(t => Load(t.Name, t.HasRowid, connection.Library.CountsAllColumns, columns, keyIndex));
     }
 

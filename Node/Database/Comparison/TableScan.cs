@@ -79,7 +79,7 @@ internal sealed record TableScan(
         new(
             StateTable,
             ["id", "applied_index", "time_ms", "cluster_id", "master_node", "user_version", "application_id"],
-            $"FROM {StateTable}, pragma_user_version, pragma_application_id",
+            $"FROM {StateTable}, temp.pragma_user_version, temp.pragma_application_id",
             1,
             [("id", 0)]
         );
@@ -94,7 +94,7 @@ internal sealed record TableScan(
     {
         List<(string Name, bool IsStored)> columns = [];
         var primaryKey = new SortedDictionary<long, string>();
-        using (var list = connection.CreateInternal("SELECT name, pk, hidden FROM pragma_table_xinfo(?1)"))
+        using (var list = connection.CreateInternal("SELECT name, pk, hidden FROM temp.pragma_table_xinfo(?1)"))
         {
             list.Bind(1, table);
             while (list.Step())

@@ -10,7 +10,7 @@ internal static class SchemaFault
     /// <summary>Selects each such definition as a clause, such as <c>table "a" refers to "_distdb_state"</c>.</summary>
     public const string Find = $"""
         WITH shadow AS ({StoredTables.ShadowNames})
-        SELECT 'table "' || t.name || '" refers to "' || f."table" || '"' FROM sqlite_master AS t, pragma_foreign_key_list(t.name) AS f
+        SELECT 'table "' || t.name || '" refers to "' || f."table" || '"' FROM sqlite_master AS t, temp.pragma_foreign_key_list(t.name) AS f
         WHERE t.type = 'table' AND t.sql LIKE '%REFERENCES%' AND (EXISTS (SELECT 1 FROM shadow) OR t.sql LIKE '%{InternalSchema.Prefix}%')
             AND (substr(f."table", 1, 8) = '{InternalSchema.Prefix}' COLLATE NOCASE
                 OR f."table" COLLATE NOCASE IN (SELECT name FROM shadow))

@@ -2,13 +2,13 @@ namespace DistDb.Node.Database.Statements;
 
 /// <summary>
 /// SQL that lists the tables of a database. Internal statements use it instead of <c>pragma_table_list</c>, which first compiles every view
-/// and has no time limit for that.
+/// and has no time limit for that. They call such functions as <c>temp.pragma_...</c>, which a user's table of that name cannot hide.
 /// </summary>
 internal static class StoredTables
 {
     /// <summary>Selects <c>name</c> and <c>wr</c> (whether it is WITHOUT ROWID) of all ordinary tables.</summary>
     public const string All = """
-        SELECT name, EXISTS (SELECT 1 FROM pragma_index_info(t.name)) AS wr
+        SELECT name, EXISTS (SELECT 1 FROM temp.pragma_index_info(t.name)) AS wr
         FROM main.sqlite_master AS t WHERE type = 'table' AND rootpage <> 0
         """;
 
