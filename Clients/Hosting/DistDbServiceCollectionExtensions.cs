@@ -1,6 +1,7 @@
 using System.Data.Common;
 using DistDb.Data;
 using DistDb.Hosting;
+using DistDb.Node.Database;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 
 // Like other libraries, so that AddDistDb needs no further using directive.
@@ -26,6 +27,8 @@ public static class DistDbServiceCollectionExtensions
             return services;
         }
 
+        // The limits of statements must be installed before the application first uses SQLite.
+        _ = SqliteLibrary.Bundled;
         services.AddMetrics();
         services.AddSingleton<DistDbNode>();
         services.AddHostedService(provider => provider.GetRequiredService<DistDbNode>());

@@ -39,13 +39,20 @@ internal sealed class DatabaseOptionGroup
         "Maximum size in bytes of each database; 0 for no limit. The leader's setting applies."
     );
 
+    private readonly Option<long> _statementMemory = SettingOption.Create(
+        "--statement-memory",
+        _database.StatementMemoryBytesMax,
+        "Maximum bytes of memory for compiling and executing a statement."
+    );
+
     private readonly Option<string> _extensions = SettingOption.Create(
         "--extensions",
         "",
         "Folder with SQLite extensions (*.so) to load. All nodes need the same files."
     );
 
-    public IEnumerable<Option> All => [_readers, _openDatabases, _freePercentMax, _resultBytesMax, _databaseBytesMax, _extensions];
+    public IEnumerable<Option> All =>
+        [_readers, _openDatabases, _freePercentMax, _resultBytesMax, _databaseBytesMax, _statementMemory, _extensions];
 
     /// <param name="parsed">The command line.</param>
     /// <param name="requestTimeout">The timeout of a request.</param>
@@ -59,6 +66,7 @@ internal sealed class DatabaseOptionGroup
             FreePercentMax = ReadPercent(parsed.GetValue(_freePercentMax)!),
             ResultBytesMax = parsed.GetValue(_resultBytesMax),
             DatabaseBytesMax = parsed.GetValue(_databaseBytesMax),
+            StatementMemoryBytesMax = parsed.GetValue(_statementMemory),
             BusyTimeout = requestTimeout,
             Extensions = parsed.GetValue(_extensions) is { Length: > 0 } folder ? SqliteExtensions.Read(folder) : SqliteExtensions.None,
         };
@@ -80,6 +88,14 @@ internal sealed class DatabaseOptionGroup
         if (options.DatabaseBytesMax is not 0 and (< 1 << 20 or > 1L << 44))
         {
             throw new SettingsException($"--max-database is {options.DatabaseBytesMax}; it must be 0 (no limit), or from 1 MiB to 16 TiB.");
+        }
+
+        // A writer's cache alone has 8 MiB.
+        if (options.StatementMemoryBytesMax < 16 << 20)
+        {
+            throw new SettingsException(
+                $"--statement-memory is {options.StatementMemoryBytesMax}; it must be at least {16 << 20} (16 MiB)."
+            );
         }
 
         return options;

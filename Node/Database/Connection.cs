@@ -148,7 +148,7 @@ internal sealed unsafe class Connection : IDisposable
     /// <summary>Its <see cref="Authorizer.Bypass"/> is set except while a client's statement is compiled or executed.</summary>
     public Authorizer Authorizer { get; }
 
-    public StatementTimeout Limit { get; } = new();
+    public StatementLimits Limit { get; } = new();
 
     /// <summary>The results of <c>last_insert_rowid()</c> and <c>changes()</c> in clients' statements.</summary>
     public CounterFunctions Counters { get; }
@@ -430,7 +430,10 @@ internal sealed unsafe class Connection : IDisposable
                 + "copy from another node.",
             code,
             said
-        );
+        )
+        {
+            SuspectedPath = SqliteErrors.CauseOf(code) == SqliteErrors.Cause.Damage ? Path : null,
+        };
     }
 
     /// <summary>
@@ -469,7 +472,7 @@ internal sealed unsafe class Connection : IDisposable
             var code = Sqlite.Prepare(_handle, text, bytes.Length, 0, out var statement, out _);
             var said = code == Sqlite3.Ok ? null : ErrorMessage;
             _ = Sqlite.sqlite3_finalize(statement);
-            return said is null || SqliteErrors.BlamesStatement(code) ? said : throw StorageFailed(code, said);
+            return said is null || SqliteErrors.BlamesStatement(code) || Limit.IsReached ? said : throw StorageFailed(code, said);
         }
     }
 

@@ -46,6 +46,15 @@ public sealed record DatabaseOptions
     public long DatabaseBytesMax { get; init; }
 
     /// <summary>
+    /// Maximum bytes that SQLite may allocate for a client's statement, including cached pages. Default 256 MiB, twice the largest value.
+    /// Sorting and temporary tables use files instead. Only the node that executes a write first applies it, so replicas cannot differ.
+    /// </summary>
+    public long StatementMemoryBytesMax { get; init; } = 2L * ValueBytesMax;
+
+    /// <summary>See <see cref="StatementLimits.DefaultStackBytesMax"/>. Tests use less.</summary>
+    internal int StatementStackBytesMax { get; init; } = StatementLimits.DefaultStackBytesMax;
+
+    /// <summary>
     /// The SQLite to use. Unlike the other settings, it can change the result of a write, so <see cref="DatabaseSet"/> sets the one that
     /// the cluster uses.
     /// </summary>

@@ -59,6 +59,9 @@ public sealed class DatabaseSet : IDisposable
     /// <summary>The SQLite that executes log entries now.</summary>
     public SqliteLibrary Library => _databases.Options.Library;
 
+    /// <summary>The settings, with the SQLite that has the files open.</summary>
+    internal DatabaseOptions Options => _databases.Options;
+
     /// <inheritdoc cref="DatabaseOptions.Extensions"/>
     public SqliteExtensions Extensions => _databases.Options.Extensions;
 

@@ -39,7 +39,8 @@ public sealed unsafe class SqliteLibrary
         new(
             EmbeddedLibrary.Load(BundledName) is var embedded and not 0
                 ? embedded
-                : NativeLibrary.Load(BundledName, typeof(SqliteLibrary).Assembly, null)
+                : NativeLibrary.Load(BundledName, typeof(SqliteLibrary).Assembly, null),
+            isBundled: true
         )
     );
 
@@ -49,13 +50,18 @@ public sealed unsafe class SqliteLibrary
     private readonly Lazy<nint> _vfsName;
     private readonly Lazy<bool> _countsAllColumns;
 
-    private SqliteLibrary(nint handle)
+    private SqliteLibrary(nint handle, bool isBundled = false)
     {
         _handle = handle;
         Api = new(handle);
         Context = GCHandle.ToIntPtr(GCHandle.Alloc(this));
         _vfsName = new(() => (nint)EntryTimeVfs.Register(Api));
         _countsAllColumns = new(() => PreupdateHook.CountsAllColumns(Api));
+
+        if (isBundled)
+        {
+            SqliteAllocator.Install(Api);
+        }
 
         // A connection allocates cache pages when needed, instead of twenty when it is opened. Most connections of a node with many
         // databases are idle, and need 22 KiB instead of 103. Has no effect if SQLite was used before in this process.

@@ -28,6 +28,11 @@ public sealed class StorageFailedException(string message, int sqliteCode, strin
     /// <summary>SQLite's own message.</summary>
     public string Reason { get; } = reason ?? message;
 
+    /// <summary>
+    /// The file, if only SQLite's result code says that it is damaged; otherwise null. Some statements get that code in an intact file.
+    /// </summary>
+    public string? SuspectedPath { get; init; }
+
     /// <summary>Whether the file is damaged (SQLITE_CORRUPT, SQLITE_NOTADB), so that a copy from another node can replace it.</summary>
     public bool IsDamage => isDamage || (!IsInternalError && (SqliteCode & 0xff) is SqliteErrors.Corrupt or SqliteErrors.NotADatabase);
 }

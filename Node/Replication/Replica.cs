@@ -85,7 +85,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
                 Finished = (result, reason) => Repair!.OnVerified(result, reason),
                 Problem = LogVerifyProblem,
             };
-            Damage = new(Id, Verifier, schedule, Directory, transport, Reports);
+            Damage = new(Id, Databases, Verifier, schedule, Directory, transport, Reports);
             var replayed = new LocalReplayResults(Applied);
             var resolver = new DivergenceResolver(Id, replayed, () => Directory.Membership, () => Directory.Peers, transport.Send, Health);
             Archiver = options.Archive is { } archive

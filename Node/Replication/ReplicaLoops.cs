@@ -27,7 +27,7 @@ internal sealed partial class ReplicaLoops(Replica replica, ReplicationOptions o
     public async Task RunAsync(Action sweep, CancellationToken stoppingToken)
     {
         var raft = LoopThread.Start("distdb raft", replica.Raft.Run);
-        var writes = LoopThread.Start("distdb writes", replica.Writes.Run);
+        var writes = LoopThread.Start("distdb writes", replica.Writes.Run, StatementLimits.WriterStackBytes);
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken);
         List<Task> all = [raft, writes, SweepAsync(sweep, stop.Token)];
         if (replica.Archiver is { } archiver)

@@ -29,6 +29,7 @@ public sealed class OptionTests : IDisposable
         ("--readers", "5", "reads 5 concurrent"),
         ("--max-result", "60000001", "rows up to 60000001 bytes"),
         ("--max-database", "900000001", "up to 900000001 bytes each"),
+        ("--statement-memory", "200000001", "200000001 bytes of memory each"),
         ("--open-databases", "901", "901 open databases"),
         ("--compact-when", "25%", "compacted above 25 % of free pages"),
         ("--extensions", "extensions", "extensions numbers "),

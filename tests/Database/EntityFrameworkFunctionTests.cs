@@ -82,7 +82,7 @@ public sealed class EntityFrameworkFunctionTests : IDisposable
     {
         var outcome = _database.Query("SELECT 'a' REGEXP ?", SqlValue.From(pattern));
         outcome.Should().BeOfType<ReadOutcome.Failed>().Which.Failure.Detail.Should().Match(reason);
-        _database.Query("SELECT 'a' REGEXP ?", SqlValue.From(new string('a', 50_001))).Should().BeOfType<ReadOutcome.Failed>();
+        _database.Query("SELECT 'a' REGEXP ?", SqlValue.From(new string('a', 1001))).Should().BeOfType<ReadOutcome.Failed>();
     }
 
     [Fact]

@@ -186,23 +186,25 @@ public sealed class DiskFaultTests
         await cluster.CheckAsync();
     }
 
-    [Fact]
-    public async Task Writes_that_stop_the_leader_are_not_retried_by_the_next_leader()
+    [Theory]
+    [InlineData(DiskFault.NoMemory, FailureCode.TooLarge)]
+    [InlineData(SqliteErrors.Corrupt, FailureCode.SqlError)]
+    [InlineData(SqliteErrors.NotADatabase, FailureCode.SqlError)]
+    [InlineData(SqliteErrors.ReadOnly, FailureCode.SqlError)]
+    [InlineData(SqliteErrors.CannotOpen, FailureCode.SqlError)]
+    public async Task Errors_without_evidence_fail_only_their_write(int code, FailureCode expected)
     {
         await using var cluster = await StartWithUnreadTableAsync();
-        using (DiskFault.Arm(cluster.FolderOf(0).DatabasePath("main"), FaultyCall.Read, DiskFault.NoMemory))
+        using (DiskFault.Arm(cluster.FolderOf(0).DatabasePath("main"), FaultyCall.Read, code))
         {
-            var failure = cluster.FailureAsync(0);
             var result = await cluster.WriteAsync(1, "during", "INSERT INTO w(token, k) SELECT ?, count(*) FROM w NOT INDEXED");
-
-            result.Should().BeOfType<WriteResult.NotDone>().Which.Failure.Detail.Should().Contain("Do not send it again unchanged");
-            (await failure).Should().Contain("memory");
-            await cluster.CrashAsync(0);
+            var failure = result.Should().BeOfType<WriteResult.NotDone>().Subject.Failure;
+            failure.Code.Should().Be(expected);
+            failure.Detail.Should().NotContain(cluster.FolderOf(0).Path);
         }
 
-        await cluster.ElectAsync(1, 2);
-        await InsertAsync(cluster, 1, "after", 5);
-        await cluster.StartAsync(0);
+        await InsertAsync(cluster, 0, "after", 5);
+        cluster.QuarantineFiles(0).Should().BeEmpty();
         await cluster.CheckAsync();
     }
 
@@ -211,6 +213,7 @@ public sealed class DiskFaultTests
     {
         await using var cluster = await StartWithUnreadTableAsync();
         using var fault = DiskFault.Arm(cluster.FolderOf(0).DatabasePath("main"), FaultyCall.Read, SqliteErrors.Corrupt);
+        using var confirmation = DiskFault.Arm(cluster.FolderOf(0).DatabasePath("main"), FaultyCall.Read, SqliteErrors.Corrupt);
 
         // If a write were part of the copy that repairs node 0, that node could not know its outcome.
         var sentAgain = cluster.Network.Hold(m => m.From == 0 && m.Message is ForwardedWrite);

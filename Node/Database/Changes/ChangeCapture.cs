@@ -111,6 +111,8 @@ internal sealed unsafe class ChangeCapture(Connection connection)
     /// <exception cref="StorageFailedException">The schema cannot be read.</exception>
     public void Prepare()
     {
+        // An earlier statement may have exceeded its memory, and has failed.
+        _fault = 0;
         if (IsOn)
         {
             _tables ??= ChangedTable.LoadAll(connection).ToDictionary(t => t.Name, StringComparer.Ordinal);

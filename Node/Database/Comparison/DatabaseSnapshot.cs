@@ -60,6 +60,25 @@ public sealed class DatabaseSnapshot : IDisposable
         }
     }
 
+    /// <summary>Checks whether a file is damaged, on a new connection.</summary>
+    /// <param name="path">The file.</param>
+    /// <param name="options">As in <see cref="Open"/>.</param>
+    /// <param name="limit">The time for the check.</param>
+    /// <returns>Null if the check could not be completed.</returns>
+    internal static bool? IsDamaged(string path, DatabaseOptions options, TimeSpan limit)
+    {
+        try
+        {
+            using var snapshot = Open(name: "", path, index: null, options);
+            using var timeout = new CancellationTokenSource(limit);
+            return snapshot.Run(snapshot.Check, timeout.Token) is not null;
+        }
+        catch (Exception e) when (e is OperationCanceledException or StorageFailedException)
+        {
+            return e is StorageFailedException { IsDamage: true } ? true : null;
+        }
+    }
+
     /// <summary>Reads all content. The result includes the problems that SQLite finds in the file.</summary>
     /// <param name="cancellationToken">Cancels within a moment.</param>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>

@@ -40,6 +40,15 @@ internal static partial class LibC
     [LibraryImport("libc", EntryPoint = "fcntl", SetLastError = true)]
     public static partial int Control(SafeHandle file, int command);
 
+    /// <summary>Returns free memory of the C heap to the operating system. Only glibc has and needs such a function.</summary>
+    public static unsafe void TrimHeap()
+    {
+        if (NativeLibrary.TryGetExport(NativeLibrary.GetMainProgramHandle(), "malloc_trim", out var trim))
+        {
+            _ = ((delegate* unmanaged<nuint, int>)trim)(0);
+        }
+    }
+
     /// <summary>The maximum number of open files and sockets of this process. .NET has already raised it as far as possible.</summary>
     /// <returns>Null if unknown.</returns>
     public static long? FindHandlesMax()

@@ -11,19 +11,16 @@ namespace DistDb.Node.Database.Native;
 /// </summary>
 internal static unsafe class RegexpFunction
 {
-    /// <summary>Maximum length of a pattern in bytes, as for LIKE.</summary>
-    private const int PatternBytesMax = 50_000;
+    /// <summary>Maximum length of a pattern in bytes. Building its matcher cannot be interrupted, and takes more than linear time.</summary>
+    private const int PatternBytesMax = 1000;
 
     /// <summary>SQLITE_INTERRUPT.</summary>
     private const int Interrupt = 9;
 
     private const RegexOptions Options = RegexOptions.NonBacktracking | RegexOptions.CultureInvariant;
 
-    /// <summary>
-    /// How long a text may take if its statement has a time limit. Only texts of many megabytes take so long. Without it, the limit could
-    /// not end such a statement.
-    /// </summary>
-    private static readonly TimeSpan _textTimeMax = TimeSpan.FromSeconds(5);
+    /// <summary>The remaining time is rounded up to a multiple of this, because .NET builds a matcher for each timeout.</summary>
+    private static readonly TimeSpan _timeStep = TimeSpan.FromSeconds(0.5);
 
     /// <summary>The last pattern of this thread, because a statement usually has one pattern and many texts.</summary>
     [ThreadStatic]
@@ -52,7 +49,7 @@ internal static unsafe class RegexpFunction
             var isMatch = IsMatch(
                 Utf8(sqlite, arguments[0]),
                 Utf8(sqlite, arguments[1]),
-                limit.IsSet ? _textTimeMax : Timeout.InfiniteTimeSpan
+                limit.TimeLeft is { } left ? _timeStep * Math.Max(1, Math.Ceiling(left / _timeStep)) : Timeout.InfiniteTimeSpan
             );
 
             // SQLite checks the limit only every thousand instructions, which can be a hundred texts.
@@ -79,7 +76,7 @@ internal static unsafe class RegexpFunction
         }
         catch (RegexMatchTimeoutException)
         {
-            SqlFunction.Fail(sqlite, context, $"regexp() took longer than {_textTimeMax.TotalSeconds} s for a single text.");
+            sqlite.sqlite3_result_error_code(context, Interrupt);
         }
     }
 

@@ -566,6 +566,13 @@ internal sealed unsafe class Sqlite3(nint library)
         return sqlite3_stmt_status(statement, StatusReprepare, 0);
     }
 
+    /// <summary>The bytes of memory that a compiled statement uses.</summary>
+    public int MemoryOf(nint statement)
+    {
+        const int StatusMemoryUsed = 99;
+        return sqlite3_stmt_status(statement, StatusMemoryUsed, 0);
+    }
+
     /// <summary>Compiles a statement; see <c>sqlite3_prepare_v3</c>.</summary>
     public int Prepare(nint database, byte* sql, int bytes, uint flags, out nint statement, out byte* tail)
     {

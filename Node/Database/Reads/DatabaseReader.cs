@@ -20,6 +20,7 @@ internal sealed class DatabaseReader : IDisposable
     private readonly Connection _connection;
     private readonly StatementCache _statements;
     private readonly StatementRunner _runner;
+    private readonly DatabaseOptions _options;
     private readonly long _resultBytesMax;
 
     /// <summary>Always has one row. While it is on that row, the connection keeps its snapshot.</summary>
@@ -33,7 +34,8 @@ internal sealed class DatabaseReader : IDisposable
     {
         _connection = Connection.OpenReader(path, options.Library, foreignKeys, options.BusyTimeout, options.Extensions);
         _statements = new(_connection, options.StatementCacheSize);
-        _runner = new(_connection);
+        _runner = new(_connection) { RowBytesMax = options.ResultBytesMax };
+        _options = options;
         _pin = _connection.CreateInternal("SELECT max(rowid) FROM sqlite_schema");
         _resultBytesMax = options.ResultBytesMax;
     }
@@ -56,6 +58,7 @@ internal sealed class DatabaseReader : IDisposable
             _connection.ForgetSchema();
         }
 
+        SetLimit(left, cancellationToken);
         if (!TryCompile(statement.Sql, out var prepared, out var failure))
         {
             return new ReadOutcome.Failed(failure);
@@ -69,7 +72,6 @@ internal sealed class DatabaseReader : IDisposable
                 return new ReadOutcome.NotARead(prepared.Kind == StatementKind.Schema, ReturnsRows: prepared.Columns.Length > 0);
             }
 
-            SetLimit(left, cancellationToken);
             _connection.Counters.Values = statement.Counters;
             var outcome = BeginRead(prepared, statement.Parameters, limits);
             isInUse = outcome is ReadOutcome.RowsBegun;
@@ -107,22 +109,22 @@ internal sealed class DatabaseReader : IDisposable
     public void Interrupt() => _connection.Interrupt();
 
     /// <summary>Sets the limits of the current query from now on.</summary>
-    public void SetLimit(TimeSpan left, CancellationToken cancellationToken) => _connection.Limit.Set(left, cancellationToken);
+    public void SetLimit(TimeSpan left, CancellationToken cancellationToken) => _connection.Limit.Set(left, cancellationToken, _options);
 
     /// <summary>Ends the current query.</summary>
     public void End(PreparedStatement statement)
     {
-        _connection.Limit.Clear();
         statement.Release();
-        _pin.Reset();
+        EndSnapshot();
     }
 
     /// <summary>Returns a statement's parameters and columns, or null and the reason if it cannot be compiled.</summary>
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
     public StatementDescription? Describe(string sql, out Failure? failure)
     {
+        SetLimit(_options.BusyTimeout, CancellationToken.None);
         var description = TryCompile(sql, out var prepared, out failure) ? StatementDescription.Of(prepared) : null;
-        _pin.Reset();
+        EndSnapshot();
         return description;
     }
 
@@ -201,7 +203,7 @@ internal sealed class DatabaseReader : IDisposable
         );
 
     /// <summary>
-    /// Takes a snapshot, and compiles a statement against its schema. If this succeeds, the snapshot lasts until <see cref="_pin"/> is reset.
+    /// Takes a snapshot, and compiles a statement against its schema. If this succeeds, the snapshot lasts until <see cref="EndSnapshot"/>.
     /// SQLite alone notices a changed schema only when a statement reads a table, and after some errors. Until then, it rejects valid
     /// statements, and returns old columns, plans and views.
     /// </summary>
@@ -228,9 +230,15 @@ internal sealed class DatabaseReader : IDisposable
         {
             if (statement is null)
             {
-                _pin.Reset();
+                EndSnapshot();
             }
         }
+    }
+
+    private void EndSnapshot()
+    {
+        _pin.Reset();
+        _connection.Limit.Clear();
     }
 
     private ReadOutcome BeginRead(PreparedStatement statement, StatementParameters parameters, ReadLimits limits)

@@ -33,12 +33,13 @@ internal sealed unsafe class RowCollector
     public long LastBytes { get; private set; }
 
     /// <summary>Adds the current row.</summary>
+    /// <param name="bytesMax">If the row is larger, the caller must discard it: its further values are not read.</param>
     /// <returns>Its memory in bytes.</returns>
-    public long Add()
+    public long Add(long bytesMax)
     {
         var row = new SqlValue[_columns.Length];
         long bytes = 0;
-        for (var i = 0; i < row.Length; i++)
+        for (var i = 0; i < row.Length && bytes <= bytesMax; i++)
         {
             row[i] = Value(_statement.Sqlite, _statement.Handle, i, ref bytes);
             if (_types[i] is null && row[i].Kind != SqlValueKind.Null)
@@ -131,7 +132,7 @@ internal sealed unsafe class RowCollector
                 var text = sqlite.sqlite3_column_text(statement, column);
                 var textBytes = sqlite.sqlite3_column_bytes(statement, column);
                 bytes += textBytes;
-                return SqlValue.From(Encoding.UTF8.GetString(text, textBytes));
+                return SqlValue.From(Encoding.UTF8.GetString(new ReadOnlySpan<byte>(text, textBytes)));
             case Sqlite3.TypeBlob:
                 var blob = sqlite.sqlite3_column_blob(statement, column);
                 var blobBytes = sqlite.sqlite3_column_bytes(statement, column);

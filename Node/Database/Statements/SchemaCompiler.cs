@@ -3,20 +3,21 @@ using DistDb.Node.Commands;
 namespace DistDb.Node.Database.Statements;
 
 /// <summary>
-/// Compiles statements that use tables, views and triggers, to find out whether their definitions work. Nothing is executed.
+/// Compiles statements that use tables, views and triggers, to find out whether their definitions work. Nothing is executed. The
+/// connection's limits apply; if a statement exceeds them, <see cref="StatementLimits.Exceeded"/> says so afterwards.
 /// </summary>
 /// <param name="connection">The writer's.</param>
 internal sealed class SchemaCompiler(Connection connection)
 {
     /// <summary>Compiles a query of a table or view. Returns the error, or null.</summary>
-    public string? FindReadError(string table) => connection.FindCompileError($"SELECT * FROM main.{SqlName.Quote(table)}");
+    public string? FindReadError(string table) => FindCompileError($"SELECT * FROM main.{SqlName.Quote(table)}");
 
     /// <summary>Compiles a write to a table or view, and with it all triggers for that event. Returns the error, or null.</summary>
     public string? FindWriteError(string table, string kind)
     {
         var name = $"main.{SqlName.Quote(table)}";
         return FindReadError(table)
-            ?? connection.FindCompileError(
+            ?? FindCompileError(
                 kind switch
                 {
                     "INSERT" => $"INSERT INTO {name} DEFAULT VALUES",
@@ -48,6 +49,20 @@ internal sealed class SchemaCompiler(Connection connection)
                     yield return (trigger, reason);
                 }
             }
+        }
+    }
+
+    /// <summary>Compiles a statement. Returns the error, or null.</summary>
+    public string? FindCompileError(string sql)
+    {
+        connection.Limit.Arm();
+        try
+        {
+            return connection.FindCompileError(sql);
+        }
+        finally
+        {
+            connection.Limit.Disarm();
         }
     }
 

@@ -44,12 +44,29 @@ internal static class SqliteErrors
 
     private const int Internal = 2;
     private const int InputOutput = 10;
-    private const int Protocol = 15;
+    private const int InputOutputNoMemory = InputOutput | (12 << 8);
     private const int TooBig = 18;
     private const int Constraint = 19;
     private const int Mismatch = 20;
-    private const int Misuse = 21;
     private const int Authorization = 23;
+
+    /// <summary>What can cause a result code of a statement.</summary>
+    internal enum Cause
+    {
+        /// <summary>The statement or the data, on every replica.</summary>
+        Statement,
+
+        /// <summary>
+        /// The statement or the machine. A client's statement only fails. If the leader has executed it successfully, it is the machine.
+        /// </summary>
+        Either,
+
+        /// <summary>Only the file system, through SQLite's VFS. The node stops.</summary>
+        FileSystem,
+
+        /// <summary>A damaged file, or a schema that SQLite mishandles. For a client's statement, a check of the file decides.</summary>
+        Damage,
+    }
 
     /// <summary>The error for a statement that was interrupted.</summary>
     public static Failure Interrupted { get; } =
@@ -59,19 +76,91 @@ internal static class SqliteErrors
     public static bool BlamesStatement(int code) =>
         code == CorruptVirtualTable || (code & 0xff) is Error or Internal or TooBig or Constraint or Mismatch;
 
+    /// <summary>Classifies every result code of https://sqlite.org/rescode.html. Extensions can return any of them.</summary>
+    public static Cause CauseOf(int code) =>
+        (code & 0xff) switch
+        {
+            Error => Cause.Statement,
+            Internal => Cause.Statement,
+            3 /* PERM */
+            => Cause.Statement,
+            4 /* ABORT */
+            => Cause.Statement,
+
+            // Within a statement, the connection already has its locks.
+            Busy => Cause.Either,
+            6 /* LOCKED */
+            => Cause.Statement,
+
+            // Also for a single allocation of 2 GiB, while memory is free.
+            NoMemory => Cause.Either,
+
+            // The plain code is also that of a query whose function tries to write.
+            ReadOnly => code == ReadOnly ? Cause.Either : Cause.FileSystem,
+            Interrupt => Cause.Statement,
+
+            // The VFS always names the operation in an extended code.
+            InputOutput => code is InputOutput or InputOutputNoMemory ? Cause.Either : Cause.FileSystem,
+            Corrupt => code == CorruptVirtualTable ? Cause.Statement : Cause.Damage,
+            12 /* NOTFOUND */
+            => Cause.Statement,
+
+            // Also for an AUTOINCREMENT key at its maximum, and for temporary files. A write to the disk tells them apart.
+            Full => Cause.Either,
+
+            // Within a statement, SQLite opens only temporary files.
+            CannotOpen => Cause.Either,
+            15 /* PROTOCOL */
+            => Cause.Either,
+            16 /* EMPTY */
+            => Cause.Statement,
+            17 /* SCHEMA */
+            => Cause.Statement,
+            TooBig => Cause.Statement,
+            Constraint => Cause.Statement,
+            Mismatch => Cause.Statement,
+            21 /* MISUSE */
+            => Cause.Statement,
+            22 /* NOLFS */
+            => Cause.Either,
+            Authorization => Cause.Statement,
+            24 /* FORMAT */
+            => Cause.Statement,
+            25 /* RANGE */
+            => Cause.Statement,
+            NotADatabase => Cause.Damage,
+
+            // NOTICE, WARNING, and the codes of later versions.
+            _ => Cause.Statement,
+        };
+
     /// <summary>Creates the error for the statement that just failed.</summary>
-    /// <exception cref="StorageFailedException">The storage failed.</exception>
+    /// <exception cref="StorageFailedException">The storage has failed, or may be damaged.</exception>
     public static Failure ToFailure(Connection connection, int code)
     {
+        var cause = CauseOf(code);
+        if (cause != Cause.FileSystem && connection.Limit.Exceeded is { } exceeded)
+        {
+            return exceeded;
+        }
+
         if (connection.Authorizer.Refusal is { } refusal)
         {
             return new(FailureCode.Forbidden, refusal, code);
         }
 
         var message = connection.ErrorMessage;
+        if (
+            cause is Cause.FileSystem or Cause.Damage
+            || (cause == Cause.Either && !connection.Limit.IsBounded)
+            || (code == Full && !DiskProbe.HasRoom(connection.Path))
+        )
+        {
+            throw connection.StorageFailed(code);
+        }
+
         return (code & 0xff) switch
         {
-            _ when code == CorruptVirtualTable => new(FailureCode.SqlError, message, code),
             Constraint => new(FailureCode.Constraint, message, code),
             Interrupt => Interrupted,
             TooBig => new(
@@ -79,12 +168,13 @@ internal static class SqliteErrors
                 $"{message}: a value, row or SQL text can have at most {DatabaseOptions.ValueBytesMax} bytes.",
                 code
             ),
+            NoMemory => new(
+                FailureCode.TooLarge,
+                "The statement needs more memory than SQLite can allocate. Nothing was changed; use smaller values.",
+                code
+            ),
             Authorization => new(FailureCode.Forbidden, message, code),
             Error when PortableSchema.Explain(message) is { } reason => new(FailureCode.Forbidden, reason, code),
-            Full when DiskProbe.HasRoom(connection.Path) => new(FailureCode.SqlError, message, code),
-            Busy or NoMemory or ReadOnly or InputOutput or Corrupt or Full or CannotOpen or Protocol or NotADatabase =>
-                throw connection.StorageFailed(code),
-            Misuse => throw new InvalidOperationException($"SQLite was used incorrectly: {message} (code {code})."),
             _ => new(FailureCode.SqlError, message, code),
         };
     }

@@ -15,6 +15,9 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
     /// </summary>
     private const int CachedLengthMax = 16 * 1024;
 
+    /// <summary>Neither are statements that are larger than this when compiled, because of their views and triggers.</summary>
+    private const int CachedBytesMax = 512 * 1024;
+
     private readonly Dictionary<string, LinkedListNode<(string Sql, PreparedStatement Statement)>> _bySql = new(
         capacity,
         StringComparer.Ordinal
@@ -26,6 +29,7 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
     /// <exception cref="StorageFailedException">The storage failed.</exception>
     public bool TryGet(string sql, [NotNullWhen(true)] out PreparedStatement? statement, [NotNullWhen(false)] out Failure? failure)
     {
+        connection.Limit.BeginStatement();
         if (_bySql.TryGetValue(sql, out var node))
         {
             if (node != _recent.First)
@@ -87,7 +91,7 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
             return false;
         }
 
-        if ((NestingLimit.Check(sql) ?? TransactionControl.FindSyntaxError(sql)) is { } invalid)
+        if (TransactionControl.FindSyntaxError(sql) is { } invalid)
         {
             failure = invalid;
             return false;
@@ -119,18 +123,21 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
         {
             authorizer.Bypass = false;
             authorizer.BeginPrepare(setsSameValue);
+            connection.Limit.Arm();
             code = connection.Sqlite.Prepare(connection.Handle, text, bytes.Length, Sqlite3.PreparePersistent, out handle, out var tail);
+            connection.Limit.Disarm();
             kind = authorizer.EndPrepare(
                 handle != 0 && connection.Sqlite.sqlite3_stmt_readonly(handle) != 0,
                 connection.Sqlite.sqlite3_stmt_isexplain(handle)
             );
             authorizer.Bypass = true;
-            rest = SqlTail.SkipBlank(bytes.AsSpan((int)(tail - text)..^1));
+            rest = code != Sqlite3.Ok ? [] : SqlTail.SkipBlank(bytes.AsSpan((int)(tail - text)..^1));
         }
 
         var isVacuum = kind == StatementKind.Schema && new SqlTokens(sql).IsKeyword(StatementSummary.Vacuum.Operation);
         failure =
-            code != Sqlite3.Ok ? SqlAdvice.Complete(SqliteErrors.ToFailure(connection, code), connection, sql)
+            connection.Limit.Exceeded is { } exceeded ? exceeded
+            : code != Sqlite3.Ok ? SqlAdvice.Complete(SqliteErrors.ToFailure(connection, code), connection, sql)
             : handle == 0 ? new(FailureCode.BadRequest, "The SQL text contains no statement.")
             : !rest.IsEmpty
                 ? new(
@@ -152,7 +159,7 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
         var summary = isVacuum ? StatementSummary.Vacuum : authorizer.Summarize(kind);
 
         // The rules for a PRAGMA depend on the current settings, and SQLite compiles it for each execution anyway.
-        var isKept = pragma is null && sql.Length <= CachedLengthMax;
+        var isKept = pragma is null && sql.Length <= CachedLengthMax && connection.Sqlite.MemoryOf(handle) <= CachedBytesMax;
         statement = new(connection.Sqlite, handle, kind, summary, isKept) { Replacements = replacements, Context = authorizer.Context };
         return true;
     }

@@ -15,6 +15,9 @@ internal sealed unsafe class StatementRunner(Connection connection)
     /// <summary>The result bytes that may be kept. After that, rows are only counted, and this is negative.</summary>
     public long KeptBytesLeft { get; set; } = long.MaxValue;
 
+    /// <summary>The bytes of a query's row at which its values are no longer read, because the caller rejects it.</summary>
+    public long RowBytesMax { get; init; } = long.MaxValue;
+
     /// <summary>Executes a statement to its end. The caller resets it, and rolls back the effects of a failed one.</summary>
     /// <param name="statement">The statement; not running.</param>
     /// <param name="parameters">Its parameters.</param>
@@ -88,16 +91,16 @@ internal sealed unsafe class StatementRunner(Connection connection)
             while ((code = connection.Sqlite.Step(statement.Handle)) == Sqlite3.Row)
             {
                 rows ??= new(statement);
-                rows.Add();
+                rows.Add(RowBytesMax);
                 if (isEnough(rows))
                 {
-                    return null;
+                    return connection.Limit.Exceeded;
                 }
             }
 
             rows ??= new(statement);
             isDone = code == Sqlite3.Done;
-            return isDone ? null : SqliteErrors.ToFailure(connection, code);
+            return isDone ? connection.Limit.Exceeded : SqliteErrors.ToFailure(connection, code);
         }
         finally
         {
@@ -128,7 +131,7 @@ internal sealed unsafe class StatementRunner(Connection connection)
             if (collectRows)
             {
                 collector ??= new(statement);
-                var bytes = KeptBytesLeft < 0 ? collector.Skip() : collector.Add();
+                var bytes = KeptBytesLeft < 0 ? collector.Skip() : collector.Add(ResultBytesLeft);
                 ResultBytesLeft -= bytes;
                 KeptBytesLeft -= bytes;
                 if (KeptBytesLeft < 0)
@@ -148,7 +151,7 @@ internal sealed unsafe class StatementRunner(Connection connection)
             return SqliteErrors.ToFailure(connection, code);
         }
 
-        // SQLite checks the time limit every thousand instructions, and a statement with large values may have fewer.
+        // SQLite checks the limits every thousand instructions, and a statement with large values may have fewer.
         if (connection.Limit.IsReached)
         {
             return SqliteErrors.ToFailure(connection, SqliteErrors.Interrupt);

@@ -60,9 +60,9 @@ public sealed class DatabaseWriter : IDisposable
         _transaction = new(connection);
         _compactor = new(connection, _transaction, options.FreePercentMax);
         _savepoint = new(connection, _schema, _changes, _changeLog);
-        var statements = new StatementExecutor(connection, _cache, new(connection, foreignKeys), _schema, _changes, _compactor);
+        var statements = new StatementExecutor(connection, _cache, new(connection, foreignKeys), _schema, _changes, _compactor, options);
         _interactive = new(connection, _cache, statements, _schema, _changes);
-        _session = new(connection, _cache, _transaction, _savepoint, statements, _interactive, _schema);
+        _session = new(connection, _transaction, _savepoint, statements, _interactive, _schema);
         _writes = new(
             connection,
             _transaction,
@@ -507,10 +507,9 @@ public sealed class DatabaseWriter : IDisposable
     internal static Failure Damaged(StorageFailedException e) =>
         new(
             FailureCode.SqlError,
-            $"The database is damaged ({e.Reason}). Nothing was changed. If one node has a bad copy, it will be "
-                + "replaced: try again in a moment. If the "
-                + "error persists, all nodes have the damage: run REINDEX, and if that does not help, restore a "
-                + "backup or drop the database.",
+            $"SQLite reports that the database is damaged ({e.Reason}). Nothing was changed. The nodes check their files and replace "
+                + "bad copies: try again in a moment. If the error persists, the schema may be the cause, such as a foreign key to a "
+                + "virtual table. Otherwise all nodes have the damage: run REINDEX, and if that does not help, restore a backup.",
             e.SqliteCode
         );
 

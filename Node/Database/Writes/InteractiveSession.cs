@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using DistDb.Node.Commands;
-using DistDb.Node.Database.Statements;
 
 namespace DistDb.Node.Database.Writes;
 
@@ -10,7 +9,6 @@ namespace DistDb.Node.Database.Writes;
 /// no entry is open.
 /// </summary>
 /// <param name="connection">The writer's connection.</param>
-/// <param name="cache">Its compiled statements.</param>
 /// <param name="writerTransaction">Its SQLite transaction.</param>
 /// <param name="savepoint">Contains the effects.</param>
 /// <param name="statements">Executes single statements.</param>
@@ -18,7 +16,6 @@ namespace DistDb.Node.Database.Writes;
 /// <param name="schema">The writer's schema.</param>
 internal sealed class InteractiveSession(
     Connection connection,
-    StatementCache cache,
     WriterTransaction writerTransaction,
     WriteSavepoint savepoint,
     StatementExecutor statements,
@@ -91,9 +88,9 @@ internal sealed class InteractiveSession(
 
     /// <inheritdoc cref="DatabaseWriter.Describe"/>
     public StepOutcome Describe(InteractiveTransaction transaction, Statement statement) =>
-        _current != transaction && !TryResume(transaction) ? new(null, InteractiveTransaction.Irreproducible, IsOver: true)
-        : !cache.TryGet(statement.Sql, out var prepared, out var failure) ? new(null, failure)
-        : new(StatementDescription.Of(prepared).ToResult(), null);
+        _current != transaction && !TryResume(transaction)
+            ? new(null, InteractiveTransaction.Irreproducible, IsOver: true)
+            : new(statements.Describe(statement.Sql, out var failure)?.ToResult(), failure);
 
     /// <inheritdoc cref="DatabaseWriter.Suspend"/>
     public void Suspend()
@@ -136,13 +133,6 @@ internal sealed class InteractiveSession(
                 out var result,
                 out _
             );
-            if (failure is { SqliteCode: SqliteErrors.Full })
-            {
-                // The statement has succeeded before, so this node's disk was full, even if it has space again now. SQLite has rolled back
-                // the whole transaction.
-                throw connection.StorageFailed(SqliteErrors.Full);
-            }
-
             if (failure is not null)
             {
                 Suspend();

@@ -14,13 +14,15 @@ namespace DistDb.Node.Database.Writes;
 /// <param name="schema">The writer's schema.</param>
 /// <param name="changes">Captures changed rows.</param>
 /// <param name="compactor">Executes VACUUM.</param>
+/// <param name="options">The limits of clients' statements.</param>
 internal sealed class StatementExecutor(
     Connection connection,
     StatementCache cache,
     TransactionSettings settings,
     WriterSchema schema,
     ChangeCapture changes,
-    FileCompactor compactor
+    FileCompactor compactor,
+    DatabaseOptions options
 )
 {
     private readonly StatementRunner _runner = new(connection);
@@ -48,8 +50,12 @@ internal sealed class StatementExecutor(
         }
     }
 
-    /// <summary>Ends the statements of a write, and with them their settings.</summary>
-    public void End() => settings.Reset();
+    /// <summary>Ends the statements of a write, and with them their settings and limits.</summary>
+    public void End()
+    {
+        settings.Reset();
+        connection.Limit.Clear();
+    }
 
     /// <summary>Limits the next statements together.</summary>
     /// <param name="time">The time from now on, or <see cref="Timeout.InfiniteTimeSpan"/>.</param>
@@ -59,7 +65,16 @@ internal sealed class StatementExecutor(
     {
         _runner.ResultBytesLeft = resultBytes;
         _runner.KeptBytesLeft = keptBytes;
-        connection.Limit.Set(time, CancellationToken.None);
+        connection.Limit.Set(time, CancellationToken.None, options);
+    }
+
+    /// <summary>Returns a statement's parameters and columns, or null and the reason if it cannot be compiled.</summary>
+    public StatementDescription? Describe(string sql, out Failure? failure)
+    {
+        connection.Limit.Set(options.BusyTimeout, CancellationToken.None, options);
+        var description = cache.TryGet(sql, out var prepared, out failure) ? StatementDescription.Of(prepared) : null;
+        connection.Limit.Clear();
+        return description;
     }
 
     /// <summary>Removes the limits, for statements that have succeeded before.</summary>
@@ -146,6 +161,14 @@ internal sealed class StatementExecutor(
         failure = schema.CheckChange()
             ?? PortableSchema.Check(connection, statement.Sql, prepared.Summary.Table)
             ?? alterTable?.Finish(schema.Reload);
+        if (connection.Limit.IsBounded && prepared.Summary is { Operation: "CREATE TABLE" or "ALTER TABLE", Table: { } table })
+        {
+            // Verifications compile the table's generated columns without limits, so they must fit into them now.
+            _ = new SchemaCompiler(connection).FindReadError(table);
+        }
+
+        // A check that was stopped may have come to another result than it would on a replica.
+        failure = connection.Limit.Exceeded ?? failure ?? (connection.Limit.HasPassed ? SqliteErrors.Interrupted : null);
         if (failure is null)
         {
             CaptureSchemaChange(schemaVersion, prepared.Summary, statement.Sql);

@@ -196,12 +196,6 @@ internal sealed class WriteExecutor(
 
         // The stored result for an idempotency key includes the rows.
         var failure = RunStatements(command, new(MayChangeSchema: true), collectRows || command.IdempotencyKey is not null, results);
-        if (failure is { SqliteCode: SqliteErrors.Full })
-        {
-            // The leader had enough space, so this node's disk was full, even if it has space again now.
-            throw connection.StorageFailed(SqliteErrors.Full);
-        }
-
         if (failure is not null)
         {
             savepoint.Rollback();

@@ -17,8 +17,8 @@ public readonly record struct WriteRights(bool MayChangeSchema, TokenRole Role =
     public bool DiscardsRows { get; init; }
 
     /// <summary>
-    /// Called if SQLite finds the database damaged during the write. Returns whether no other node has a better copy, so that only this
-    /// write fails. Null for false.
+    /// Called if SQLite finds the database damaged during the write. Returns whether the node keeps its files, so that only this write
+    /// fails. Null for false.
     /// </summary>
-    public Func<bool>? KeepsDamaged { get; init; }
+    public Func<StorageFailedException, bool>? KeepsDamaged { get; init; }
 }

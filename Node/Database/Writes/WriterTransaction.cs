@@ -86,7 +86,7 @@ internal sealed class WriterTransaction(Connection connection) : IDisposable
 
     /// <summary>Whether a storage error affects only the write that caused it.</summary>
     public static bool IsOfWriteAlone(StorageFailedException e, WriteRights rights) =>
-        e.IsInternalError || (e.IsDamage && rights.KeepsDamaged?.Invoke() == true);
+        e.IsInternalError || (e.IsDamage && rights.KeepsDamaged?.Invoke(e) == true);
 
     /// <summary>
     /// Rolls back the whole entry, because an internal statement may have stopped anywhere. The caller sees

@@ -4,21 +4,24 @@ namespace DistDb.Node.Replication.Consensus;
 internal static class LoopThread
 {
     /// <summary>Starts the thread. The task completes or fails when the loop does.</summary>
-    public static Task Start(string name, Action run)
+    public static Task Start(string name, Action run, int stackBytes = 0)
     {
         var ended = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        new Thread(() =>
-        {
-            try
+        new Thread(
+            () =>
             {
-                run();
-                ended.SetResult();
-            }
-            catch (Exception e)
-            {
-                ended.SetException(e);
-            }
-        })
+                try
+                {
+                    run();
+                    ended.SetResult();
+                }
+                catch (Exception e)
+                {
+                    ended.SetException(e);
+                }
+            },
+            stackBytes
+        )
         {
             Name = name,
             IsBackground = true,

@@ -505,7 +505,7 @@ internal sealed class ReadService(
     {
         if (health.Current.CanServe)
         {
-            if (damage.KeepsDamaged())
+            if (damage.KeepsDamaged(e))
             {
                 return DatabaseWriter.Damaged(e);
             }

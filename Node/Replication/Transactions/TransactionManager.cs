@@ -48,7 +48,7 @@ internal sealed class TransactionManager(
     public required Func<long> NextTimeMs { get; init; }
 
     /// <inheritdoc cref="DamagePolicy.KeepsDamaged"/>
-    public required Func<bool> KeepsDamaged { get; init; }
+    public required Func<StorageFailedException, bool> KeepsDamaged { get; init; }
 
     /// <summary>Whether there is something to do now.</summary>
     public bool HasWork => !_inbox.IsEmpty || _ready.Count > 0 || _all.Values.Any(IsDue);

@@ -1,0 +1,60 @@
+using System.Runtime.InteropServices;
+
+namespace DistDb.Node.Database.Native;
+
+/// <summary>
+/// Wraps SQLite's allocator, so that it fails if the calling thread's statement has exceeded its <see cref="StatementLimits"/>. SQLite
+/// recovers from a failed allocation at any point.
+/// </summary>
+internal static unsafe class SqliteAllocator
+{
+    private const int ConfigSetAllocator = 4;
+    private const int ConfigGetAllocator = 5;
+
+    private static Methods _original;
+
+    /// <summary>Whether the limits of memory and stack are enforced. False if the application had already used the same library.</summary>
+    public static bool IsInstalled { get; private set; }
+
+    /// <summary>Installs the allocator in a library that has not been used yet. Only one library of a process can have it.</summary>
+    public static void Install(Sqlite3 sqlite)
+    {
+        Methods methods;
+        if (sqlite.sqlite3_config(ConfigGetAllocator, (nint)(&methods), 0, 0) == Sqlite3.Ok)
+        {
+            _original = methods;
+            methods.Allocate = &Allocate;
+            methods.Free = &Free;
+            methods.Reallocate = &Reallocate;
+            IsInstalled = sqlite.sqlite3_config(ConfigSetAllocator, (nint)(&methods), 0, 0) == Sqlite3.Ok;
+        }
+    }
+
+    [UnmanagedCallersOnly]
+    private static void* Allocate(int bytes) => StatementLimits.Current?.TryAllocate(bytes) == false ? null : _original.Allocate(bytes);
+
+    [UnmanagedCallersOnly]
+    private static void Free(void* block)
+    {
+        StatementLimits.Current?.Release(_original.SizeOf(block));
+        _original.Free(block);
+    }
+
+    [UnmanagedCallersOnly]
+    private static void* Reallocate(void* block, int bytes) =>
+        StatementLimits.Current?.TryAllocate((long)bytes - _original.SizeOf(block)) == false ? null : _original.Reallocate(block, bytes);
+
+    /// <summary>struct sqlite3_mem_methods.</summary>
+    [StructLayout(LayoutKind.Sequential)]
+    private struct Methods
+    {
+        public delegate* unmanaged<int, void*> Allocate;
+        public delegate* unmanaged<void*, void> Free;
+        public delegate* unmanaged<void*, int, void*> Reallocate;
+        public delegate* unmanaged[SuppressGCTransition]<void*, int> SizeOf;
+        public nint RoundUp;
+        public nint Initialize;
+        public nint Shutdown;
+        public nint Context;
+    }
+}

@@ -1,0 +1,163 @@
+using System.Diagnostics;
+using System.Runtime.CompilerServices;
+using DistDb.Node.Commands;
+using DistDb.Node.Database.Native;
+using DistDb.Node.Database.Statements;
+
+namespace DistDb.Node.Database;
+
+/// <summary>
+/// Bounds the time, memory and stack of a connection's current statement, while SQLite compiles and executes it (docs/adr/0036). SQLite
+/// checks the time between instructions, and each allocation checks all three. The limits apply only between <see cref="Arm"/> and
+/// <see cref="Disarm"/>, so that internal statements never fail. Statements from the log have none: they must succeed on every replica.
+/// </summary>
+internal sealed unsafe class StatementLimits
+{
+    /// <summary>
+    /// The stack that a statement may have used when it allocates. It fits SQLite's own limits of depth. Threads have eight times as much
+    /// or more, for the passes of the compiler that do not allocate.
+    /// </summary>
+    public const int DefaultStackBytesMax = 1 << 20;
+
+    /// <summary>The stack of the thread that executes log entries. It fits whatever a leader has accepted, on any processor.</summary>
+    public const int WriterStackBytes = 64 * DefaultStackBytesMax;
+
+    /// <summary>Reading the clock takes as long as an allocation.</summary>
+    private const int AllocationsBetweenLooks = 32;
+
+    /// <summary>After a statement of this size, free memory is returned to the system. Otherwise each thread would keep its share.</summary>
+    private const long LargeBytes = 32 << 20;
+
+    /// <summary>An interrupt is gentler than a failed allocation, so SQLite gets this long to notice the time limit by itself.</summary>
+    private static readonly long _graceTicks = Stopwatch.Frequency / 10;
+
+    [ThreadStatic]
+    private static StatementLimits? _current;
+
+    private long _deadline = long.MaxValue;
+    private CancellationToken _cancellation;
+    private bool _isArmed;
+    private DatabaseOptions? _bounds;
+    private byte* _stackStart;
+    private long _usedBytes;
+    private bool _wasLarge;
+    private uint _allocationCount;
+    private long _passedAt;
+    private Resource _exhausted;
+
+    private enum Resource
+    {
+        None,
+        Time,
+        Memory,
+        Stack,
+    }
+
+    /// <summary>The limits for allocations of the calling thread, or null.</summary>
+    public static StatementLimits? Current => _current;
+
+    /// <summary>Whether a client's statement is tried for the first time, so that it may fail.</summary>
+    public bool IsBounded => _bounds is not null;
+
+    /// <summary>The remaining time, or null if there is no limit.</summary>
+    public TimeSpan? TimeLeft => _deadline == long.MaxValue ? null : Stopwatch.GetElapsedTime(Stopwatch.GetTimestamp(), _deadline);
+
+    /// <summary>Whether the running statement must stop.</summary>
+    public bool IsReached => _isArmed && (_exhausted != Resource.None || HasPassed);
+
+    /// <summary>Whether the time is over, whatever is running.</summary>
+    public bool HasPassed => _cancellation.IsCancellationRequested || Stopwatch.GetTimestamp() >= _deadline;
+
+    /// <summary>
+    /// The error if an allocation of the statement was refused, or null. The statement has then failed even if SQLite reports success,
+    /// because it may have taken another path than it would on a replica.
+    /// </summary>
+    public Failure? Exceeded =>
+        _exhausted switch
+        {
+            Resource.None => null,
+            Resource.Time => SqliteErrors.Interrupted,
+            Resource.Memory => new(
+                FailureCode.TooLarge,
+                $"The statement needs more than {_bounds!.StatementMemoryBytesMax} bytes of memory (--statement-memory), and was stopped. "
+                    + "Nothing was changed; simplify it, or process the data in parts."
+            ),
+            _ => new(
+                FailureCode.TooLarge,
+                "The statement is nested too deeply, together with its views, triggers and generated columns. Nothing was changed; simplify it."
+            ),
+        };
+
+    /// <summary>Sets the time limit for the next statements together, from now on.</summary>
+    /// <param name="limit">The time, or <see cref="Timeout.InfiniteTimeSpan"/>.</param>
+    /// <param name="cancellation">Ends the time early.</param>
+    /// <param name="bounds">The memory and stack for each of them; null for no limits.</param>
+    public void Set(TimeSpan limit, CancellationToken cancellation, DatabaseOptions? bounds = null)
+    {
+        (_cancellation, _bounds, _exhausted, _passedAt) = (cancellation, bounds, Resource.None, 0);
+        _deadline =
+            limit == Timeout.InfiniteTimeSpan
+                ? long.MaxValue
+                : Stopwatch.GetTimestamp() + (long)(Math.Max(0, limit.TotalSeconds) * Stopwatch.Frequency);
+    }
+
+    /// <summary>Removes the limits, and releases the token. Call it when the statements are reset.</summary>
+    public void Clear()
+    {
+        Set(Timeout.InfiniteTimeSpan, CancellationToken.None);
+        if (_wasLarge)
+        {
+            _wasLarge = false;
+            LibC.TrimHeap();
+        }
+    }
+
+    /// <summary>Gives the next statement its own memory.</summary>
+    public void BeginStatement() => (_usedBytes, _exhausted) = (0, Resource.None);
+
+    /// <summary>Applies the limits to the calling thread, which is about to call SQLite.</summary>
+    public void Arm()
+    {
+        byte here;
+        _stackStart = &here;
+        _isArmed = true;
+        _current = _bounds is null ? null : this;
+    }
+
+    public void Disarm() => (_isArmed, _current) = (false, null);
+
+    /// <summary>Counts memory that SQLite is about to allocate. False if the statement may not have it.</summary>
+    public bool TryAllocate(long bytes)
+    {
+        byte here;
+        var exhausted =
+            _usedBytes + bytes > _bounds!.StatementMemoryBytesMax ? Resource.Memory
+            : _stackStart - &here > _bounds.StatementStackBytesMax || !RuntimeHelpers.TryEnsureSufficientExecutionStack() ? Resource.Stack
+            : (++_allocationCount % AllocationsBetweenLooks == 0 || bytes > short.MaxValue) && IsOverdue() ? Resource.Time
+            : Resource.None;
+        if (exhausted == Resource.None)
+        {
+            _usedBytes += bytes;
+            _wasLarge |= _usedBytes > LargeBytes;
+            return true;
+        }
+
+        _exhausted = _exhausted == Resource.None ? exhausted : _exhausted;
+        return false;
+    }
+
+    /// <summary>Counts memory that SQLite has released. That of earlier statements gives no credit.</summary>
+    public void Release(long bytes) => _usedBytes = Math.Max(0, _usedBytes - bytes);
+
+    private bool IsOverdue()
+    {
+        if (!HasPassed)
+        {
+            return false;
+        }
+
+        var now = Stopwatch.GetTimestamp();
+        _passedAt = _passedAt == 0 ? Math.Min(now, _deadline) : _passedAt;
+        return now - _passedAt > _graceTicks;
+    }
+}
