@@ -33,6 +33,7 @@ internal static class FuzzCommand
                     Count = parsed.GetValue(count),
                     Seed = parsed.GetValue(seed) ?? Random.Shared.Next(),
                     First = parsed.GetValue(first),
+                    ChecksTime = true,
                     LaneCount = parsed.GetValue(lanes),
                 };
                 Console.WriteLine($"seed {options.Seed}");

@@ -12,6 +12,9 @@ internal sealed record FuzzOptions
     /// <summary>Position of the first request, from 0.</summary>
     public int First { get; init; }
 
+    /// <summary>Whether a late response is a problem. That requires a quiet machine.</summary>
+    public bool ChecksTime { get; init; }
+
     /// <summary>Number of concurrent requests.</summary>
     public int LaneCount { get; init; } = 12;
 }

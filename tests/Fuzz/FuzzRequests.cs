@@ -1,4 +1,5 @@
 using System.Text;
+using System.Text.Json;
 using DistDb.Tests.Commands;
 using FsCheck;
 using FsCheck.Fluent;
@@ -146,6 +147,7 @@ internal static class FuzzRequests
         from node in Gen.Choose(0, NodeCount - 1)
         from request in Gen.Frequency(
             (90, _queries.Select(q => new FuzzRequest(node, q.Method, q.Path, q.Accept, q.Body))),
+            (2, FuzzLoad.Statements.Select(sql => new FuzzRequest(node, "POST", "/query", null, RunCommand(sql)))),
             (5, _others.Select(q => new FuzzRequest(node, q.Method, q.Path, q.Accept, q.Body))),
             (1, _memberships.Select(q => new FuzzRequest(node, q.Method, q.Path, q.Accept, q.Body))),
             (4, _raw.Select(bytes => new FuzzRequest(node, null, "", null, bytes)))
@@ -155,6 +157,8 @@ internal static class FuzzRequests
     /// <summary>Returns the request at a position, independent of the previous ones.</summary>
     public static FuzzRequest At(int seed, int position) =>
         Gen.Sample(_requests, 1, new Rnd(unchecked(((ulong)(uint)seed << 32) | (uint)position)), Size).Single();
+
+    private static byte[] RunCommand(string query) => JsonSerializer.SerializeToUtf8Bytes(new { command = "run", query });
 
     private static byte[] Disturb(byte[] bytes, int seed) =>
         (seed % 4) switch

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
@@ -11,6 +12,11 @@ namespace DistDb.Tests.Fuzz;
 /// </summary>
 internal sealed class FuzzRun : IDisposable
 {
+    private const int TimeLimitSeconds = 2;
+
+    /// <summary>A node's buffers for requests and results, the memory of all concurrent statements, and room for garbage.</summary>
+    private const long MemoryBytesMax = 1L << 30;
+
     /// <summary>How long to wait for a response to raw bytes, which may never come.</summary>
     private static readonly TimeSpan _rawTimeout = TimeSpan.FromMilliseconds(300);
 
@@ -45,7 +51,15 @@ internal sealed class FuzzRun : IDisposable
     {
         // A short timeout, because generated queries may run forever. No periodic verification, because the replicas are compared at the
         // end.
-        await using var cluster = await TestCluster.StartAsync(FuzzRequests.NodeCount - 1, "--timeout", "2s", "--verify-every", "0");
+        await using var cluster = await TestCluster.StartAsync(
+            FuzzRequests.NodeCount - 1,
+            "--timeout",
+            $"{TimeLimitSeconds}s",
+            "--verify-every",
+            "0",
+            "--statement-memory",
+            $"{16 << 20}"
+        );
         using var run = new FuzzRun(cluster, options);
         var report = await run.RunAsync(progress);
         if (!report.IsClean)
@@ -69,7 +83,7 @@ internal sealed class FuzzRun : IDisposable
 
     private async Task<FuzzReport> RunAsync(Action<string> progress)
     {
-        foreach (var sql in FuzzSql.Setup)
+        foreach (var sql in FuzzSql.Setup.Concat(FuzzLoad.Setup))
         {
             Write(await _cluster.Master.ExecAsync(sql));
         }
@@ -94,7 +108,13 @@ internal sealed class FuzzRun : IDisposable
         while ((position = Interlocked.Increment(ref _next) - 1) < _options.Count)
         {
             var request = FuzzRequests.At(_options.Seed, _options.First + position);
+            var started = Stopwatch.GetTimestamp();
             var finding = request.IsRaw ? await SendRawAsync(request) : await SendAsync(request);
+            if (_options.ChecksTime && Stopwatch.GetElapsedTime(started).TotalSeconds is > TimeLimitSeconds + 1 and var seconds)
+            {
+                finding ??= $"it took {seconds:F1} s";
+            }
+
             if (finding is not null)
             {
                 _findings.Enqueue($"request {_options.First + position}: {finding}\n    {request}");
@@ -239,6 +259,11 @@ internal sealed class FuzzRun : IDisposable
             if (!read.IsOk || read.Rows != "[[3]]")
             {
                 _findings.Enqueue($"In the end node {node.Id} reads {read.Text}");
+            }
+
+            if (node.PeakMemoryBytes > MemoryBytesMax)
+            {
+                _findings.Enqueue($"node {node.Id} used {node.PeakMemoryBytes >> 20} MiB");
             }
 
             if (node.QuarantineFiles.Any())
