@@ -159,6 +159,20 @@ internal static partial class NodeHost
         }
     }
 
+    /// <summary>Logs the risks of a node's port, for a node in an application, which has no start-up banner.</summary>
+    internal static void WarnAboutAccess(NodeSettings settings, AccessMode mode, ILogger logger)
+    {
+        if (mode is AccessMode.Open or AccessMode.Unknown)
+        {
+            LogOpen(logger, settings.Location.Port);
+        }
+
+        if (!settings.Location.IsLoopback && !settings.HasTls)
+        {
+            LogUnencrypted(logger, settings.Location.Port);
+        }
+    }
+
     /// <summary>Refuses to make a cluster without tokens available on a network.</summary>
     private static void RequireTokens(NodeSettings settings, ClusterNode node)
     {
@@ -589,4 +603,18 @@ internal static partial class NodeHost
         Message = "The node's files were moved to {Quarantine}; it copies all data from the other nodes."
     )]
     private static partial void LogSetAside(ILogger logger, string quarantine);
+
+    [LoggerMessage(
+        EventId = 110,
+        Level = LogLevel.Warning,
+        Message = "Until the cluster has a token, all programs on this machine can read and write on port {Port}. Set InitialToken."
+    )]
+    private static partial void LogOpen(ILogger logger, int port);
+
+    [LoggerMessage(
+        EventId = 111,
+        Level = LogLevel.Warning,
+        Message = "Port {Port} has no TLS, so tokens and data can be intercepted on the network. Set CertificateFile and KeyFile."
+    )]
+    private static partial void LogUnencrypted(ILogger logger, int port);
 }

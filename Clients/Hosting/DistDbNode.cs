@@ -16,8 +16,8 @@ using Microsoft.Extensions.Options;
 namespace DistDb.Hosting;
 
 /// <summary>
-/// A node in this process. It starts before the application's web server and stops after it. It has its own port for the other nodes, the
-/// command-line tools and the web console.
+/// A node in this process. It starts before the application's web server and stops after it. If <see cref="DistDbOptions.Nodes"/> is set,
+/// it has its own port for the other nodes, the command-line tools and the web console.
 /// </summary>
 public sealed class DistDbNode : IHostedService, IAsyncDisposable
 {
@@ -30,6 +30,7 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable
     private IHostApplicationLifetime? _lifetime;
     private Task _shutdown = Task.CompletedTask;
     private volatile HttpMessageInvoker? _invoker;
+    private volatile HttpMessageInvoker? _network;
 
     /// <summary>Creates the node. It is started with the application, or by an earlier request, such as a migration.</summary>
     public DistDbNode(IOptions<DistDbOptions> options, ILoggerFactory loggers, IMeterFactory meters)
@@ -72,6 +73,7 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable
     {
         // A host that was never started does not stop its services.
         await StopAsync(CancellationToken.None).ConfigureAwait(false);
+        _network?.Dispose();
         if (_app is not null)
         {
             await _app.DisposeAsync().ConfigureAwait(false);
@@ -87,6 +89,8 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable
     {
         SqliteLibrary.Initialize();
         var settings = SettingsFactory.Create(_options.Value);
+        var opensPort = SettingsFactory.OpensPort(_options.Value);
+        var logger = _loggers.CreateLogger<DistDbNode>();
         _app = NodeHost.Build(settings, builder =>
         {
             builder.Services.AddSingleton<IHostLifetime, NodeLifetime>();
@@ -99,21 +103,33 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable
                 .AddProvider(new ApplicationLog(_loggers));
             var web = builder.Services.Last(s => s.ServiceType == typeof(IServer));
             builder.Services.AddSingleton<IServer>(provider => new InProcessServer(
-                (IServer)ActivatorUtilities.CreateInstance(provider, web.ImplementationType!),
+                opensPort ? (IServer)ActivatorUtilities.CreateInstance(provider, web.ImplementationType!) : null,
                 new TestServer(provider)
             ));
         });
         _lifetime = _app.Lifetime;
-        NodeHost.SetFilesAside(settings, _loggers.CreateLogger<DistDbNode>());
+        NodeHost.SetFilesAside(settings, logger);
         Cluster = _app.Services.GetRequiredService<ClusterNode>();
         NodeHost.RequireNoVote(settings, Cluster);
         await _app.StartAsync().ConfigureAwait(false);
+        if (opensPort)
+        {
+            NodeHost.WarnAboutAccess(settings, _app.Services.GetRequiredService<AccessControl>().Mode, logger);
+        }
 
         // The application's exporters need the gauges without a request to /metrics, which otherwise creates them.
         _ = _app.Services.GetRequiredService<NodeGauges>();
 
         // Also closes the port if the node fails.
         _shutdown = _app.WaitForShutdownAsync(CancellationToken.None);
+        _network = new(
+            new SocketsHttpHandler
+            {
+                UseProxy = false,
+                UseCookies = false,
+                SslOptions = settings.Tls.Trust.CreateClientOptions(),
+            }
+        );
         _invoker = new(((InProcessServer)_app.Services.GetRequiredService<IServer>()).CreateHandler());
     }
 
@@ -123,16 +139,11 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable
         /// <summary>Stands for the node in this process.</summary>
         public const string Host = "in-process";
 
-        private static readonly HttpMessageInvoker _network = new(new SocketsHttpHandler { UseProxy = false, UseCookies = false });
-
-        protected override Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken) =>
-            request.RequestUri!.Host == Host ? SendLocalAsync(request, cancellationToken) : _network.SendAsync(request, cancellationToken);
-
-        private async Task<HttpResponseMessage> SendLocalAsync(HttpRequestMessage request, CancellationToken cancellationToken)
+        protected override async Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
         {
             await node.StartAsync(cancellationToken).ConfigureAwait(false);
-            return node.Running is not null && node._invoker is { } local
-                ? await local.SendAsync(request, cancellationToken).ConfigureAwait(false)
+            return node.Running is not null && (request.RequestUri!.Host == Host ? node._invoker : node._network) is { } invoker
+                ? await invoker.SendAsync(request, cancellationToken).ConfigureAwait(false)
                 : throw new HttpRequestException(
                     HttpRequestError.ConnectionError,
                     node.HasFailed ? "the node in this application has failed; see the log" : "the node in this application is not running"

@@ -8,7 +8,7 @@ public sealed class DistDbOptions
 
     /// <summary>
     /// The addresses of all nodes, in the order of their ids, such as <c>http://10.0.0.1:8080</c>. This node listens on its own. Default:
-    /// one node at <c>http://localhost:7070</c>. A cluster needs three nodes to keep working if one fails.
+    /// a single node that opens no port, so only this application can use it. A cluster needs three nodes to keep working if one fails.
     /// </summary>
     public IList<string> Nodes { get; set; } = [];
 
@@ -20,6 +20,24 @@ public sealed class DistDbOptions
     /// it is created in <see cref="DataFolder"/>.
     /// </summary>
     public string? ClusterSecret { get; set; }
+
+    /// <summary>
+    /// The first admin token, for the tools and the web console; at least 16 characters. It is added if the cluster has no tokens. Default:
+    /// none.
+    /// </summary>
+    public string? InitialToken { get; set; }
+
+    /// <summary>
+    /// The PEM file with this node's certificate, followed by any intermediate certificates. Required if the node's address in
+    /// <see cref="Nodes"/> begins with <c>https</c>. It is loaded again when it changes.
+    /// </summary>
+    public string? CertificateFile { get; set; }
+
+    /// <summary>The PEM file with the private key of <see cref="CertificateFile"/>.</summary>
+    public string? KeyFile { get; set; }
+
+    /// <summary>The PEM file with the CAs to trust for the other nodes' certificates. Default: the operating system's CAs.</summary>
+    public string? CaFile { get; set; }
 
     /// <summary>
     /// The IP address to listen on. Default: this machine only if the node's address in <see cref="Nodes"/> is a loopback address,

@@ -1,10 +1,12 @@
 using System.Net;
 using System.Net.Sockets;
 using DistDb.Node;
+using DistDb.Node.Api;
 using DistDb.Node.Commands;
 using DistDb.Node.Raft;
 using DistDb.Node.Storage;
 using DistDb.Node.Telemetry;
+using DistDb.Node.Tls;
 using Microsoft.Extensions.Logging;
 
 namespace DistDb.Hosting;
@@ -12,14 +14,39 @@ namespace DistDb.Hosting;
 /// <summary>Validates an application's options and converts them to a node's settings.</summary>
 internal static class SettingsFactory
 {
+    /// <summary>Every member has an address. A node without a port has this one, until it is started with its own.</summary>
     private const string DefaultAddress = "http://localhost:7070";
 
     /// <exception cref="ArgumentException">An option is invalid.</exception>
     public static NodeSettings Create(DistDbOptions options)
     {
+        try
+        {
+            return Convert(options);
+        }
+        catch (InvalidDataException e)
+        {
+            // A secret, a token or a certificate is invalid.
+            throw new ArgumentException(e.Message, e);
+        }
+    }
+
+    /// <summary>Whether the node listens for other nodes and clients.</summary>
+    public static bool OpensPort(DistDbOptions options) => options.Nodes.Count > 0;
+
+    private static NodeSettings Convert(DistDbOptions options)
+    {
+        if (!OpensPort(options) && (options.Listen is not null || options.Join.Count > 0 || options.CertificateFile is not null))
+        {
+            throw new ArgumentException(
+                "Nodes is empty, so the node opens no port, but Listen, Join and CertificateFile require one. Add this node's address to "
+                    + "Nodes."
+            );
+        }
+
         RequireTimeout(options.RequestTimeout, nameof(options.RequestTimeout));
         RequireTimeout(options.TransactionTimeout, nameof(options.TransactionTimeout));
-        IList<string> nodes = options.Nodes.Count > 0 ? options.Nodes : [DefaultAddress];
+        IList<string> nodes = OpensPort(options) ? options.Nodes : [DefaultAddress];
         if (nodes.Count > NodeLocation.NodeCountMax + 1)
         {
             throw new ArgumentException($"Nodes contains {nodes.Count} addresses; the maximum is {NodeLocation.NodeCountMax + 1}.");
@@ -58,7 +85,11 @@ internal static class SettingsFactory
             options.DataFolder,
             addresses,
             addresses.Where(a => a.Value != self).ToDictionary()
-        );
+        )
+        {
+            // The options decide, not the address that the cluster recorded earlier.
+            IsAdvertised = true,
+        };
         if (!location.IsLoopback && options.ClusterSecret is null)
         {
             throw new ArgumentException(
@@ -80,6 +111,7 @@ internal static class SettingsFactory
             Join = [.. options.Join.Select(address => ParseAddress(address, "Join"))],
             IsReadReplica = options.ReadReplica,
             IsRebuilding = false,
+            Tls = LoadTls(options, self),
             Replication = new()
             {
                 SchemaPolicy = SchemaPolicy.Forward,
@@ -92,12 +124,28 @@ internal static class SettingsFactory
                     ? ClusterSecret.Parse(secret, "ClusterSecret")
                     : ClusterSecret.ReadOrCreate(options.DataFolder),
                 "",
-                InitialToken: null,
+                options.InitialToken is { } token ? BearerToken.Parse(token, nameof(options.InitialToken)) : null,
                 InitialTokenSource: null
             ),
             LogFormat = LogFormat.Text,
             LogLevel = LogLevel.Trace,
         };
+    }
+
+    private static TlsMaterial LoadTls(DistDbOptions options, Uri self)
+    {
+        var isHttps = self.Scheme == Uri.UriSchemeHttps;
+        if (isHttps != (options.CertificateFile is not null) || isHttps != (options.KeyFile is not null))
+        {
+            throw new ArgumentException(
+                $"This node's address is {self.GetLeftPart(UriPartial.Authority)}. "
+                    + (isHttps ? "For https, set CertificateFile and KeyFile." : "With CertificateFile and KeyFile, it must use https.")
+            );
+        }
+
+        return TlsMaterial.Load(new(FullPath(options.CertificateFile), FullPath(options.KeyFile), FullPath(options.CaFile)), self.Host);
+
+        static string? FullPath(string? path) => path is null ? null : Path.GetFullPath(path);
     }
 
     private static void RequireTimeout(TimeSpan timeout, string option)
@@ -109,7 +157,8 @@ internal static class SettingsFactory
     }
 
     private static Uri ParseAddress(string text, string option) =>
-        Uri.TryCreate(text, UriKind.Absolute, out var address) && address is { Scheme: "http", AbsolutePath: "/", Query: "", Fragment: "" }
+        Uri.TryCreate(text, UriKind.Absolute, out var address)
+        && address is { Scheme: "http" or "https", AbsolutePath: "/", Query: "", Fragment: "" }
             ? ToNumeric(address)
             : throw new ArgumentException($"{option} contains \"{text}\"; a node's address looks like {DefaultAddress}.");
 

@@ -78,8 +78,8 @@ internal sealed class AccessControl(
                     null,
                     new(
                         FailureCode.NotReady,
-                        "This node requires a token, but has not received the cluster's tokens yet. Nothing was "
-                            + "done; try again in a moment."
+                        "This node requires a token, but has not received the cluster's tokens yet. Nothing was done; try again in a "
+                            + "moment. If the cluster has no tokens, create one: \"distdb token init --cluster-secret-file\"."
                     )
                 );
             case AccessMode.ByToken:

@@ -22,7 +22,8 @@ internal static partial class TokenEndpoints
         routes.MapGet("/tokens", List).Needs(TokenRole.Admin);
         routes.MapDelete("/tokens/{name}", RevokeAsync).Needs(TokenRole.Admin);
 
-        // Clients without a token must be able to request the first one. If the cluster has tokens, this requires the cluster secret.
+        // Clients without a token must be able to request the first one. If the cluster has tokens, or other machines can reach
+        // the node, this requires the cluster secret.
         routes.MapPost("/tokens/init", InitAsync).IsOpenToAll();
     }
 
@@ -63,7 +64,7 @@ internal static partial class TokenEndpoints
     private static Task<IResult> InitAsync(HttpContext context, ClusterNode node, AccessControl door, ILogger<AccessControl> logger) =>
         ClusterEndpoints.GuardAsync(context, async () => door.Mode switch
             {
-                AccessMode.Open => await MakeAsync(
+                var mode when mode == AccessMode.Open || (LacksFirstToken(node) && door.HasSecret(context.Request)) => await MakeAsync(
                         context,
                         node,
                         logger,
@@ -87,6 +88,13 @@ internal static partial class TokenEndpoints
                             + "--cluster-secret-file\"."
                     )
                 ),
+                AccessMode.Closed when LacksFirstToken(node) => Problem.ToResult(
+                    new(
+                        FailureCode.Unauthorized,
+                        "Other machines can reach this node, so the first token requires the cluster secret. Nothing was done; use "
+                            + "\"distdb token init --cluster-secret-file\"."
+                    )
+                ),
                 _ => Problem.ToResult(
                     new(
                         FailureCode.NotReady,
@@ -94,6 +102,9 @@ internal static partial class TokenEndpoints
                     )
                 ),
             });
+
+    /// <summary>Whether the cluster is known to have no tokens, and the node's settings do not add one.</summary>
+    private static bool LacksFirstToken(ClusterNode node) => node.Tokens is { All.Count: 0 } && !node.AwaitsFirstToken;
 
     private static Task<IResult> RevokeAsync(string name, HttpContext context, ClusterNode node, ILogger<AccessControl> logger) =>
         ClusterEndpoints.GuardAsync(context, async () =>

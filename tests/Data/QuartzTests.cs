@@ -62,11 +62,11 @@ public sealed class QuartzTests
             {
                 store.UseClustering();
                 store.UseDriverDelegate<DistDbDelegate>();
-                store.UseSqlite(DistDbProviderFactory.Instance, $"Servers={servers};Database=jobs");
-                store.ProvisionSchema();
                 store.ConfigureStore(options =>
                     options.SelectWithLockSql = "SELECT * FROM {0}LOCKS WHERE SCHED_NAME = @schedulerName AND LOCK_NAME = @lockName"
                 );
+                store.UseSqlite(DistDbProviderFactory.Instance, $"Servers={servers};Database=jobs");
+                store.ProvisionSchema();
             });
         });
         builder.Services.AddQuartzHostedService(options => options.WaitForJobsToComplete = true);

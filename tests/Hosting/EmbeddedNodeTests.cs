@@ -1,22 +1,33 @@
 using System.Collections.Concurrent;
 using System.Diagnostics.Metrics;
+using System.Net;
 using DistDb.Data;
 using DistDb.Hosting;
 using DistDb.Tests.Support;
+using DistDb.Tools;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
 
 namespace DistDb.Tests.Hosting;
 
 /// <summary>Nodes inside applications.</summary>
 public sealed class EmbeddedNodeTests : IDisposable
 {
+    private const string Secret = "a secret that is long enough";
+    private const string Token = "a-token-that-is-long-enough";
+
+    private readonly EventLog _log = new();
     private readonly int _basePort = FreePorts.Find(3);
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("distdb-hosting-");
 
-    public void Dispose() => _folder.Delete(recursive: true);
+    public void Dispose()
+    {
+        _log.Dispose();
+        _folder.Delete(recursive: true);
+    }
 
     [Fact]
     public async Task An_application_uses_its_own_node_without_a_network()
@@ -34,6 +45,83 @@ public sealed class EmbeddedNodeTests : IDisposable
         (await ReadAsync(connection, "SELECT count(*) FROM notes")).Should().Be(2L);
         var health = await app.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync();
         health.Status.Should().Be(HealthStatus.Healthy);
+    }
+
+    [Fact]
+    public async Task A_single_node_opens_no_port_until_it_gets_an_address()
+    {
+        // Two nodes could not listen on the same default port.
+        using (var other = await StartAsync(0, 0, options: o => o.DataFolder = Path.Combine(_folder.FullName, "other")))
+        using (var alone = await StartAsync(0, 0))
+        {
+            await using var connection = await OpenAsync(alone);
+            await RunAsync(connection, "CREATE TABLE notes AS SELECT 'kept' AS text");
+            await alone.StopAsync();
+        }
+
+        _log.Events.Should().NotContain(EventLog.Open);
+        using var app = await StartAsync(0, 1);
+        _log.Events.Should().Contain(EventLog.Open);
+        await using var local = await OpenAsync(app);
+        (await ReadAsync(local, "SELECT text FROM notes")).Should().Be("kept");
+        await using var waiter = TestCluster.CreateEmpty();
+        await waiter.WaitUntilAsync("the cluster has recorded the address", async () =>
+            (await RunToolAsync("members", "--csv")).Output.Contains($"http://127.0.0.1:{_basePort}", StringComparison.Ordinal)
+        );
+    }
+
+    [Fact]
+    public async Task The_cluster_secret_creates_the_first_token_of_a_node_that_other_machines_can_reach()
+    {
+        using var app = await StartAsync(0, 1, options: o => (o.Listen, o.ClusterSecret) = ("0.0.0.0", Secret));
+        _log.Events.Should().Contain(EventLog.Unencrypted).And.NotContain(EventLog.Open);
+        var (secret, token) = (Path.Combine(_folder.FullName, "secret"), Path.Combine(_folder.FullName, "token"));
+        await using var waiter = TestCluster.CreateEmpty();
+        using var http = new HttpClient();
+        await waiter.WaitUntilAsync("the node rejects a client without the secret", async () =>
+        {
+            using var response = await http.PostAsync(new Uri($"http://127.0.0.1:{_basePort}/tokens/init"), null);
+            return response.StatusCode == HttpStatusCode.Unauthorized;
+        });
+        await File.WriteAllTextAsync(secret, "another secret that is long enough");
+        (await RunToolAsync("token", "init", "--cluster-secret-file", secret)).Error.Should().Contain("requires the cluster secret");
+
+        await File.WriteAllTextAsync(secret, Secret);
+        var (output, error) = await RunToolAsync("token", "init", "--cluster-secret-file", secret);
+        output.Should().NotBeEmpty(error);
+        await File.WriteAllTextAsync(token, output);
+
+        (await RunToolAsync("token", "list", "--csv", "--token-file", token)).Output.Should().Contain("admin");
+        await using var connection = await OpenAsync(app);
+        await RunAsync(connection, "CREATE TABLE notes(id INTEGER PRIMARY KEY)");
+    }
+
+    [Fact]
+    public async Task Applications_use_https_and_an_initial_token()
+    {
+        using var authority = new TestAuthority();
+        authority.Issue();
+        using var first = await StartAsync(0, 2, options: Secure);
+        using var second = await StartAsync(1, 2, options: Secure);
+        await using var connection = await OpenAsync(second);
+        await RunAsync(connection, "CREATE TABLE notes AS SELECT 'replicated' AS text");
+        var token = Path.Combine(_folder.FullName, "token");
+        await File.WriteAllTextAsync(token, Token);
+        string[] query = ["shell", "-c", "SELECT text FROM notes", "--url", $"https://127.0.0.1:{_basePort}", "--ca", authority.CaPath];
+
+        await using var waiter = TestCluster.CreateEmpty();
+        await waiter.WaitUntilAsync("the token is accepted", async () =>
+            (await RunToolAsync([.. query, "--token-file", token])).Output.Contains("replicated", StringComparison.Ordinal)
+        );
+        (await RunToolAsync(query)).Error.Should().Contain("requires a token");
+        _log.Events.Should().NotContain(EventLog.Open);
+
+        void Secure(DistDbOptions options)
+        {
+            options.Nodes = [$"https://localhost:{_basePort}", $"https://localhost:{_basePort + 1}"];
+            (options.CertificateFile, options.KeyFile, options.CaFile) = authority.Files;
+            options.InitialToken = Token;
+        }
     }
 
     [Fact]
@@ -207,6 +295,14 @@ public sealed class EmbeddedNodeTests : IDisposable
         await start.Should().ThrowAsync<ArgumentException>().WithMessage("NodeId is 1, but Nodes contains 1 addresses.*");
         start = () => StartAsync(0, 1, options: o => o.RequestTimeout = Timeout.InfiniteTimeSpan);
         await start.Should().ThrowAsync<ArgumentException>().WithMessage("RequestTimeout is *");
+        start = () => StartAsync(0, 0, options: o => o.Listen = "127.0.0.1");
+        await start.Should().ThrowAsync<ArgumentException>().WithMessage("Nodes is empty*");
+        start = () => StartAsync(0, 1, options: o => o.InitialToken = "short");
+        await start.Should().ThrowAsync<ArgumentException>().WithMessage("The token in InitialToken is invalid*");
+        start = () => StartAsync(0, 1, options: o => o.Nodes = [$"https://localhost:{_basePort}"]);
+        await start.Should().ThrowAsync<ArgumentException>().WithMessage("*set CertificateFile and KeyFile.");
+        start = () => StartAsync(0, 1, options: o => (o.CertificateFile, o.KeyFile) = ("node.pem", "node.key"));
+        await start.Should().ThrowAsync<ArgumentException>().WithMessage("*it must use https.");
     }
 
     [Fact]
@@ -251,6 +347,18 @@ public sealed class EmbeddedNodeTests : IDisposable
         return await command.ExecuteScalarAsync();
     }
 
+    private async Task<(string Output, string Error)> RunToolAsync(params string[] arguments)
+    {
+        using var output = new StringWriter();
+        using var error = new StringWriter();
+        await ToolRunner.InvokeAsync(
+            DistDb.Program.CreateRoot(),
+            arguments.Contains("--url") ? arguments : [.. arguments, "--url", $"http://127.0.0.1:{_basePort}"],
+            new() { Output = output, Error = error }
+        );
+        return (output.ToString(), error.ToString());
+    }
+
     private async Task<IHost> StartAsync(
         int id,
         int count,
@@ -266,6 +374,7 @@ public sealed class EmbeddedNodeTests : IDisposable
     private IHost Build(int id, int count, Action<IServiceCollection>? services = null, Action<DistDbOptions>? options = null)
     {
         var builder = Host.CreateEmptyApplicationBuilder(new());
+        builder.Logging.AddProvider(_log);
         builder.Services.AddDistDb(o =>
         {
             o.NodeId = id;
@@ -275,6 +384,32 @@ public sealed class EmbeddedNodeTests : IDisposable
         });
         services?.Invoke(builder.Services);
         return builder.Build();
+    }
+
+    /// <summary>Records the ids of log events.</summary>
+    private sealed class EventLog : ILoggerProvider, ILogger
+    {
+        public const int Open = 110;
+        public const int Unencrypted = 111;
+
+        public ConcurrentBag<int> Events { get; } = [];
+
+        public ILogger CreateLogger(string categoryName) => this;
+
+        public IDisposable? BeginScope<TState>(TState state)
+            where TState : notnull => null;
+
+        public bool IsEnabled(LogLevel logLevel) => true;
+
+        public void Log<TState>(
+            LogLevel logLevel,
+            EventId eventId,
+            TState state,
+            Exception? exception,
+            Func<TState, Exception?, string> formatter
+        ) => Events.Add(eventId.Id);
+
+        public void Dispose() { }
     }
 
     private sealed class NotesContext(DbContextOptions<NotesContext> options) : DbContext(options)
