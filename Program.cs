@@ -70,6 +70,7 @@ internal static class Program
         root.Add(TokenTool.Create());
         root.Add(BackupTool.Create());
         root.Add(RestoreTool.Create());
+        root.Add(DecryptTool.Create());
         root.Add(ImportTool.Create());
         root.Add(CompletionTool.Create());
         root.Add(ManualTool.Create(BuildVersion.Current));

@@ -468,8 +468,8 @@ internal static partial class NodeHost
         return new(
             options,
             ObjectLocation.TryParse(options.Target) is { } location
-                ? new BackupBucket(location, $"node-{node.Id}", () => ObjectStore.Open(location, TimeProvider.System))
-                : new BackupFolder(options.Target),
+                ? new BackupBucket(location, $"node-{node.Id}", () => ObjectStore.Open(location, TimeProvider.System), options.Keys)
+                : new BackupFolder(options.Target, options.Keys),
             () => node.IsReady,
             (folder, token) => BackupArchive.CollectAsync(node, isStrong: true, folder, token),
             node.Transfers.Folder,

@@ -118,6 +118,11 @@ public sealed record NodeSettings
                 + (Backups is { PrunesArchive: true } ? "; pruned with the backups" : "");
         }
 
+        if ((Backups?.Keys ?? Replication.Archive?.Keys ?? Restore?.Keys) is { } keys)
+        {
+            yield return $"backup key  {keys.Path}";
+        }
+
         if (Restore is { } restore)
         {
             yield return $"restore     from {restore.Source}{(restore.Target is { } at ? $" to {at}" : "")}, if the cluster is new";

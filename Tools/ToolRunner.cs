@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.CommandLine.Invocation;
 using System.CommandLine.Parsing;
 using System.Runtime.InteropServices;
+using DistDb.Node;
 
 namespace DistDb.Tools;
 
@@ -37,6 +38,10 @@ public static class ToolRunner
                 catch (ToolException e)
                 {
                     return Fail(parsed, e.Message, e.ExitCode);
+                }
+                catch (SettingsException e)
+                {
+                    return Fail(parsed, e.Message, ExitCode.WrongUsage);
                 }
                 catch (NodeUnreachableException e)
                 {

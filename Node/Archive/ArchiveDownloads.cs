@@ -1,15 +1,18 @@
 using DistDb.Node.Database.Files;
+using DistDb.Node.Encryption;
 using DistDb.Node.ObjectStorage;
 
 namespace DistDb.Node.Archive;
 
 /// <summary>
-/// Lists archives in object stores, and downloads their segments when they are needed. Blocks the calling thread, like all reading of an
-/// archive.
+/// Lists archives in object stores, and downloads and decrypts segments when they are needed. Blocks the calling thread, like all reading
+/// of an archive.
 /// </summary>
-/// <param name="folder">The folder for the downloaded files; created on demand, and deleted with this object.</param>
-internal sealed class ArchiveDownloads(string folder) : IDisposable
+/// <param name="folder">The folder for the downloaded and decrypted files; created on demand, and deleted with this object.</param>
+/// <param name="keys">The keys for encrypted segments, or null.</param>
+internal sealed class ArchiveDownloads(string folder, BackupKeys? keys = null) : IDisposable
 {
+    private readonly Dictionary<string, string> _decrypted = [];
     private readonly Dictionary<string, ObjectStore> _stores = [];
 
     /// <summary>Lists the files of an archive, with the local paths where <see cref="Require"/> saves them.</summary>
@@ -25,19 +28,48 @@ internal sealed class ArchiveDownloads(string folder) : IDisposable
         return names.Select(n => Path.Combine(place, n));
     }
 
-    /// <summary>Downloads a segment, unless it is already there or does not belong to an object store.</summary>
-    /// <exception cref="IOException">It cannot be downloaded.</exception>
-    public void Require(ArchiveSegment segment)
+    /// <summary>Downloads and decrypts a segment as far as necessary, and returns its SQLite file.</summary>
+    /// <exception cref="IOException">It cannot be downloaded or read.</exception>
+    /// <exception cref="PointInTimeException">It cannot be decrypted.</exception>
+    public string Require(ArchiveSegment segment)
     {
-        var place = Path.GetDirectoryName(segment.Path)!;
+        if (_decrypted.TryGetValue(segment.Path, out var plain))
+        {
+            return plain;
+        }
+
+        var (place, name) = (Path.GetDirectoryName(segment.Path)!, Path.GetFileName(segment.Path));
         if (_stores.TryGetValue(place, out var store) && !File.Exists(segment.Path))
         {
             PrivateFolder.Create(place);
-            ObjectDownload
-                .SaveAsync(store, Path.GetFileName(segment.Path), segment.Path, null, CancellationToken.None)
-                .GetAwaiter()
-                .GetResult();
+            ObjectDownload.SaveAsync(store, name, segment.Path, null, CancellationToken.None).GetAwaiter().GetResult();
         }
+
+        try
+        {
+            if (!EncryptedFile.HasSignature(segment.Path))
+            {
+                return segment.Path;
+            }
+
+            PrivateFolder.Create(folder);
+            plain = EncryptedFile.Decrypt(segment.Path, Path.Combine(folder, $"{_decrypted.Count}.plain"), keys, CancellationToken.None);
+        }
+        catch (Exception e) when (e is InvalidDataException or UnauthorizedAccessException)
+        {
+            throw new PointInTimeException(
+                $"The archive file {store?.Location.Describe(name) ?? segment.Path} cannot be used: {e.Message}",
+                e
+            );
+        }
+
+        _decrypted.Add(segment.Path, plain);
+        if (store is not null)
+        {
+            File.Delete(segment.Path);
+        }
+
+        return plain;
     }
 
     public void Dispose()

@@ -1,5 +1,6 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Encryption;
 using DistDb.Node.Raft;
 using DistDb.Node.Storage;
 using Microsoft.Data.Sqlite;
@@ -7,8 +8,8 @@ using Microsoft.Data.Sqlite;
 namespace DistDb.Node.Archive;
 
 /// <summary>
-/// Writes a segment of the archived log: a SQLite file that gets its final name only when it is complete and on disk (docs/adr/0015). Not
-/// thread safe.
+/// Writes a segment of the archived log: a SQLite file that gets its final name only when it is complete and on disk (docs/adr/0015). With
+/// keys, it is encrypted first. Not thread safe.
 /// <code>
 /// piece      format = 1, cluster_id TEXT, node, first_index, last_index,
 ///            first_time_ms, last_time_ms (NULL if no entry has a time), sqlite TEXT
@@ -21,6 +22,7 @@ internal sealed class ArchiveSegmentWriter : IDisposable
     public const long Format = 1;
 
     private readonly string _folder;
+    private readonly BackupKeys? _keys;
     private readonly Guid _clusterId;
     private readonly NodeId _node;
     private readonly string _sqlite;
@@ -33,19 +35,27 @@ internal sealed class ArchiveSegmentWriter : IDisposable
     private long? _lastTimeMs;
 
     /// <summary>Starts a segment.</summary>
-    /// <param name="folder">An existing folder.</param>
+    /// <param name="options">The archive, whose folder must exist.</param>
     /// <param name="clusterId">The cluster.</param>
     /// <param name="node">The node that archives its log.</param>
     /// <param name="sqlite">The fingerprint of the SQLite library that executed its entries.</param>
     /// <exception cref="SqliteException">The file cannot be written.</exception>
     /// <exception cref="IOException">An unfinished file of an earlier process cannot be deleted.</exception>
-    public ArchiveSegmentWriter(string folder, Guid clusterId, NodeId node, string sqlite)
+    public ArchiveSegmentWriter(LogArchiveOptions options, Guid clusterId, NodeId node, string sqlite)
     {
-        _folder = folder;
+        _folder = options.Folder;
+        _keys = options.Keys;
         _clusterId = clusterId;
         _node = node;
         _sqlite = sqlite;
-        _draft = System.IO.Path.Combine(folder, ArchiveSegment.DraftNameOf(clusterId, node));
+        _draft = DraftPath;
+        if (_keys is not null)
+        {
+            PrivateFolder.Create(options.DraftFolder);
+            _draft = System.IO.Path.Combine(options.DraftFolder, "unencrypted.db" + ArchiveSegment.DraftSuffix);
+        }
+
+        File.Delete(DraftPath);
         File.Delete(_draft);
         _connection = PlainSqlite.Open(_draft);
         _insert = _connection.CreateCommand();
@@ -85,6 +95,9 @@ internal sealed class ArchiveSegmentWriter : IDisposable
 
     /// <summary>The total size of the entries' data, in bytes.</summary>
     public long Bytes { get; private set; }
+
+    /// <summary>The file in the archive that gets the final name.</summary>
+    private string DraftPath => System.IO.Path.Combine(_folder, ArchiveSegment.DraftNameOf(_clusterId, _node));
 
     /// <summary>Adds the next entry.</summary>
     /// <exception cref="SqliteException">The file cannot be written; discard the segment.</exception>
@@ -133,8 +146,16 @@ internal sealed class ArchiveSegmentWriter : IDisposable
 
         PlainSqlite.Run(_connection, "COMMIT");
         Dispose();
-        DurableFile.Flush(_draft);
-        File.Move(_draft, System.IO.Path.Combine(_folder, ArchiveSegment.NameOf(_clusterId, _node, _first!.Value, _last)), overwrite: true);
+        if (_keys is not null)
+        {
+            using var encrypted = File.Create(DraftPath);
+            EncryptedFile.EncryptAsync(_draft, encrypted, _keys, CancellationToken.None).GetAwaiter().GetResult();
+            File.Delete(_draft);
+        }
+
+        DurableFile.Flush(DraftPath);
+        var name = ArchiveSegment.NameOf(_clusterId, _node, _first!.Value, _last);
+        File.Move(DraftPath, System.IO.Path.Combine(_folder, name), overwrite: true);
         FolderSync.Flush(_folder);
         return _last;
     }

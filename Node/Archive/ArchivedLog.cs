@@ -110,8 +110,8 @@ internal sealed class ArchivedLog
 
     private IEnumerable<ArchivedEntry> Read(ArchiveSegment piece, LogIndex from)
     {
-        _downloads.Require(piece);
-        using var connection = Guard(piece, () => PlainSqlite.Open(piece.Path, SqliteOpenMode.ReadOnly));
+        var path = _downloads.Require(piece);
+        using var connection = Guard(piece, () => PlainSqlite.Open(path, SqliteOpenMode.ReadOnly));
         var sqlite = Guard(piece, () => ReadHead(piece, connection));
         using var select = connection.CreateCommand();
         select.CommandText = $"SELECT {EntryRow.Columns}, overruled FROM entries WHERE idx >= $from ORDER BY idx";

@@ -1,3 +1,4 @@
+using DistDb.Node.Encryption;
 using DistDb.Node.ObjectStorage;
 
 namespace DistDb.Node.Archive;
@@ -13,6 +14,12 @@ public sealed record LogArchiveOptions(string Folder, TimeSpan Interval)
     /// Default null.
     /// </summary>
     public ObjectLocation? Location { get; init; }
+
+    /// <summary>The keys that encrypt the segments; null for none. Default null.</summary>
+    public BackupKeys? Keys { get; init; }
+
+    /// <summary>The folder for the open segment if there are keys. It is not encrypted yet, so it must stay on the node.</summary>
+    public string DraftFolder { get; init; } = Folder;
 
     /// <summary>The path or URL of the archive.</summary>
     public string Target => Location?.ToString() ?? Folder;

@@ -173,7 +173,7 @@ internal sealed class LogArchiver(
 
                 if (_piece is null)
                 {
-                    _piece = new(Folder, id, node, sqlite);
+                    _piece = new(options, id, node, sqlite);
                     _begunAt = time.GetTimestamp();
                 }
 

@@ -3,6 +3,7 @@ using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Encryption;
 using Microsoft.Data.Sqlite;
 
 namespace DistDb.Node.Archive;
@@ -22,6 +23,7 @@ public static class PointInTime
     /// <param name="outputPath">The file to create; must not exist. It is a normal backup, which can be used for <c>POST /restore</c> or as
     /// the start of another restore.</param>
     /// <param name="extensions">The extensions that the nodes had loaded.</param>
+    /// <param name="keys">The keys for an encrypted archive, or null.</param>
     /// <param name="progress">Receives the progress regularly; may be null.</param>
     /// <param name="cancellationToken">Cancels the operation between two entries.</param>
     /// <exception cref="PointInTimeException">The database cannot be restored; nothing was written.</exception>
@@ -32,6 +34,7 @@ public static class PointInTime
         PointInTimeTarget target,
         string outputPath,
         SqliteExtensions extensions,
+        BackupKeys? keys,
         IProgress<PointInTimeProgress>? progress,
         CancellationToken cancellationToken
     )
@@ -44,7 +47,7 @@ public static class PointInTime
         }
 
         RequireEarlier(backup, target);
-        using var downloads = new ArchiveDownloads(NewFolderBeside(outputPath));
+        using var downloads = new ArchiveDownloads(NewFolderBeside(outputPath), keys);
         var log = ArchivedLog.Open(archiveFolders, backup.ClusterId!.Value, downloads);
         return Rebuild(backupPath, log, target, outputPath, extensions, progress, cancellationToken);
     }
@@ -58,6 +61,7 @@ public static class PointInTime
     /// <param name="archives">The log archives; folders, or locations in object stores.</param>
     /// <param name="target">The point in time.</param>
     /// <param name="extensions">The extensions that the nodes had loaded.</param>
+    /// <param name="keys">The keys for an encrypted archive, or null.</param>
     /// <param name="progress">Receives the progress of each database regularly; may be null.</param>
     /// <param name="cancellationToken">Cancels the operation between two entries.</param>
     /// <returns>The databases that were rolled forward, sorted by name.</returns>
@@ -69,6 +73,7 @@ public static class PointInTime
         IReadOnlyList<string> archives,
         PointInTimeTarget target,
         SqliteExtensions extensions,
+        BackupKeys? keys,
         IProgress<PointInTimeProgress>? progress,
         CancellationToken cancellationToken
     )
@@ -76,7 +81,7 @@ public static class PointInTime
         var main = ReadBackup(DatabaseFile.PathIn(folder, DatabaseName.Main.Value));
         RequireEarlier(main, target);
         var draft = Path.Combine(folder, "draft");
-        using var downloads = new ArchiveDownloads(NewFolderBeside(draft));
+        using var downloads = new ArchiveDownloads(NewFolderBeside(draft), keys);
         var log = ArchivedLog.Open(archives, main.ClusterId!.Value, downloads);
         var plan = ArchivePlan.Make(log, main, target, cancellationToken);
         foreach (var (name, foreignKeys) in plan.Added.Where(a => Includes(a.Key) && !File.Exists(DatabaseFile.PathIn(folder, a.Key))))

@@ -1,4 +1,5 @@
 using System.Text;
+using DistDb.Node.Encryption;
 using DistDb.Node.ObjectStorage;
 
 namespace DistDb.Node.Backups;
@@ -7,7 +8,10 @@ namespace DistDb.Node.Backups;
 /// <param name="location">The folder.</param>
 /// <param name="node">The name of this node, without a space.</param>
 /// <param name="open">Opens the folder; called when it is first used.</param>
-internal sealed class BackupBucket(ObjectLocation location, string node, Func<ObjectStore> open) : IBackupTarget, IDisposable
+/// <param name="keys">The keys that encrypt the backups; null for none.</param>
+internal sealed class BackupBucket(ObjectLocation location, string node, Func<ObjectStore> open, BackupKeys? keys = null)
+    : IBackupTarget,
+        IDisposable
 {
     private const string LockName = ".distdb-backup.lock";
     private const string OwnerName = ".distdb-backup.owner";
@@ -55,7 +59,9 @@ internal sealed class BackupBucket(ObjectLocation location, string node, Func<Ob
     {
         var upload = new ObjectUpload(Store, name.ToString(), archive.Bytes, _outageMax);
         await using var _ = upload.ConfigureAwait(false);
-        await archive.WriteToAsync(upload, cancellationToken).ConfigureAwait(false);
+        await EncryptedFile
+            .WriteAsync(upload, keys, stream => archive.WriteToAsync(stream, cancellationToken), cancellationToken)
+            .ConfigureAwait(false);
         return (location.Describe(name.ToString()), await upload.CompleteAsync(cancellationToken).ConfigureAwait(false));
     }
 

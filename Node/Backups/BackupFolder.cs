@@ -1,9 +1,12 @@
 using DistDb.Node.Database.Files;
+using DistDb.Node.Encryption;
 
 namespace DistDb.Node.Backups;
 
 /// <summary>A folder for scheduled backups. Other files in it are ignored.</summary>
-internal sealed class BackupFolder(string path) : IBackupTarget
+/// <param name="path">The folder.</param>
+/// <param name="keys">The keys that encrypt the backups; null for none.</param>
+internal sealed class BackupFolder(string path, BackupKeys? keys = null) : IBackupTarget
 {
     private const string LockName = ".distdb-backup.lock";
     private const string DraftSuffix = ".part";
@@ -56,7 +59,9 @@ internal sealed class BackupFolder(string path) : IBackupTarget
             );
             await using (file.ConfigureAwait(false))
             {
-                await archive.WriteToAsync(file, cancellationToken).ConfigureAwait(false);
+                await EncryptedFile
+                    .WriteAsync(file, keys, stream => archive.WriteToAsync(stream, cancellationToken), cancellationToken)
+                    .ConfigureAwait(false);
                 FileSync.Sync(file);
                 bytes = file.Length;
             }

@@ -1,3 +1,5 @@
+using DistDb.Node.Encryption;
+
 namespace DistDb.Node.Backups;
 
 /// <summary>Settings for scheduled backups.</summary>
@@ -8,6 +10,9 @@ public sealed record BackupScheduleOptions(string Target, TimeSpan Interval, int
 {
     /// <summary>The age at which backups are deleted, except the newest; null for no limit. Default null.</summary>
     public TimeSpan? KeptAge { get; init; }
+
+    /// <summary>The keys that encrypt the backups; null for none. Default null.</summary>
+    public BackupKeys? Keys { get; init; }
 
     /// <summary>Whether archived log files that end before the oldest backup are deleted. Default false.</summary>
     public bool PrunesArchive { get; init; }

@@ -1,6 +1,7 @@
 using DistDb.Node.Archive;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Encryption;
 using DistDb.Node.Replication;
 
 namespace DistDb.Node.Backups;
@@ -88,10 +89,16 @@ internal sealed partial class ClusterRestore(
         }
 
         LogRestoring(source.Location);
-        var download = Path.Combine(folder, "backup.tar");
+        var (download, decrypted) = (Path.Combine(folder, "backup.tar"), Path.Combine(folder, "decrypted.tar"));
         try
         {
             var tar = await source.FetchAsync(download, null, cancellationToken).ConfigureAwait(false);
+            tar = EncryptedFile.Decrypt(tar, decrypted, options.Keys, cancellationToken);
+            if (tar != download)
+            {
+                File.Delete(download);
+            }
+
             await ArchiveReader.ExtractAsync(tar, folder, _ => true, cancellationToken).ConfigureAwait(false);
         }
         catch (Exception e) when (e is InvalidDataException or IOException)
@@ -100,6 +107,7 @@ internal sealed partial class ClusterRestore(
         }
 
         File.Delete(download);
+        File.Delete(decrypted);
         await RollForwardAsync(folder, cancellationToken).ConfigureAwait(false);
 
         var backups = Directory.GetFiles(folder, "*.db").Order(StringComparer.Ordinal).Select(Describe).ToList();
@@ -144,7 +152,16 @@ internal sealed partial class ClusterRestore(
             );
         }
 
-        PointInTime.RollForward(folder, only: null, [archive.Target], Target, node.Extensions, progress: null, cancellationToken);
+        PointInTime.RollForward(
+            folder,
+            only: null,
+            [archive.Target],
+            Target,
+            node.Extensions,
+            options.Keys,
+            progress: null,
+            cancellationToken
+        );
     }
 
     private static BackupDescription Describe(string path) =>

@@ -66,8 +66,23 @@ internal sealed class BackupOptionGroup
         "With --restore-from: the time (2026-01-31T12:00:00Z) or log entry to restore. Default: the end of the archive."
     );
 
+    private readonly BackupKeyOption _keys = new(
+        "File with the key that encrypts scheduled backups and the log archive, and decrypts them for --restore-from. Default: none."
+    );
+
     public IEnumerable<Option> All =>
-        [_backupFolder, _backupEvery, _backupKeep, _backupKeepAge, _archiveFolder, _archiveEvery, _archivePrune, _restoreFrom, _restoreAt];
+        [
+            _backupFolder,
+            _backupEvery,
+            _backupKeep,
+            _backupKeepAge,
+            _archiveFolder,
+            _archiveEvery,
+            _archivePrune,
+            _restoreFrom,
+            _restoreAt,
+            _keys.Option,
+        ];
 
     /// <summary>Reads the backup from which a new cluster starts; null for none. It need not exist, because the cluster may.</summary>
     /// <exception cref="SettingsException">A value is invalid.</exception>
@@ -83,7 +98,8 @@ internal sealed class BackupOptionGroup
             ? null
             : new(
                 File.Exists(from) ? Path.GetFullPath(from) : CheckFolder(_restoreFrom.Name, from),
-                at.Length == 0 ? null : PointInTimeTarget.Parse(at)
+                at.Length == 0 ? null : PointInTimeTarget.Parse(at),
+                _keys.Read(parsed)
             );
     }
 
@@ -109,6 +125,7 @@ internal sealed class BackupOptionGroup
             ? new(folder, interval, kept)
             {
                 PrunesArchive = prunes,
+                Keys = _keys.Read(parsed),
                 KeptAge = parsed.GetValue(_backupKeepAge) is { Length: > 0 } age
                     ? Duration.Parse(_backupKeepAge.Name, age, TimeSpan.FromMinutes(1), TimeSpan.FromDays(36500))
                     : null,
@@ -120,13 +137,25 @@ internal sealed class BackupOptionGroup
     /// <param name="parsed">The command line.</param>
     /// <param name="location">The node's location, where files wait for their upload.</param>
     /// <exception cref="SettingsException">A value is invalid.</exception>
-    public LogArchiveOptions? ReadArchive(ParseResult parsed, NodeLocation location) =>
-        ReadFolder(parsed, _archiveFolder, _archiveEvery, "the archive", DefaultArchiveEvery, TimeSpan.FromDays(1))
+    public LogArchiveOptions? ReadArchive(ParseResult parsed, NodeLocation location)
+    {
+        if (
+            ReadFolder(parsed, _archiveFolder, _archiveEvery, "the archive", DefaultArchiveEvery, TimeSpan.FromDays(1))
             is not var (folder, interval)
-            ? null
-        : ObjectLocation.TryParse(folder) is { } bucket
-            ? new(Path.Combine(NodeFolder.PathOf(location.DataFolder, location.Id), "archive"), interval) { Location = bucket }
-        : new(folder, interval);
+        )
+        {
+            return null;
+        }
+
+        var local = Path.Combine(NodeFolder.PathOf(location.DataFolder, location.Id), "archive");
+        var bucket = ObjectLocation.TryParse(folder);
+        return new(bucket is null ? folder : local, interval)
+        {
+            Location = bucket,
+            Keys = _keys.Read(parsed),
+            DraftFolder = local,
+        };
+    }
 
     /// <summary>Reads a folder and the interval of writing to it; null if there is no folder.</summary>
     private static (string Folder, TimeSpan Interval)? ReadFolder(

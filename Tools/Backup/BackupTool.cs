@@ -1,5 +1,7 @@
 using System.CommandLine;
 using System.Text.Json;
+using DistDb.Node.CommandLine;
+using DistDb.Node.Encryption;
 
 namespace DistDb.Tools.Backup;
 
@@ -32,6 +34,7 @@ public static class BackupTool
             DefaultValueFactory = _ => "strong",
         };
         consistency.AcceptOnlyFromAmong("local", "strong");
+        var key = new BackupKeyOption("File with the key that encrypts the backup");
         var connection = new ConnectionOptions();
         var command = new Command(
             "backup",
@@ -48,12 +51,14 @@ public static class BackupTool
             to,
             force,
             consistency,
+            key.Option,
         };
         connection.AddTo(command);
         command.SetTool(
             async (parsed, cancellation) =>
             {
                 var settings = connection.Read(parsed);
+                var keys = key.Read(parsed);
                 var name = parsed.GetValue(database);
                 if (parsed.GetValue(to) is "-")
                 {
@@ -67,15 +72,25 @@ public static class BackupTool
                             cluster.Current,
                             name,
                             parsed.GetValue(consistency)!,
-                            (response, body, onProgress, limit) =>
-                                Download.CopyAsync(response, body, output, (_, _) => onProgress(), limit),
+                            async (response, body, onProgress, limit) =>
+                            {
+                                await EncryptedFile
+                                    .WriteAsync(
+                                        output,
+                                        keys,
+                                        stream => Download.CopyAsync(response, body, stream, (_, _) => onProgress(), limit),
+                                        limit
+                                    )
+                                    .ConfigureAwait(false);
+                                return true;
+                            },
                             cancellation
                         )
                         .ConfigureAwait(false);
                     return ExitCode.Success;
                 }
 
-                var download = new Download(parsed.GetValue(to)!, parsed.GetValue(force), isArchive: name is null);
+                var download = new Download(parsed.GetValue(to)!, parsed.GetValue(force), isArchive: name is null, keys);
                 var done = await TakeAsync(
                         settings,
                         name,

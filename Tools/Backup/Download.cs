@@ -3,6 +3,7 @@ using System.Security.Cryptography;
 using DistDb.Node.Api;
 using DistDb.Node.Backups;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Encryption;
 using Microsoft.Data.Sqlite;
 
 namespace DistDb.Tools.Backup;
@@ -11,7 +12,8 @@ namespace DistDb.Tools.Backup;
 /// <param name="target">The file, or a folder, in which the file gets the name proposed by the node.</param>
 /// <param name="mayOverwrite">Whether to overwrite an existing file.</param>
 /// <param name="isArchive">Whether the backup is an archive of several databases.</param>
-internal sealed class Download(string target, bool mayOverwrite, bool isArchive)
+/// <param name="keys">The keys that encrypt the file; null for none.</param>
+internal sealed class Download(string target, bool mayOverwrite, bool isArchive, BackupKeys? keys = null)
 {
     private const int BufferBytes = 128 << 10;
 
@@ -43,8 +45,12 @@ internal sealed class Download(string target, bool mayOverwrite, bool isArchive)
         }
 
         var part = path + ".part";
+
+        // Unencrypted data must never be in the target folder, but the check needs it in a file.
+        using var folder = keys is null ? null : new TemporaryFolder();
+        var plain = folder?.NewPath() ?? part;
         long bytes;
-        var file = Create(part);
+        var file = Create(plain);
         try
         {
             await using (file.ConfigureAwait(false))
@@ -53,7 +59,7 @@ internal sealed class Download(string target, bool mayOverwrite, bool isArchive)
                 Store(() => FileSync.Sync(file));
             }
 
-            if ((isArchive ? await CheckArchiveAsync(part, cancellation).ConfigureAwait(false) : CheckDatabase(part)) is { } problem)
+            if ((isArchive ? await CheckArchiveAsync(plain, cancellation).ConfigureAwait(false) : CheckDatabase(plain)) is { } problem)
             {
                 throw new ToolException(
                     $"The backup is damaged: {problem}. It was deleted. Get it from another node (--url), and check "
@@ -62,12 +68,20 @@ internal sealed class Download(string target, bool mayOverwrite, bool isArchive)
                 );
             }
 
+            if (keys is not null)
+            {
+                bytes = await EncryptAsync(plain, part, keys, cancellation).ConfigureAwait(false);
+            }
+
             Store(() => File.Move(part, path, mayOverwrite));
             Store(() => FolderSync.Flush(Path.GetDirectoryName(path)!));
         }
         finally
         {
-            File.Delete(part);
+            if (File.Exists(part))
+            {
+                File.Delete(part);
+            }
         }
 
         return new(path, bytes, long.Parse(response.Headers.GetValues(AnswerHeaders.Index).Single(), CultureInfo.InvariantCulture));
@@ -129,7 +143,26 @@ internal sealed class Download(string target, bool mayOverwrite, bool isArchive)
         }
         catch (IOException e)
         {
-            throw new ToolException($"The backup was not saved: {e.Message} Check the disk, or choose another one.", ExitCode.Failure);
+            throw NotSaved(e);
+        }
+    }
+
+    private static ToolException NotSaved(IOException e) =>
+        new($"The backup was not saved: {e.Message} Check the disk, or choose another one.", ExitCode.Failure);
+
+    /// <summary>Writes and syncs the encrypted file, and returns its size.</summary>
+    private static async Task<long> EncryptAsync(string plain, string path, BackupKeys keys, CancellationToken cancellation)
+    {
+        try
+        {
+            using var file = Create(path);
+            await EncryptedFile.EncryptAsync(plain, file, keys, cancellation).ConfigureAwait(false);
+            FileSync.Sync(file);
+            return file.Length;
+        }
+        catch (IOException e)
+        {
+            throw NotSaved(e);
         }
     }
 

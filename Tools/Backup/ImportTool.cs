@@ -3,6 +3,7 @@ using System.CommandLine.Parsing;
 using System.Globalization;
 using System.Text.Json;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Encryption;
 
 namespace DistDb.Tools.Backup;
 
@@ -91,6 +92,11 @@ public static class ImportTool
                 if (path.EndsWith(".csv", StringComparison.OrdinalIgnoreCase))
                 {
                     throw new ToolException("The target table is missing; specify it with --table.", ExitCode.WrongUsage);
+                }
+
+                if (EncryptedFile.HasSignature(path))
+                {
+                    throw new ToolException($"{path} is an encrypted backup; use 'distdb restore'.", ExitCode.WrongUsage);
                 }
 
                 using var folder = new TemporaryFolder();

@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Globalization;
 using DistDb.Node.Archive;
 using DistDb.Node.Database;
+using DistDb.Node.Encryption;
 using DistDb.Node.Storage;
 
 namespace DistDb.Tools.Backup;
@@ -10,11 +11,13 @@ namespace DistDb.Tools.Backup;
 /// <param name="target">The point to stop at.</param>
 /// <param name="archives">Folders with archived log segments.</param>
 /// <param name="extensions">The SQLite extensions that the nodes had loaded.</param>
+/// <param name="keys">The keys for an encrypted archive, or null.</param>
 /// <param name="console">Shows the progress and the result.</param>
 internal sealed class Replay(
     PointInTimeTarget target,
     IReadOnlyList<string> archives,
     SqliteExtensions extensions,
+    BackupKeys? keys,
     InvocationConfiguration console
 )
 {
@@ -50,7 +53,10 @@ internal sealed class Replay(
     /// <exception cref="ToolException">The replay failed. Nothing was restored.</exception>
     public async Task<string> RunAsync(string backup, string path, CancellationToken cancellation)
     {
-        await RunAsync(progress => [PointInTime.Rebuild(backup, archives, Target, path, extensions, progress, cancellation)], cancellation)
+        await RunAsync(
+                progress => [PointInTime.Rebuild(backup, archives, Target, path, extensions, keys, progress, cancellation)],
+                cancellation
+            )
             .ConfigureAwait(false);
         return path;
     }
@@ -62,7 +68,10 @@ internal sealed class Replay(
     /// <returns>Those of the databases that exist at the point.</returns>
     /// <exception cref="ToolException">The replay failed. Nothing was restored.</exception>
     public Task<List<string>> RollForwardAsync(string folder, string? only, CancellationToken cancellation) =>
-        RunAsync(progress => PointInTime.RollForward(folder, only, archives, Target, extensions, progress, cancellation), cancellation);
+        RunAsync(
+            progress => PointInTime.RollForward(folder, only, archives, Target, extensions, keys, progress, cancellation),
+            cancellation
+        );
 
     private async Task<List<string>> RunAsync(Func<Teller, List<PointInTimeResult>> replay, CancellationToken cancellation)
     {

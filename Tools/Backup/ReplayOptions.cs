@@ -1,6 +1,7 @@
 using System.CommandLine;
 using DistDb.Node;
 using DistDb.Node.Archive;
+using DistDb.Node.Encryption;
 
 namespace DistDb.Tools.Backup;
 
@@ -31,7 +32,7 @@ internal sealed class ReplayOptions
 
     /// <summary>Returns null if the backup is to be restored unchanged.</summary>
     /// <exception cref="ToolException">One option is missing, or the target point is invalid.</exception>
-    public Replay? Read(ParseResult parsed)
+    public Replay? Read(ParseResult parsed, BackupKeys? keys)
     {
         var (archives, at) = (parsed.GetValue(_archives)!, parsed.GetValue(_at));
         if (at is null && archives.Length == 0)
@@ -51,7 +52,7 @@ internal sealed class ReplayOptions
 
         try
         {
-            return new(PointInTimeTarget.Parse(at), archives, _extensions.Read(parsed), parsed.InvocationConfiguration);
+            return new(PointInTimeTarget.Parse(at), archives, _extensions.Read(parsed), keys, parsed.InvocationConfiguration);
         }
         catch (SettingsException e)
         {

@@ -3,6 +3,7 @@ using DistDb.Node.Archive;
 using DistDb.Node.Backups;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Encryption;
 
 namespace DistDb.Tools.Backup;
 
@@ -10,8 +11,10 @@ namespace DistDb.Tools.Backup;
 /// <param name="settings">How to reach the cluster.</param>
 /// <param name="console">Shows the progress and the result.</param>
 /// <param name="replay">Rolls the backup forward; null to restore it unchanged.</param>
+/// <param name="keys">The keys for an encrypted backup, or null.</param>
 /// <param name="replaces">Whether to overwrite existing databases.</param>
-internal sealed class Restore(ConnectionSettings settings, InvocationConfiguration console, Replay? replay, bool replaces) : IDisposable
+internal sealed class Restore(ConnectionSettings settings, InvocationConfiguration console, Replay? replay, BackupKeys? keys, bool replaces)
+    : IDisposable
 {
     private static readonly string _main = DatabaseName.Main.Value;
 
@@ -28,6 +31,15 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
     public async Task RunAsync(string from, string? source, string? target, CancellationToken cancellation)
     {
         var (backup, path) = await FetchAsync(from, cancellation).ConfigureAwait(false);
+        try
+        {
+            path = EncryptedFile.Decrypt(path, _folder.NewPath(), keys, cancellation);
+        }
+        catch (Exception e) when (e is InvalidDataException or IOException or UnauthorizedAccessException)
+        {
+            throw new ToolException($"{backup.DescribeFailure(e.Message)} Nothing was restored.", ExitCode.Failure);
+        }
+
         if (replay is not null)
         {
             await replay.ConfirmEndAsync(settings, cancellation).ConfigureAwait(false);

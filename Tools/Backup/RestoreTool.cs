@@ -1,4 +1,5 @@
 using System.CommandLine;
+using DistDb.Node.CommandLine;
 
 namespace DistDb.Tools.Backup;
 
@@ -28,6 +29,7 @@ public static class RestoreTool
             HelpName = "database",
         };
         var replace = new Option<bool>("--replace") { Description = "Overwrite the existing database" };
+        var key = new BackupKeyOption("File with the keys for an encrypted backup or archive");
         var replays = new ReplayOptions();
         var connection = new ConnectionOptions();
         var command = new Command(
@@ -49,14 +51,22 @@ public static class RestoreTool
             from,
             source,
             replace,
+            key.Option,
         };
         replays.AddTo(command);
         connection.AddTo(command);
         command.SetTool(
             async (parsed, cancellation) =>
             {
-                var replay = replays.Read(parsed);
-                using var restore = new Restore(connection.Read(parsed), parsed.InvocationConfiguration, replay, parsed.GetValue(replace));
+                var keys = key.Read(parsed);
+                var replay = replays.Read(parsed, keys);
+                using var restore = new Restore(
+                    connection.Read(parsed),
+                    parsed.InvocationConfiguration,
+                    replay,
+                    keys,
+                    parsed.GetValue(replace)
+                );
                 await restore
                     .RunAsync(parsed.GetValue(from)!, parsed.GetValue(source), parsed.GetValue(database), cancellation)
                     .ConfigureAwait(false);

@@ -22,6 +22,7 @@ public sealed partial class LayeringTests
         "Node/Recovery",
         "Node/Archive",
         "Node/Backups",
+        "Node/Encryption",
         "Node/ObjectStorage",
         "Node/Api",
     ];
@@ -41,7 +42,7 @@ public sealed partial class LayeringTests
         ["Node/Tls"] = [],
         ["Node/Transport"] = ["Node/Raft", "Node/Commands", "Node/Telemetry", "Node/Tls"],
         ["Node/Database"] = ["Node/Commands"],
-        ["Node/Archive"] = ["Node/Raft", "Node/Commands", "Node/Storage", "Node/Database", "Node/ObjectStorage"],
+        ["Node/Archive"] = ["Node/Raft", "Node/Commands", "Node/Storage", "Node/Database", "Node/Encryption", "Node/ObjectStorage"],
         ["Node/Replication"] =
         [
             "Node/Raft",
@@ -53,7 +54,8 @@ public sealed partial class LayeringTests
             "Node/Telemetry",
         ],
         ["Node/Recovery"] = ["Node/Raft", "Node/Commands", "Node/Storage", "Node/Database", "Node/Replication"],
-        ["Node/Backups"] = ["Node/Archive", "Node/Commands", "Node/Database", "Node/ObjectStorage", "Node/Replication"],
+        ["Node/Backups"] = ["Node/Archive", "Node/Commands", "Node/Database", "Node/Encryption", "Node/ObjectStorage", "Node/Replication"],
+        ["Node/Encryption"] = [],
         ["Node/ObjectStorage"] = [],
         // From Raft only NodeId, LogIndex and Role, which become plain numbers on the wire.
         ["Node/Api"] =
@@ -68,8 +70,8 @@ public sealed partial class LayeringTests
             "Node/Tls",
         ],
         ["Master"] = ["Node/Replication", "Node/Commands"],
-        // From CommandLine only the headings of options, from Storage only the cluster secret's file, from Archive the parts that work
-        // without a node, from Database the functions that open separate files, from Backups only the readers.
+        // From CommandLine only shared options and their headings, from Storage only the cluster secret's file, from Archive the parts that
+        // work without a node, from Database the functions that open separate files, from Backups only the readers.
         ["Tools"] =
         [
             "Node/Api",
@@ -80,6 +82,7 @@ public sealed partial class LayeringTests
             "Node/Archive",
             "Node/Backups",
             "Node/Database",
+            "Node/Encryption",
             "Node/ObjectStorage",
         ],
     };

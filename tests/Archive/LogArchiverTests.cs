@@ -1,5 +1,6 @@
 using DistDb.Node.Archive;
 using DistDb.Node.Database;
+using DistDb.Node.Encryption;
 using DistDb.Node.Raft;
 using DistDb.Tests.Support;
 
@@ -18,6 +19,7 @@ public sealed class LogArchiverTests : IDisposable
     private Guid _known = _cluster;
     private long _upgradedAt = long.MaxValue;
     private LogArchiver _archiver;
+    private BackupKeys? _keys;
 
     public LogArchiverTests()
     {
@@ -26,6 +28,8 @@ public sealed class LogArchiverTests : IDisposable
     }
 
     private string Folder => Path.Combine(_place.FullName, "archive");
+
+    private string DraftFolder => Path.Combine(_place.FullName, "node");
 
     private string[] Pieces =>
         Directory.Exists(Folder) ? [.. ArchiveSegment.List(Folder).OrderBy(p => p.First).Select(p => $"{p.First}-{p.Last}")] : [];
@@ -201,9 +205,33 @@ public sealed class LogArchiverTests : IDisposable
             .WithMessage($"The archive file {path} is damaged: entry 2 is corrupted.*");
     }
 
+    [Fact]
+    public void With_a_key_the_open_segment_stays_on_the_node()
+    {
+        var path = Path.Combine(_place.FullName, "key");
+        File.WriteAllText(path, new string('1', 64));
+        _keys = BackupKeys.Read(path);
+        Restart();
+        Add(3);
+
+        _archiver.Sweep();
+        Directory.GetFiles(Folder).Should().BeEmpty();
+        _archiver.Sweep(isLast: true);
+
+        EncryptedFile.HasSignature(Directory.GetFiles(Folder).Single()).Should().BeTrue();
+        Directory.GetFiles(DraftFolder).Should().BeEmpty();
+        using var downloads = new ArchiveDownloads(Path.Combine(_place.FullName, "downloads"), _keys);
+        ArchivedLog.Open([Folder], _cluster, downloads).Read(new(1)).Should().HaveCount(3);
+    }
+
     private LogArchiver Open(int node = 2) =>
         new(
-            new(Folder, _minute) { PieceBytesMax = 1000 },
+            new(Folder, _minute)
+            {
+                PieceBytesMax = 1000,
+                Keys = _keys,
+                DraftFolder = DraftFolder,
+            },
             new(node),
             _log,
             () => _log.LastIndex,

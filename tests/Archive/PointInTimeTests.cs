@@ -298,7 +298,7 @@ public sealed class PointInTimeTests : IDisposable
         Refusal(backup, PointInTimeTarget.Last, "empty").Should().StartWith("No log archive");
         FluentActions
             .Invoking(() =>
-                PointInTime.Rebuild(backup, [Place("archive")], PointInTimeTarget.Last, backup, SqliteExtensions.None, null, default)
+                PointInTime.Rebuild(backup, [Place("archive")], PointInTimeTarget.Last, backup, SqliteExtensions.None, null, null, default)
             )
             .Should()
             .Throw<PointInTimeException>()
@@ -315,6 +315,7 @@ public sealed class PointInTimeTests : IDisposable
                     PointInTimeTarget.Last,
                     text + "2",
                     SqliteExtensions.None,
+                    null,
                     null,
                     default
                 )
@@ -459,6 +460,7 @@ public sealed class PointInTimeTests : IDisposable
             target,
             path,
             SqliteExtensions.None,
+            null,
             null,
             default
         );

@@ -26,6 +26,8 @@ public sealed class DocumentedCommandTests : IDisposable
         "docs/performance.md",
     ];
 
+    private static readonly string[] _commandStarts = ["distdb ", "openssl rand -hex 32 >", TokenVariable];
+
     /// <summary>Other tests start nodes and follow changes.</summary>
     private static readonly string[] _testedElsewhere = ["distdb master ", "distdb node ", "distdb recover ", "distdb changes "];
 
@@ -129,7 +131,7 @@ public sealed class DocumentedCommandTests : IDisposable
                 isShell
                 && !line.Contains("s3://", StringComparison.Ordinal)
                 && !_testedElsewhere.Any(command => line.StartsWith(command, StringComparison.Ordinal))
-                && (line.StartsWith("distdb ", StringComparison.Ordinal) || line.StartsWith(TokenVariable, StringComparison.Ordinal))
+                && _commandStarts.Any(start => line.StartsWith(start, StringComparison.Ordinal))
             )
             {
                 yield return line;

@@ -44,6 +44,7 @@ public sealed class OptionTests : IDisposable
         ("--backup-every", "40m", "00:40:00"),
         ("--backup-keep", "7", "7"),
         ("--backup-keep-age", "8d", "for 8 days"),
+        ("--backup-key-file", "backup.key", "/backup.key"),
         ("--archive", "archive-{id}", "/archive-{id}"),
         ("--archive-every", "1s", "00:00:01"),
         ("--history", "90001", "history 90001 rows"),
@@ -71,6 +72,7 @@ public sealed class OptionTests : IDisposable
         await using var cluster = _cluster = TestCluster.Create(2, NodeOptions, trust: _authority.Trust);
         await File.WriteAllTextAsync(Path.Combine(cluster.Folder, "secret"), "a secret that is long enough");
         await File.WriteAllTextAsync(Path.Combine(cluster.Folder, "token"), "a-token-that-is-long-enough");
+        await File.WriteAllTextAsync(Path.Combine(cluster.Folder, "backup.key"), new string('7', 64));
         await TestExtension.CompileAsync(Path.Combine(cluster.Folder, "extensions"));
         cluster.StartAll();
         await cluster.WaitUntilReadyAsync();
@@ -121,11 +123,14 @@ public sealed class OptionTests : IDisposable
         await ShouldPrintAsync("backup main --to {folder}/main.db --force --consistency local", "main");
         await ShouldPrintAsync("backup --to {folder}/all.tar --force", "all.tar");
         await ShouldPrintAsync("restore renamed --source main --from {folder}/all.tar --replace", "renamed");
+        await ShouldPrintAsync("backup main --to {folder}/secret.db --force --backup-key-file {folder}/backup.key", "secret.db");
+        await ShouldPrintAsync("decrypt {folder}/secret.db --to {folder}/plain.db --backup-key-file {folder}/backup.key", "plain.db");
         await ShouldPrintAsync("restore copy --from {folder}/main.db", "copy");
         await cluster.WaitUntilAsync("the log is archived", async () =>
             (
                 await RunAsync(
                     "restore copy --from {folder}/main.db --replace --at last --archive {folder}/archive-0 --extensions {folder}/extensions"
+                        + " --backup-key-file {folder}/backup.key"
                 )
             ).ExitCode == ExitCode.Success
         );

@@ -63,7 +63,7 @@ public sealed class ArchiveTests : IDisposable
         async Task<long> TokensAsync(PointInTimeTarget target)
         {
             var path = Path.Combine(_place.FullName, $"{Guid.NewGuid():n}.db");
-            PointInTime.Rebuild(source, [Folder], target, path, SqliteExtensions.None, null, default);
+            PointInTime.Rebuild(source, [Folder], target, path, SqliteExtensions.None, null, null, default);
             using var pool = new ReadPool(path, new());
             var outcome = await pool.QueryAsync(TestCluster.Sql("SELECT count(*) FROM w"), new(TimeSpan.FromMinutes(1)), default);
             return outcome.Should().BeOfType<ReadOutcome.RowsRead>().Subject.Rows.Rows[0][0].Integer;
