@@ -345,11 +345,16 @@ internal static partial class NodeHost
         services.AddExceptionHandler<ConnectionResetHandler>();
         services.AddSingleton(_ => new NodeFolder(location.DataFolder, location.Id));
         services.AddSingleton(provider => new TlsStore(settings.Tls, provider.GetRequiredService<ILogger<TlsStore>>()));
+        services.AddSingleton(provider => new ClusterSecretStore(
+            secrets.ClusterSecrets,
+            secrets.ClusterSecretFile,
+            provider.GetRequiredService<ILogger<ClusterSecretStore>>()
+        ));
         services.AddSingleton(provider => new PeerTransport(
             new()
             {
                 Self = location.Id,
-                Secret = secrets.ClusterSecret,
+                GetSecrets = SecretsOf(provider),
                 GetServerTlsOptions = () => provider.GetRequiredService<TlsStore>().Current.ServerOptions,
                 CreateTlsOptions = () => provider.GetRequiredService<TlsStore>().Current.Trust.CreateClientOptions(),
                 Hosts =
@@ -409,7 +414,7 @@ internal static partial class NodeHost
             provider.GetRequiredService<ClusterNode>(),
             provider.GetRequiredService<BrowserGuard>(),
             provider.GetRequiredService<ConnectionLimit>(),
-            secrets.ClusterSecret,
+            SecretsOf(provider),
             location.IsLoopback
         ));
         services.AddSingleton<SchemaGate>();
@@ -420,7 +425,7 @@ internal static partial class NodeHost
         services.AddSingleton(new QueuedWrites(settings.Replication.TimeProvider));
         services.AddSingleton<RowStreamWriter>();
         services.AddSingleton<QueryEndpoint>();
-        services.AddSingleton(_ => new StreamTokenSigner(secrets.ClusterSecret));
+        services.AddSingleton(provider => new StreamTokenSigner(SecretsOf(provider)));
         services.AddSingleton<StreamStore>();
         services.AddSingleton<StreamOwnerProxy>();
         HealthEndpoints.AddChecks(services);
@@ -438,6 +443,7 @@ internal static partial class NodeHost
 
         // Services start in this order and stop in reverse order. The web server starts last and stops first.
         services.AddHostedService(provider => provider.GetRequiredService<TlsStore>());
+        services.AddHostedService(provider => provider.GetRequiredService<ClusterSecretStore>());
         services.AddHostedService(provider => provider.GetRequiredService<ClusterNode>());
         services.AddHostedService(provider => provider.GetRequiredService<PeerTransport>());
         services.AddHostedService<StatusReporter>();
@@ -460,6 +466,12 @@ internal static partial class NodeHost
         }
 
         services.AddHostedService<OrderlyStop>();
+    }
+
+    private static Func<IReadOnlyList<byte[]>> SecretsOf(IServiceProvider provider)
+    {
+        var store = provider.GetRequiredService<ClusterSecretStore>();
+        return () => store.Current;
     }
 
     private static BackupSchedule CreateBackupSchedule(BackupScheduleOptions options, LogArchiveOptions? archive, IServiceProvider provider)

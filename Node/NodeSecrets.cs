@@ -1,8 +1,17 @@
 namespace DistDb.Node;
 
 /// <summary>The cluster secret and the first token.</summary>
-/// <param name="ClusterSecret">The cluster secret's bytes.</param>
+/// <param name="ClusterSecrets">The accepted cluster secrets; the first is this node's own.</param>
 /// <param name="ClusterSecretSource">The source of the secret, for the start-up banner.</param>
 /// <param name="InitialToken">The first admin token, created if the cluster has no tokens yet; or null.</param>
 /// <param name="InitialTokenSource">The source of that token.</param>
-public sealed record NodeSecrets(byte[] ClusterSecret, string ClusterSecretSource, string? InitialToken, string? InitialTokenSource);
+public sealed record NodeSecrets(
+    IReadOnlyList<byte[]> ClusterSecrets,
+    string ClusterSecretSource,
+    string? InitialToken,
+    string? InitialTokenSource
+)
+{
+    /// <summary>The file with the cluster secrets, which is loaded again when it changes; null if they have another source.</summary>
+    public string? ClusterSecretFile { get; init; }
+}

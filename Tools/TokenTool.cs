@@ -169,7 +169,7 @@ public static class TokenTool
     {
         try
         {
-            return BearerToken.OfSecret(ClusterSecret.ReadFile(file));
+            return BearerToken.OfSecret(ClusterSecret.ReadFile(file)[0]);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or InvalidDataException)
         {

@@ -126,7 +126,10 @@ internal static class SettingsFactory
                 "",
                 options.InitialToken is { } token ? BearerToken.Parse(token, nameof(options.InitialToken)) : null,
                 InitialTokenSource: null
-            ),
+            )
+            {
+                ClusterSecretFile = options.ClusterSecret is null ? ClusterSecret.PathIn(options.DataFolder) : null,
+            },
             LogFormat = LogFormat.Text,
             LogLevel = LogLevel.Trace,
         };

@@ -12,21 +12,23 @@ namespace DistDb.Node.Api;
 /// <param name="node">Provides the tokens.</param>
 /// <param name="browsers">Checks requests from web pages.</param>
 /// <param name="connections">Counts the connections of authorized clients.</param>
-/// <param name="clusterSecret">The cluster's secret, which gives full access.</param>
+/// <param name="getSecrets">Returns the accepted cluster secrets, which give full access.</param>
 /// <param name="isLoopback">Whether the node is reachable from this machine only. Other nodes always require tokens.</param>
 internal sealed class AccessControl(
     ClusterNode node,
     BrowserGuard browsers,
     ConnectionLimit connections,
-    ReadOnlyMemory<byte> clusterSecret,
+    Func<IReadOnlyList<byte[]>> getSecrets,
     bool isLoopback
 )
 {
-    private readonly byte[] _secretTokenHash = BearerToken.HashOf(BearerToken.OfSecret(clusterSecret.Span));
-
     /// <summary>Whether a client has proved that it knows the cluster secret: see <see cref="BearerToken.OfSecret"/>.</summary>
     public bool HasSecret(HttpRequest request) =>
-        BearerToken.Of(request) is { } shown && CryptographicOperations.FixedTimeEquals(BearerToken.HashOf(shown), _secretTokenHash);
+        BearerToken.Of(request) is { } shown
+        && getSecrets()
+            .Any(secret =>
+                CryptographicOperations.FixedTimeEquals(BearerToken.HashOf(shown), BearerToken.HashOf(BearerToken.OfSecret(secret)))
+            );
 
     /// <summary>Whether clients need tokens, as far as this node knows.</summary>
     public AccessMode Mode => ModeOf(node.Tokens);

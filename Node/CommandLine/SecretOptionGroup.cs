@@ -47,8 +47,8 @@ internal sealed class SecretOptionGroup
             );
         }
 
-        var (secret, secretSource) = ReadSecret(secretFile, location.DataFolder);
-        return new(secret, secretSource, token, tokenSource);
+        var (secrets, path) = ReadSecret(secretFile, location.DataFolder);
+        return new(secrets, path ?? SecretVariable, token, tokenSource) { ClusterSecretFile = path };
     }
 
     /// <summary>Requires a secret and a token, because an open database on a network is found within hours (docs/adr/0011).</summary>
@@ -83,7 +83,7 @@ internal sealed class SecretOptionGroup
         }
     }
 
-    private static (byte[] Secret, string Source) ReadSecret(string file, string dataFolder)
+    private static (IReadOnlyList<byte[]> Secrets, string? File) ReadSecret(string file, string dataFolder)
     {
         try
         {
@@ -93,8 +93,8 @@ internal sealed class SecretOptionGroup
             }
 
             return Environment.GetEnvironmentVariable(SecretVariable) is { Length: > 0 } given
-                ? (ClusterSecret.Parse(given, SecretVariable), SecretVariable)
-                : (ClusterSecret.ReadOrCreate(dataFolder), Path.GetFullPath(Path.Combine(dataFolder, "cluster.secret")));
+                ? (ClusterSecret.Parse(given, SecretVariable), null)
+                : (ClusterSecret.ReadOrCreate(dataFolder), ClusterSecret.PathIn(dataFolder));
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or InvalidDataException)
         {

@@ -14,31 +14,48 @@ public static partial class ClusterSecret
     /// <summary>Minimum length, in characters. A shorter secret could be guessed by brute force.</summary>
     private const int LengthMin = 16;
 
-    /// <summary>Converts a secret from text to bytes, without surrounding white space.</summary>
-    /// <param name="text">The secret.</param>
+    /// <summary>Begins a line with a further secret, which the node accepts from others while the secret is being changed.</summary>
+    private const string AcceptPrefix = "accept ";
+
+    /// <summary>Converts secrets from text to bytes, without surrounding white space.</summary>
+    /// <param name="text">The node's own secret, which may have several lines, and any lines with further secrets.</param>
     /// <param name="source">Its source, for the error message.</param>
-    /// <exception cref="InvalidDataException">The secret is too short.</exception>
-    public static byte[] Parse(string text, string source)
+    /// <returns>All accepted secrets. The first is the node's own.</returns>
+    /// <exception cref="InvalidDataException">A secret is too short.</exception>
+    public static IReadOnlyList<byte[]> Parse(string text, string source)
     {
-        var trimmed = text.Trim();
-        return trimmed.Length >= LengthMin
-            ? Encoding.UTF8.GetBytes(trimmed)
-            : throw new InvalidDataException(
-                $"The cluster secret in {source} has {trimmed.Length} characters; the minimum is {LengthMin}. To "
-                    + "generate one: openssl rand -hex 32"
-            );
+        // The first line always belongs to the node's own secret, whatever it begins with.
+        var lines = text.Trim().Split('\n');
+        var isFurther = lines.Skip(1).ToLookup(line => line.StartsWith(AcceptPrefix, StringComparison.Ordinal));
+        return
+        [
+            ToBytes(string.Join('\n', isFurther[false].Prepend(lines[0]))),
+            .. isFurther[true].Select(line => ToBytes(line[AcceptPrefix.Length..])),
+        ];
+
+        byte[] ToBytes(string secret) =>
+            secret.Trim() is var trimmed && trimmed.Length >= LengthMin
+                ? Encoding.UTF8.GetBytes(trimmed)
+                : throw new InvalidDataException(
+                    $"The cluster secret in {source} has {trimmed.Length} characters; the minimum is {LengthMin}. To "
+                        + "generate one: openssl rand -hex 32"
+                );
     }
 
+    /// <summary>The full path of the data folder's own secret.</summary>
+    public static string PathIn(string dataFolder) => Path.GetFullPath(Path.Combine(dataFolder, "cluster.secret"));
+
+    /// <summary>Reads the secrets in a file, like <see cref="Parse"/>.</summary>
     /// <exception cref="InvalidDataException">The secret in the file is too short.</exception>
     /// <exception cref="IOException">The file cannot be read.</exception>
-    public static byte[] ReadFile(string path) => Parse(File.ReadAllText(path), path);
+    public static IReadOnlyList<byte[]> ReadFile(string path) => Parse(File.ReadAllText(path), path);
 
     /// <summary>
     /// Reads the data folder's own secret, or creates it if it does not exist. Safe if several nodes start at the same time.
     /// </summary>
-    public static byte[] ReadOrCreate(string dataFolder)
+    public static IReadOnlyList<byte[]> ReadOrCreate(string dataFolder)
     {
-        var path = Path.Combine(dataFolder, "cluster.secret");
+        var path = PathIn(dataFolder);
         if (!File.Exists(path))
         {
             Directory.CreateDirectory(dataFolder);

@@ -39,7 +39,11 @@ internal sealed class OutgoingConnection : IDisposable
             new BoundedChannelOptions(options.OutboundMessagesMax) { FullMode = BoundedChannelFullMode.DropWrite }
         );
         Peer = handshake.Peer!;
+        Secret = handshake.Secret;
     }
+
+    /// <summary>The cluster secret that both nodes proved in the handshake.</summary>
+    public byte[] Secret { get; }
 
     /// <summary>The identity that the other node reported in the handshake.</summary>
     public PeerIdentity Peer { get; }

@@ -19,8 +19,8 @@ namespace DistDb.Node.Transport;
 /// session key = HMAC(secret, "session", all messages without their proofs)
 /// </code>
 /// </summary>
-/// <param name="secret">The cluster secret.</param>
-public sealed class PeerHandshake(byte[] secret)
+/// <param name="secrets">The cluster secrets. The dialer uses the first, and the acceptor the one that the dialer has proved.</param>
+public sealed class PeerHandshake(params IReadOnlyList<byte[]> secrets)
 {
     /// <summary>The reason for rejecting a node with a different secret.</summary>
     internal const string OtherSecret = "the peer has a different cluster secret; use the same secret on all nodes";
@@ -35,6 +35,9 @@ public sealed class PeerHandshake(byte[] secret)
     /// All messages so far without their proofs, each with a length prefix, so that different conversations never produce the same bytes.
     /// </summary>
     private readonly WireWriter _messages = new();
+
+    /// <summary>The secret of this handshake. For the acceptor, available after <see cref="CheckResponse"/>.</summary>
+    public byte[] Secret { get; private set; } = secrets[0];
 
     /// <summary>The identity that this node has sent.</summary>
     public PeerIdentity? Self { get; private set; }
@@ -77,11 +80,28 @@ public sealed class PeerHandshake(byte[] secret)
         return Derive("proof");
     }
 
-    /// <summary>Acceptor: checks that the dialer knows the secret.</summary>
+    /// <summary>Acceptor: checks that the dialer knows one of the secrets.</summary>
     /// <exception cref="PeerRefusedException">It does not.</exception>
     public void CheckResponse(ReadOnlySpan<byte> response)
     {
-        if (!CryptographicOperations.FixedTimeEquals(response, Derive("proof")))
+        foreach (var secret in secrets)
+        {
+            Secret = secret;
+            if (CryptographicOperations.FixedTimeEquals(response, Derive("proof")))
+            {
+                return;
+            }
+        }
+
+        throw new PeerRefusedException(OtherSecret);
+    }
+
+    /// <summary>Checks that the secret of this handshake is still accepted.</summary>
+    /// <exception cref="PeerRefusedException">It is not.</exception>
+    public void RequireSecretIn(IReadOnlyList<byte[]> accepted)
+    {
+        // The same list as at the start, unless the secrets have changed.
+        if (accepted != secrets && !accepted.Any(secret => secret.AsSpan().SequenceEqual(Secret)))
         {
             throw new PeerRefusedException(OtherSecret);
         }
@@ -193,7 +213,7 @@ public sealed class PeerHandshake(byte[] secret)
         var writer = new WireWriter();
         writer.WriteText(purpose);
         writer.WriteRaw(_messages.Written.Span);
-        return HMACSHA256.HashData(secret, writer.Written.Span);
+        return HMACSHA256.HashData(Secret, writer.Written.Span);
     }
 }
 

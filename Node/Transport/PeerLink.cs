@@ -103,7 +103,13 @@ internal sealed partial class PeerLink
                 if (connection is not null)
                 {
                     delay = _options.ReconnectDelayMin;
-                    ReportProblem(await ServeAsync(connection, cancellationToken).ConfigureAwait(false));
+                    if (await ServeAsync(connection, cancellationToken).ConfigureAwait(false) is not { } problem)
+                    {
+                        // Nothing has failed, so connect again immediately.
+                        continue;
+                    }
+
+                    ReportProblem(problem);
                 }
                 else
                 {
@@ -247,7 +253,7 @@ internal sealed partial class PeerLink
     /// <summary>The dialer's part of the handshake; null if the connection is not needed.</summary>
     private async Task<PeerHandshake?> AuthenticateAsync(Stream stream, CancellationToken cancellationToken)
     {
-        var handshake = new PeerHandshake(_options.Secret);
+        var handshake = new PeerHandshake(_options.GetSecrets());
         using var buffer = new FrameBuffer();
         const string OtherVersion = "the peer rejects this node's protocol version; run the same version on all nodes";
         await ExchangeAsync(handshake.CreateHello(), OtherVersion).ConfigureAwait(false);
@@ -279,8 +285,10 @@ internal sealed partial class PeerLink
         }
     }
 
-    /// <summary>Sends messages until the connection fails or is ended. Returns the reason for the failure.</summary>
-    private async Task<string> ServeAsync(OutgoingConnection connection, CancellationToken cancellationToken)
+    /// <summary>
+    /// Sends messages until the connection fails or is ended. Returns the reason for the failure; null if this node's secret has changed.
+    /// </summary>
+    private async Task<string?> ServeAsync(OutgoingConnection connection, CancellationToken cancellationToken)
     {
         using var over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         var peer = new NodeId(connection.Peer.Node);
@@ -294,11 +302,13 @@ internal sealed partial class PeerLink
         LogConnected(peer, Address);
         var closed = connection.WaitForCloseAsync(over.Token);
         var silent = WaitForSilenceAsync(_directory.ContactOf(peer), over.Token);
+        var outdated = WaitForOtherSecretAsync(connection.Secret, over.Token);
         try
         {
-            await Task.WhenAny(closed, silent, _ending.Task).ConfigureAwait(false);
-            if (IsEnded)
+            await Task.WhenAny(closed, silent, outdated, _ending.Task).ConfigureAwait(false);
+            if (IsEnded || (outdated.IsCompleted && await outdated.ConfigureAwait(false)))
             {
+                _connection = null;
                 over.CancelAfter(_options.FarewellTimeout);
                 await connection.FinishAsync(over.Token).ConfigureAwait(false);
                 await closed.ConfigureAwait(false);
@@ -307,10 +317,31 @@ internal sealed partial class PeerLink
         finally
         {
             await over.CancelAsync().ConfigureAwait(false);
-            await Task.WhenAll(closed, silent).ConfigureAwait(false);
+            await Task.WhenAll(closed, silent, outdated).ConfigureAwait(false);
         }
 
-        return await silent.ConfigureAwait(false) ? "the peer stopped responding" : "the peer closed the link";
+        return await outdated.ConfigureAwait(false) ? null
+            : await silent.ConfigureAwait(false) ? "the peer stopped responding"
+            : "the peer closed the link";
+    }
+
+    /// <summary>Waits until this node proves another secret, and returns true; false if cancelled.</summary>
+    private async Task<bool> WaitForOtherSecretAsync(byte[] secret, CancellationToken cancellationToken)
+    {
+        using var timer = new PeriodicTimer(_options.ReconnectDelayMax);
+        try
+        {
+            while (secret.AsSpan().SequenceEqual(_options.GetSecrets()[0]))
+            {
+                await timer.WaitForNextTickAsync(cancellationToken).ConfigureAwait(false);
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            return false;
+        }
+
+        return true;
     }
 
     /// <summary>

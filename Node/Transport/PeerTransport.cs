@@ -165,7 +165,7 @@ public sealed partial class PeerTransport : BackgroundService, IPeerTransport
                 ((SslStream)stream).AuthenticateAsServer(tls);
             }
 
-            var handshake = new PeerHandshake(_options.Secret);
+            var handshake = new PeerHandshake(_options.GetSecrets());
             using var buffer = new FrameBuffer();
             if (!PeerFrames.Receive(stream, buffer, PeerFrames.HandshakeBytesMax))
             {
@@ -219,6 +219,7 @@ public sealed partial class PeerTransport : BackgroundService, IPeerTransport
 
             while (PeerFrames.Receive(buffered, buffer, PeerFrames.FrameBytesMax, ReceivePart))
             {
+                handshake.RequireSecretIn(_options.GetSecrets());
                 var payload = authenticator.Open(buffer.Written);
                 contact.Receive();
                 foreach (var message in PeerMessageCodec.ReadAll(payload, link.Peer, _options.Self))

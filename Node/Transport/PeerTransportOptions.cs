@@ -11,8 +11,10 @@ public sealed record PeerTransportOptions
     /// <summary>This node.</summary>
     public required NodeId Self { get; init; }
 
-    /// <summary>The cluster secret's bytes.</summary>
-    public required byte[] Secret { get; init; }
+    /// <summary>
+    /// Returns the cluster secrets that peers may prove. This node proves the first. They may change at any time; called for each frame.
+    /// </summary>
+    public required Func<IReadOnlyList<byte[]>> GetSecrets { get; init; }
 
     /// <summary>
     /// Base URLs, such as <c>http://127.0.0.1:8081</c>, at which a joining node looks for any members of the cluster. Used only while

@@ -138,7 +138,7 @@ public sealed class AccessControlTests
         var isReached = false;
 
         // All dependencies are null: the request must be rejected without checking the node's state.
-        await new AccessControl(null!, null!, null!, new byte[32], isLoopback: true).InvokeAsync(context, _ =>
+        await new AccessControl(null!, null!, null!, () => [], isLoopback: true).InvokeAsync(context, _ =>
         {
             isReached = true;
             return Task.CompletedTask;

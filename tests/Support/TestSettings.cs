@@ -23,7 +23,7 @@ internal static class TestSettings
             ),
             Join = [],
             IsRebuilding = false,
-            Secrets = new(new byte[32], "", null, null),
+            Secrets = new([new byte[32]], "", null, null),
             LogFormat = LogFormat.Text,
             LogLevel = LogLevel.Information,
         };

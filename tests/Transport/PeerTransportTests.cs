@@ -291,7 +291,7 @@ public sealed class PeerTransportTests : IAsyncDisposable
     [Fact]
     public async Task Only_nodes_with_the_secret_can_expel_a_node()
     {
-        var impostor = await StartAsync(0, Options with { Secret = new byte[32] });
+        var impostor = await StartAsync(0, Options with { GetSecrets = () => [new byte[32]] });
         var three = await StartAsync(3, impostor);
         impostor.SetPeers([], removed: [three]);
         await UntilAsync("they do not understand each other", () =>

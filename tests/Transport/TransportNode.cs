@@ -73,7 +73,7 @@ internal sealed class TransportNode : IAsyncDisposable, ILogger<PeerTransport>
         new()
         {
             Self = new(0),
-            Secret = _secret,
+            GetSecrets = () => [_secret],
             ReconnectDelayMin = TimeSpan.FromMilliseconds(10),
             ReconnectDelayMax = TimeSpan.FromMilliseconds(50),
             ConnectTimeout = TimeSpan.FromSeconds(20),

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Buffers.Text;
+using System.Runtime.CompilerServices;
 using System.Security.Cryptography;
 using DistDb.Node.Raft;
 
@@ -18,18 +19,14 @@ internal readonly record struct StreamId(NodeId Node, Guid Id, int Sequence);
 /// base64url of   node: 4 bytes, id: 16 bytes, sequence: 4 bytes, first 16 bytes of the HMAC-SHA256 of these
 /// </code>
 /// </summary>
-/// <param name="clusterSecret">The cluster secret.</param>
-internal sealed class StreamTokenSigner(ReadOnlyMemory<byte> clusterSecret)
+/// <param name="getSecrets">Returns the accepted cluster secrets. The first one signs.</param>
+internal sealed class StreamTokenSigner(Func<IReadOnlyList<byte[]>> getSecrets)
 {
     private const int PlainBytes = 24;
     private const int SealBytes = 16;
 
-    private readonly byte[] _key = HKDF.DeriveKey(
-        HashAlgorithmName.SHA256,
-        clusterSecret.ToArray(),
-        32,
-        info: "distdb streams"u8.ToArray()
-    );
+    /// <summary>The key of each secret that is still in use.</summary>
+    private readonly ConditionalWeakTable<byte[], byte[]> _keys = [];
 
     public string Write(StreamId stream)
     {
@@ -37,7 +34,7 @@ internal sealed class StreamTokenSigner(ReadOnlyMemory<byte> clusterSecret)
         BinaryPrimitives.WriteInt32LittleEndian(bytes, stream.Node.Value);
         stream.Id.TryWriteBytes(bytes[4..]);
         BinaryPrimitives.WriteInt32LittleEndian(bytes[20..], stream.Sequence);
-        Seal(bytes[..PlainBytes], bytes[PlainBytes..]);
+        Seal(getSecrets()[0], bytes[..PlainBytes], bytes[PlainBytes..]);
         return Base64Url.EncodeToString(bytes);
     }
 
@@ -55,20 +52,27 @@ internal sealed class StreamTokenSigner(ReadOnlyMemory<byte> clusterSecret)
         }
 
         Span<byte> seal = stackalloc byte[SealBytes];
-        Seal(bytes[..PlainBytes], seal);
-        return CryptographicOperations.FixedTimeEquals(seal, bytes[PlainBytes..])
-            ? new(
-                new(BinaryPrimitives.ReadInt32LittleEndian(bytes)),
-                new(bytes[4..20]),
-                BinaryPrimitives.ReadInt32LittleEndian(bytes[20..])
-            )
-            : null;
+        foreach (var secret in getSecrets())
+        {
+            Seal(secret, bytes[..PlainBytes], seal);
+            if (CryptographicOperations.FixedTimeEquals(seal, bytes[PlainBytes..]))
+            {
+                return new(
+                    new(BinaryPrimitives.ReadInt32LittleEndian(bytes)),
+                    new(bytes[4..20]),
+                    BinaryPrimitives.ReadInt32LittleEndian(bytes[20..])
+                );
+            }
+        }
+
+        return null;
     }
 
-    private void Seal(ReadOnlySpan<byte> plain, Span<byte> seal)
+    private void Seal(byte[] secret, ReadOnlySpan<byte> plain, Span<byte> seal)
     {
         Span<byte> hash = stackalloc byte[HMACSHA256.HashSizeInBytes];
-        HMACSHA256.HashData(_key, plain, hash);
+        var key = _keys.GetValue(secret, static s => HKDF.DeriveKey(HashAlgorithmName.SHA256, s, 32, info: "distdb streams"u8.ToArray()));
+        HMACSHA256.HashData(key, plain, hash);
         hash[..SealBytes].CopyTo(seal);
     }
 }
