@@ -24,7 +24,7 @@ internal static partial class BackgroundTask
     }
 
     [LoggerMessage(
-        EventId = 110,
+        EventId = 114,
         Level = LogLevel.Error,
         Message = "{Work} failed; the node continues. This is a bug in DistDb; please report it."
     )]
