@@ -8,6 +8,7 @@ using DistDb.Node.Api.WebConsole;
 using DistDb.Node.Archive;
 using DistDb.Node.Backups;
 using DistDb.Node.Database;
+using DistDb.Node.Database.Native;
 using DistDb.Node.ObjectStorage;
 using DistDb.Node.Recovery;
 using DistDb.Node.Replication;
@@ -170,6 +171,15 @@ internal static partial class NodeHost
         if (!settings.Location.IsLoopback && !settings.HasTls)
         {
             LogUnencrypted(logger, settings.Location.Port);
+        }
+    }
+
+    /// <summary>Logs if an application has used SQLite too early for the limits of statements (docs/adr/0036).</summary>
+    internal static void WarnAboutLimits(ILogger logger)
+    {
+        if (!SqliteAllocator.IsInstalled)
+        {
+            LogUnlimited(logger);
         }
     }
 
@@ -629,4 +639,11 @@ internal static partial class NodeHost
         Message = "Port {Port} has no TLS, so tokens and data can be intercepted on the network. Set CertificateFile and KeyFile."
     )]
     private static partial void LogUnencrypted(ILogger logger, int port);
+
+    [LoggerMessage(
+        EventId = 115,
+        Level = LogLevel.Warning,
+        Message = "Statements have no limits of memory and stack, because this process used SQLite first. Call AddDistDb before that."
+    )]
+    private static partial void LogUnlimited(ILogger logger);
 }

@@ -2,7 +2,6 @@ using System.Globalization;
 using DistDb.Node.Api;
 using DistDb.Node.Backups;
 using DistDb.Node.Database;
-using DistDb.Node.Database.Native;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication;
 using DistDb.Node.Telemetry;
@@ -86,9 +85,7 @@ public sealed record NodeSettings
             yield return $"databases   up to {Database.DatabaseBytesMax} bytes each";
         }
 
-        yield return SqliteAllocator.IsInstalled
-            ? $"statements  {Database.StatementMemoryBytesMax} bytes of memory each"
-            : "statements  no limits of memory and stack, because this process used SQLite before it added the node";
+        yield return $"statements  {Database.StatementMemoryBytesMax} bytes of memory each";
         if (Database.Extensions != SqliteExtensions.None)
         {
             yield return $"extensions  {Database.Extensions.Fingerprint}";

@@ -109,6 +109,7 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable
         });
         _lifetime = _app.Lifetime;
         NodeHost.SetFilesAside(settings, logger);
+        NodeHost.WarnAboutLimits(logger);
         Cluster = _app.Services.GetRequiredService<ClusterNode>();
         NodeHost.RequireNoVote(settings, Cluster);
         await _app.StartAsync().ConfigureAwait(false);
