@@ -195,6 +195,7 @@ public sealed class DatabaseSnapshotTests : IDisposable
     [Fact]
     public async Task No_other_program_can_write_while_the_writer_is_open()
     {
+        Prerequisites.Program("sqlite3");
         await this.Awaiting(_ => SqliteProgram.RunAsync(_database.Path, "UPDATE t SET a = 0"))
             .Should()
             .ThrowAsync<Exception>()

@@ -4,7 +4,6 @@ using DistDb.Node.Database.Comparison;
 using DistDb.Node.Database.Reads;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
-
 using static DistDb.Tests.Database.TestDatabase;
 
 namespace DistDb.Tests.Database;

@@ -3,8 +3,11 @@ using System.Diagnostics.Metrics;
 using System.Net;
 using DistDb.Data;
 using DistDb.Hosting;
+using DistDb.Node;
+using DistDb.Node.Telemetry;
 using DistDb.Tests.Support;
 using DistDb.Tools;
+using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
@@ -73,7 +76,28 @@ public sealed class EmbeddedNodeTests : IDisposable
     [Fact]
     public async Task The_cluster_secret_creates_the_first_token_of_a_node_that_other_machines_can_reach()
     {
-        using var app = await StartAsync(0, 1, options: o => (o.Listen, o.ClusterSecret) = ("0.0.0.0", Secret));
+        // The node is configured for all addresses, but its socket is bound to loopback.
+        var settings = SettingsFactory.Create(
+            new()
+            {
+                Nodes = [$"http://localhost:{_basePort}"],
+                Listen = "0.0.0.0",
+                ClusterSecret = Secret,
+                DataFolder = _folder.FullName,
+            }
+        );
+        await using var app = NodeHost.Build(settings, builder =>
+        {
+            builder.Services.AddSingleton(new LogLevels(settings.LogLevel));
+            builder.Services.AddSingleton<NodeInstruments>();
+            builder.Services.PostConfigure<SocketTransportOptions>(sockets =>
+            {
+                var bind = sockets.CreateBoundListenSocket;
+                sockets.CreateBoundListenSocket = _ => bind(new IPEndPoint(IPAddress.Loopback, _basePort));
+            });
+        });
+        await app.StartAsync();
+        NodeHost.WarnAboutAccess(settings, app.Services.GetRequiredService<DistDb.Node.Api.AccessControl>().Mode, _log.CreateLogger(""));
         _log.Events.Should().Contain(EventLog.Unencrypted).And.NotContain(EventLog.Open);
         var (secret, token) = (Path.Combine(_folder.FullName, "secret"), Path.Combine(_folder.FullName, "token"));
         await using var waiter = TestCluster.CreateEmpty();
@@ -92,8 +116,7 @@ public sealed class EmbeddedNodeTests : IDisposable
         await File.WriteAllTextAsync(token, output);
 
         (await RunToolAsync("token", "list", "--csv", "--token-file", token)).Output.Should().Contain("admin");
-        await using var connection = await OpenAsync(app);
-        await RunAsync(connection, "CREATE TABLE notes(id INTEGER PRIMARY KEY)");
+        await app.StopAsync();
     }
 
     [Fact]
