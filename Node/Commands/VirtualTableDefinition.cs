@@ -30,7 +30,7 @@ public sealed record VirtualTableDefinition(string Module, IReadOnlyList<string>
         table.StartsWith(name + "_", StringComparison.OrdinalIgnoreCase)
         && !LacksShadow(table[(name.Length + 1)..].ToLowerInvariant(), sql);
 
-    /// <summary>The values of an option of FTS4 or FTS5, without quotes. FTS3 has no options, and takes such arguments for columns.</summary>
+    /// <summary>The values of an option of FTS4 or FTS5, without quotes. For FTS3, such arguments are columns.</summary>
     public IEnumerable<string> Options(string name)
     {
         foreach (var argument in Module is "fts4" or "fts5" ? Arguments : [])

@@ -234,6 +234,19 @@ internal sealed unsafe class Connection : IDisposable
         }
     }
 
+    /// <summary>The bytes of memory that the loaded schema uses.</summary>
+    public int SchemaBytes
+    {
+        get
+        {
+            const int StatusSchemaUsed = 2;
+            int current,
+                highest;
+            _ = Sqlite.sqlite3_db_status(_handle, StatusSchemaUsed, &current, &highest, 0);
+            return current;
+        }
+    }
+
     /// <summary>Whether the open file was deleted or replaced by another one.</summary>
     public bool HasMoved
     {

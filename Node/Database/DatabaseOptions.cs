@@ -31,6 +31,12 @@ public sealed record DatabaseOptions
     public const int ValueBytesMax = 128 * 1024 * 1024;
 
     /// <summary>
+    /// Maximum bytes of a database's schema in memory, which is enough for tens of thousands of tables. Every connection loads it, outside of
+    /// the limits of a statement.
+    /// </summary>
+    internal int SchemaBytesMax { get; init; } = 32 * 1024 * 1024;
+
+    /// <summary>
     /// Maximum bytes of the result of a write with an idempotency key, because every replica stores it for <see cref="RequestRetention"/>.
     /// </summary>
     public const int RememberedBytesMax = 1024 * 1024;

@@ -25,7 +25,7 @@ internal sealed unsafe class StatementLimits
     /// <summary>Reading the clock takes as long as an allocation.</summary>
     private const int AllocationsBetweenLooks = 32;
 
-    /// <summary>After a statement of this size, free memory is returned to the system. Otherwise each thread would keep its share.</summary>
+    /// <summary>After a statement of this size, free memory is returned to the system. Otherwise each thread would keep it.</summary>
     private const long LargeBytes = 32 << 20;
 
     /// <summary>An interrupt is gentler than a failed allocation, so SQLite gets this long to notice the time limit by itself.</summary>
@@ -59,6 +59,9 @@ internal sealed unsafe class StatementLimits
     /// <summary>Whether a client's statement is tried for the first time, so that it may fail.</summary>
     public bool IsBounded => _bounds is not null;
 
+    /// <summary>Set while an extension allocates. Beyond a limit, it gets the memory, and the statement fails.</summary>
+    public bool GrantsAll { get; set; }
+
     /// <summary>The remaining time, or null if there is no limit.</summary>
     public TimeSpan? TimeLeft => _deadline == long.MaxValue ? null : Stopwatch.GetElapsedTime(Stopwatch.GetTimestamp(), _deadline);
 
@@ -84,7 +87,8 @@ internal sealed unsafe class StatementLimits
             ),
             _ => new(
                 FailureCode.TooLarge,
-                "The statement is nested too deeply, together with its views, triggers and generated columns. Nothing was changed; simplify it."
+                "The statement is nested too deeply, together with its views, triggers and generated columns. "
+                    + "Nothing was changed; simplify it."
             ),
         };
 
@@ -112,6 +116,14 @@ internal sealed unsafe class StatementLimits
         }
     }
 
+    /// <summary>Sets only the memory and stack for the next statement, while the limits are armed; null for no limits.</summary>
+    public void Bound(DatabaseOptions? bounds)
+    {
+        _bounds = bounds;
+        BeginStatement();
+        Arm();
+    }
+
     /// <summary>Gives the next statement its own memory.</summary>
     public void BeginStatement() => (_usedBytes, _exhausted) = (0, Resource.None);
 
@@ -135,14 +147,14 @@ internal sealed unsafe class StatementLimits
             : _stackStart - &here > _bounds.StatementStackBytesMax || !RuntimeHelpers.TryEnsureSufficientExecutionStack() ? Resource.Stack
             : (++_allocationCount % AllocationsBetweenLooks == 0 || bytes > short.MaxValue) && IsOverdue() ? Resource.Time
             : Resource.None;
-        if (exhausted == Resource.None)
+        _exhausted = _exhausted == Resource.None ? exhausted : _exhausted;
+        if (exhausted == Resource.None || GrantsAll)
         {
             _usedBytes += bytes;
             _wasLarge |= _usedBytes > LargeBytes;
             return true;
         }
 
-        _exhausted = _exhausted == Resource.None ? exhausted : _exhausted;
         return false;
     }
 

@@ -113,7 +113,8 @@ internal sealed class Replay(
                 .Error.WriteLineAsync(
                     string.Create(
                         CultureInfo.InvariantCulture,
-                        $"Warning: the cluster is at entry {end.Index}. Its latest entries are not archived yet, and their writes are not restored."
+                        $"Warning: the cluster is at entry {end.Index}. Its latest entries are not archived yet, "
+                            + $"and their writes are not restored."
                     )
                 )
                 .ConfigureAwait(false);

@@ -15,7 +15,8 @@ public sealed class ProcessorTests
         await cluster.WaitUntilReadyAsync();
         string[] writes =
         [
-            "CREATE TABLE t (x, e AS (exp(x / 99.0)) STORED, p AS (pow(x, 1.3)) STORED, h AS (sinh(x / 99.0)) STORED, a AS (atan2(x, 7)) STORED)",
+            "CREATE TABLE t (x, e AS (exp(x / 99.0)) STORED, p AS (pow(x, 1.3)) STORED, "
+                + "h AS (sinh(x / 99.0)) STORED, a AS (atan2(x, 7)) STORED)",
             "CREATE INDEX i ON t (sin(x))",
             "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < 10000) INSERT INTO t (x) SELECT n FROM c",
         ];

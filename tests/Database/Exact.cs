@@ -2,7 +2,7 @@ using System.Numerics;
 
 namespace DistDb.Tests.Database;
 
-/// <summary>A number with 400 bits after the point, as a reference for math functions. It uses the simplest algorithms, not fast ones.</summary>
+/// <summary>A number with 400 bits after the point, as a reference for math functions. It is simple, not fast.</summary>
 internal readonly record struct Exact(BigInteger Scaled)
 {
     private const int Bits = 400;

@@ -103,8 +103,8 @@ public sealed class MathFunctionTests : IDisposable
     public void Special_arguments_give_the_same_results_as_in_SQLite()
     {
         const string Values = """
-            WITH v(x) AS (VALUES (NULL), ('text'), ('2'), ('8 apples'), (x'32'), (0), (-0.0), (1), (-1), (2), (-2), (3), (-3), (0.5), (-0.5),
-                (1e-310), (-1e-310), (1e-10), (800), (-800), (1e308), (-1e308), (9e999), (-9e999), (9223372036854775807))
+            WITH v(x) AS (VALUES (NULL), ('text'), ('2'), ('8 apples'), (x'32'), (0), (-0.0), (1), (-1), (2), (-2), (3), (-3),
+                (0.5), (-0.5), (1e-310), (-1e-310), (1e-10), (800), (-800), (1e308), (-1e308), (9e999), (-9e999), (9223372036854775807))
             """;
         var unary = "acos acosh asin asinh atan atanh cos cosh exp ln log log10 log2 sin sinh tan tanh".Split(' ');
         string[] calls = [.. unary.Select(f => $"{f}(a.x)"), .. "atan2 log pow power".Split(' ').Select(f => $"{f}(a.x, b.x)")];
@@ -119,7 +119,8 @@ public sealed class MathFunctionTests : IDisposable
     {
         const string Fill = """
             WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < 300)
-            INSERT INTO f SELECT 'all w' || (n % 7) || ' w' || (n % 11), replace(printf('%.*c', n % 5, 'x'), 'x', 'w' || (n % 3) || ' ') FROM c
+            INSERT INTO f SELECT 'all w' || (n % 7) || ' w' || (n % 11),
+                replace(printf('%.*c', n % 5, 'x'), 'x', 'w' || (n % 3) || ' ') FROM c
             """;
         foreach (var sql in (string[])["CREATE VIRTUAL TABLE f USING fts5(title, body)", Fill])
         {

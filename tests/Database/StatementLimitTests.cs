@@ -4,11 +4,12 @@ using DistDb.Node.Database.Comparison;
 using DistDb.Node.Database.Reads;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
+using DistDb.Tests.Support;
 using static DistDb.Tests.Database.TestDatabase;
 
 namespace DistDb.Tests.Database;
 
-/// <summary>A statement that exceeds a limit fails, and nothing else happens. The limits are small, so the statements are harmless.</summary>
+/// <summary>A statement that exceeds a limit fails, and nothing else happens. Small limits keep the statements harmless.</summary>
 public sealed class StatementLimitTests : IDisposable
 {
     private const string Large = "printf('%.*c', 3000000, 'x')";
@@ -75,6 +76,46 @@ public sealed class StatementLimitTests : IDisposable
         outcomes.OfType<WriteOutcome.Failed>().Should().OnlyContain(o => o.Failure.Code == FailureCode.TooLarge);
         _db.Value("SELECT count(*) FROM f('y')").Integer.Should().Be(succeeded);
         DatabaseSnapshot.IsDamaged(_db.Path, _small, Timeout.InfiniteTimeSpan).Should().BeFalse();
+    }
+
+    [Fact]
+    public async Task Allocations_of_extensions_succeed_but_count()
+    {
+        var folder = Path.Combine(Path.GetDirectoryName(_db.Path)!, "extensions");
+        await TestExtension.CompileAsync(folder);
+        using var database = new TestDatabase(_small with { Extensions = SqliteExtensions.Read(folder) });
+
+        ShouldExceed(database.Query("SELECT refusals(3000000)"), "--statement-memory");
+        database.Value("SELECT refusals(1000)").Integer.Should().Be(0);
+    }
+
+    [Fact]
+    public void Schema_has_a_size_limit()
+    {
+        using var database = new TestDatabase(new() { SchemaBytesMax = 300_000 });
+        var list = string.Join(", ", Enumerable.Repeat(1, 1000));
+        var outcomes = Enumerable.Range(0, 10).Select(i => database.Execute($"CREATE VIEW v{i} AS SELECT 1 IN ({list})")).ToList();
+
+        outcomes[0].Should().BeOfType<WriteOutcome.Succeeded>();
+        outcomes[^1].Should().BeOfType<WriteOutcome.Failed>().Which.Failure.Detail.Should().StartWith("The schema would need more");
+        database.Do("DROP VIEW v0");
+    }
+
+    [Fact]
+    public void Generated_column_that_exceeds_a_limit_does_not_stop_a_verification()
+    {
+        _db.Do("ALTER TABLE t ADD COLUMN g TEXT AS (zeroblob(200000000 + a))");
+        using var snapshot = DatabaseSnapshot.Open("main", _db.Path, index: null);
+        snapshot.Digest(CancellationToken.None).Damage.Should().BeNull();
+    }
+
+    [Fact]
+    public void Patterns_have_a_limit_of_different_characters()
+    {
+        _db.Value("SELECT 'a' REGEXP ?", Pattern(128)).Integer.Should().Be(0);
+        _db.Query("SELECT 'a' REGEXP ?", Pattern(129)).Should().BeOfType<ReadOutcome.Failed>();
+
+        static SqlValue Pattern(int count) => SqlValue.From(string.Concat(Enumerable.Range(0x100, count).Select(c => (char)c)));
     }
 
     [Fact]

@@ -26,7 +26,7 @@ internal static class Prerequisites
 /// <param name="what">What is missing.</param>
 internal sealed class MissingPrerequisiteException(string what) : Exception($"Requires {what}");
 
-/// <summary>Reports tests that end with a <see cref="MissingPrerequisiteException"/> as skipped, which xunit 2 cannot do by itself.</summary>
+/// <summary>Reports tests that end with a <see cref="MissingPrerequisiteException"/> as skipped; xunit 2 cannot.</summary>
 public sealed class SkippingFramework(IMessageSink diagnostics) : XunitTestFramework(diagnostics)
 {
     protected override ITestFrameworkExecutor CreateExecutor(AssemblyName assemblyName) =>

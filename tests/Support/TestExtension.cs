@@ -2,7 +2,8 @@ namespace DistDb.Tests.Support;
 
 /// <summary>
 /// A SQLite extension, compiled by the test. It has two functions that return 42: <c>steady()</c>, which is declared as deterministic, and
-/// <c>moody()</c>, which is not. On a node with the variable <see cref="OtherMachine"/>, they return 43.
+/// <c>moody()</c>, which is not. On a node with the variable <see cref="OtherMachine"/>, they return 43. <c>refusals(n)</c> allocates
+/// n bytes in four ways, and returns how many of its allocations have ever failed.
 /// </summary>
 internal static class TestExtension
 {
@@ -18,11 +19,22 @@ internal static class TestExtension
           result_int(context, getenv("{{OtherMachine}}") ? 43 : 42);
         }
 
+        static void refusals(void *context, int count, void **values) {
+          static int refused;
+          int bytes = ((int (*)(void *))sqlite[106])(values[0]);
+          void *blocks[] = {
+            ((void *(*)(int))sqlite[68])(bytes), ((void *(*)(void *, int))sqlite[76])(0, bytes),
+            ((void *(*)(long long))sqlite[197])(bytes), ((void *(*)(void *, long long))sqlite[199])(0, bytes)};
+          for (int i = 0; i < 4; i++) refused += !blocks[i], ((void (*)(void *))sqlite[58])(blocks[i]);
+          ((void (*)(void *, int))sqlite[82])(context, refused);
+        }
+
         int sqlite3_extension_init(void *database, char **error, void **functions) {
           int (*create_function)(void *, const char *, int, int, void *, void *, void *, void *) = functions[45];
           sqlite = functions;
           const int utf8 = 1, deterministic = 0x800, innocuous = 0x200000;
           return create_function(database, "steady", -1, utf8 | deterministic | innocuous, 0, answer, 0, 0)
+            || create_function(database, "refusals", 1, utf8, 0, refusals, 0, 0)
             || create_function(database, "moody", 0, utf8 | innocuous, 0, answer, 0, 0);
         }
         """;

@@ -67,8 +67,10 @@ await kinds.executeMultiple(`
   CREATE VIRTUAL TABLE a USING vec0(f FLOAT[2], i INT8[4], b BIT[8], owner INTEGER PARTITION KEY, tag TEXT, score FLOAT, +note TEXT);
   CREATE VIRTUAL TABLE b USING vec0(name TEXT PRIMARY KEY, f FLOAT[1] distance_metric=cosine);
   CREATE TABLE a_labels(text);
-  INSERT INTO a(rowid, f, i, b, owner, tag, score, note) VALUES (7, '[1, 2]', vec_int8('[1, 2, 3, 4]'), vec_bit(x'a5'), 1, 'longer than a short text', 1.0, NULL);
-  INSERT INTO a(rowid, f, i, b, owner, tag, score, note) VALUES (9, '[3, 4]', vec_int8('[5, 6, 7, 8]'), vec_bit(x'5a'), 2, '', 0.5, 'note');
+  INSERT INTO a(rowid, f, i, b, owner, tag, score, note)
+    VALUES (7, '[1, 2]', vec_int8('[1, 2, 3, 4]'), vec_bit(x'a5'), 1, 'longer than a short text', 1.0, NULL);
+  INSERT INTO a(rowid, f, i, b, owner, tag, score, note)
+    VALUES (9, '[3, 4]', vec_int8('[5, 6, 7, 8]'), vec_bit(x'5a'), 2, '', 0.5, 'note');
   INSERT INTO b VALUES ('one', '[1]'), ('two', '[2]'), ('three', '[3]');
   DELETE FROM b WHERE name = 'two';
   INSERT INTO a_labels VALUES ('last');`);

@@ -71,7 +71,7 @@ internal sealed class ChangedTable
         return names.ConvertAll(t => Load(t.Name, t.HasRowid, connection.Library.CountsAllColumns, columns, keyIndex));
     }
 
-    /// <summary>Whether a module declares an existing table as its own. SQLite then reserves the name; otherwise this does nothing.</summary>
+    /// <summary>Whether a module declares an existing table as its own, so that SQLite reserves its name.</summary>
     private static bool IsShadow(Connection connection, string table) =>
         connection.FindCompileError($"CREATE TABLE IF NOT EXISTS main.{SqlName.Quote(table)} (a)") is not null;
 

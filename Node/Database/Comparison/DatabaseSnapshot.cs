@@ -35,7 +35,7 @@ public sealed class DatabaseSnapshot : IDisposable
     /// <param name="name">The database's name.</param>
     /// <param name="path">Its file.</param>
     /// <param name="index">The last entry that the file must include; null if unknown.</param>
-    /// <param name="options">The SQLite that has the file open, and the extensions, whose functions indexes may call; null for defaults.</param>
+    /// <param name="options">The SQLite that has the file open, and the extensions that indexes may use; null for defaults.</param>
     /// <exception cref="DatabaseTamperedException">The file is at another entry, so it was replaced.</exception>
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
     public static DatabaseSnapshot Open(string name, string path, long? index, DatabaseOptions? options = null)
@@ -285,7 +285,9 @@ public sealed class DatabaseSnapshot : IDisposable
     /// <summary>The problems found by SQLite's integrity check, or null.</summary>
     private string? Check()
     {
+        // The check computes generated columns, which no statement may have done for these rows.
         List<string> lines = [];
+        _connection.Limit.Bound(new());
         try
         {
             using var check = _connection.CreateInternal($"PRAGMA integrity_check({IntegrityReport.LinesMax})");
@@ -297,11 +299,19 @@ public sealed class DatabaseSnapshot : IDisposable
                 }
             }
         }
-        catch (StorageFailedException e) when (e.IsInternalError && e.SqliteCode == SqliteErrors.Error)
+        catch (StorageFailedException e) when (IsOfExpression(e) && !_connection.Limit.HasPassed)
         {
             // ALTER TABLE can add a generated column that fails for the existing rows. That ends the check, but is not damage.
+        }
+        finally
+        {
+            _connection.Limit.Bound(null);
         }
 
         return lines.Count == 0 ? null : string.Join("; ", CollectionsMarshal.AsSpan(lines));
     }
+
+    private bool IsOfExpression(StorageFailedException error) =>
+        _connection.Limit.Exceeded is not null
+        || (!error.IsDamage && error.SqliteCode is SqliteErrors.Error or SqliteErrors.TooBig or SqliteErrors.NoMemory);
 }

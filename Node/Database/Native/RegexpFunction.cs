@@ -11,8 +11,11 @@ namespace DistDb.Node.Database.Native;
 /// </summary>
 internal static unsafe class RegexpFunction
 {
-    /// <summary>Maximum length of a pattern in bytes. Building its matcher cannot be interrupted, and takes more than linear time.</summary>
+    /// <summary>Maximum length of a pattern in bytes, because building its matcher cannot be interrupted.</summary>
     private const int PatternBytesMax = 1000;
+
+    /// <summary>Maximum number of different characters in a pattern, which determines the size of its matcher.</summary>
+    private const int CharacterCountMax = 128;
 
     /// <summary>SQLITE_INTERRUPT.</summary>
     private const int Interrupt = 9;
@@ -89,7 +92,7 @@ internal static unsafe class RegexpFunction
             var decoded = buffer.AsSpan(0, Encoding.UTF8.GetChars(pattern, buffer));
             if (_lastPattern is null || !decoded.SequenceEqual(_lastPattern))
             {
-                _lastPattern = decoded.ToString();
+                _lastPattern = Check(decoded.ToString());
             }
 
             // .NET keeps the last compiled patterns.
@@ -99,6 +102,15 @@ internal static unsafe class RegexpFunction
         {
             ArrayPool<char>.Shared.Return(buffer);
         }
+    }
+
+    /// <exception cref="FormatException">It has too many different characters.</exception>
+    private static string Check(string pattern)
+    {
+        var escapeCount = pattern.Zip(pattern.Skip(1)).Count(pair => pair is ('\\', 'u' or 'x' or 'c' or (>= '0' and <= '9')));
+        return pattern.Distinct().Count() + escapeCount <= CharacterCountMax
+            ? pattern
+            : throw new FormatException($"A pattern of regexp() can have at most {CharacterCountMax} different characters; use ranges.");
     }
 
     private static ReadOnlySpan<byte> Utf8(Sqlite3 sqlite, nint value) =>

@@ -2,6 +2,7 @@ using System.Runtime.InteropServices;
 using System.Text;
 using unsafe AuthorizeCallback = delegate* unmanaged<nint, int, byte*, byte*, byte*, byte*, int>;
 using unsafe CollationCallback = delegate* unmanaged<nint, int, byte*, int, byte*, int>;
+using unsafe ExtensionEntry = delegate* unmanaged<nint, nint*, nint*, int>;
 using unsafe PreupdateCallback = delegate* unmanaged<nint, nint, int, byte*, byte*, long, long, void>;
 using unsafe UpdateCallback = delegate* unmanaged<nint, int, byte*, byte*, long, void>;
 using unsafe WalCallback = delegate* unmanaged<nint, nint, byte*, int, int>;
@@ -262,6 +263,17 @@ internal sealed unsafe class Sqlite3(nint library)
 
     public readonly delegate* unmanaged<int, nint> sqlite3_malloc = (delegate* unmanaged<int, nint>)Export(library, nameof(sqlite3_malloc));
 
+    public readonly delegate* unmanaged<nint, ulong, nint> sqlite3_realloc64 = (delegate* unmanaged<nint, ulong, nint>)Export(
+        library,
+        nameof(sqlite3_realloc64)
+    );
+    public readonly delegate* unmanaged<ExtensionEntry, int> sqlite3_auto_extension = (delegate* unmanaged<ExtensionEntry, int>)Export(
+        library,
+        nameof(sqlite3_auto_extension)
+    );
+    public readonly delegate* unmanaged<ExtensionEntry, int> sqlite3_cancel_auto_extension = (delegate* unmanaged<
+        ExtensionEntry,
+        int>)Export(library, nameof(sqlite3_cancel_auto_extension));
     public readonly delegate* unmanaged<nint, void> sqlite3_free = (delegate* unmanaged<nint, void>)Export(library, nameof(sqlite3_free));
 
     public readonly delegate* unmanaged<nint, nint> sqlite3_user_data = (delegate* unmanaged<nint, nint>)Export(

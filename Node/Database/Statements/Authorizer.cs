@@ -252,8 +252,9 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
     /// <summary>Records that a write called one of <see cref="OwnStateFunctions"/>.</summary>
     public void RefuseOwnStateFunction() =>
         Refusal =
-            "total_changes(), sqlite_version(), sqlite_source_id(), sqlite_compileoption_*() and the like are not available in writes, nor in "
-            + "the defaults and triggers that writes use: their results may differ between replicas. Send the values as parameters.";
+            "total_changes(), sqlite_version(), sqlite_source_id(), sqlite_compileoption_*() and the like are not available in writes, "
+            + "nor in the defaults and triggers that writes use: their results may differ between replicas. "
+            + "Send the values as parameters.";
 
     /// <summary>Records that a column default called an extension's function that is not deterministic.</summary>
     public void RefuseUnstableFunction() =>

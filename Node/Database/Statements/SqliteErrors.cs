@@ -39,13 +39,15 @@ internal static class SqliteErrors
     /// <summary>SQLITE_CANTOPEN.</summary>
     public const int CannotOpen = 14;
 
+    /// <summary>SQLITE_TOOBIG.</summary>
+    public const int TooBig = 18;
+
     /// <summary>SQLITE_INTERRUPT.</summary>
     public const int Interrupt = 9;
 
     private const int Internal = 2;
     private const int InputOutput = 10;
     private const int InputOutputNoMemory = InputOutput | (12 << 8);
-    private const int TooBig = 18;
     private const int Constraint = 19;
     private const int Mismatch = 20;
     private const int Authorization = 23;

@@ -36,6 +36,7 @@ internal static class StoredTables
             ('fts5', '["config","content","data","docsize","idx"]'),
             ('rtree', '["node","parent","rowid"]'),
             ('geopoly', '["node","parent","rowid"]')) AS m
-        JOIN sqlite_master AS v ON v.type = 'table' AND v.rootpage = 0 AND v.sql LIKE '%' || m.column1 || '%', temp.json_each(m.column2) AS s
+        JOIN sqlite_master AS v ON v.type = 'table' AND v.rootpage = 0 AND v.sql LIKE '%' || m.column1 || '%',
+            temp.json_each(m.column2) AS s
         """;
 }

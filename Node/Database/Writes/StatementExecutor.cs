@@ -167,6 +167,15 @@ internal sealed class StatementExecutor(
             _ = new SchemaCompiler(connection).FindReadError(table);
         }
 
+        if (connection.Limit.IsBounded && !FreesSpace(prepared.Summary, statement.Sql) && connection.SchemaBytes > options.SchemaBytesMax)
+        {
+            failure ??= new(
+                FailureCode.TooLarge,
+                $"The schema would need more than {options.SchemaBytesMax} bytes of memory. Nothing was changed; drop or simplify "
+                    + "views, triggers or tables, or use several databases."
+            );
+        }
+
         // A check that was stopped may have come to another result than it would on a replica.
         failure = connection.Limit.Exceeded ?? failure ?? (connection.Limit.HasPassed ? SqliteErrors.Interrupted : null);
         if (failure is null)

@@ -6,7 +6,7 @@ namespace DistDb.Node.Replication.Integrity;
 /// </summary>
 internal sealed record ReplicaHealth
 {
-    /// <summary>One bad copy can be bad luck. After this many in a row, the cause is this node, and more copies only load the others.</summary>
+    /// <summary>One bad copy can be bad luck. After this many in a row, the cause is this node.</summary>
     public const int RepairCountMax = 3;
 
     /// <summary>What is known about the content.</summary>
