@@ -37,14 +37,25 @@ internal sealed class DatabaseCatalog(ClusterNode node)
         var deadline = Deadline.After(node.RequestTimeout);
         var index = node.AppliedIndex;
         List<DatabaseAnswer> databases = [];
-        foreach (var name in node.Databases.Where(access.MayUse))
+        var names = node.Databases.Where(access.MayUse).ToList();
+        var share = deadline;
+        foreach (var name in names)
         {
-            if (
-                await ReadTablesAsync(name).ConfigureAwait(false) is { } tables
-                && await ReadBytesAsync(name).ConfigureAwait(false) is { } bytes
-            )
+            // The schema of one database must not use up the time of the others, or hide them.
+            share = name == names[^1] ? deadline : Deadline.After(deadline.Remaining / 2);
+            long? bytes = null;
+            try
             {
-                databases.Add(new(name, bytes, node.HasForeignKeys(name), node.FaultOf(name), tables));
+                bytes = await ReadBytesAsync(name).ConfigureAwait(false);
+                if (bytes is not null && await ReadTablesAsync(name).ConfigureAwait(false) is { } tables)
+                {
+                    databases.Add(new(name, bytes.Value, node.HasForeignKeys(name), node.FaultOf(name), tables));
+                }
+            }
+            catch (RequestRejectedException e)
+                when (bytes is not null && e.Failure.Code is FailureCode.Timeout or FailureCode.TooLarge or FailureCode.SqlError)
+            {
+                databases.Add(new(name, bytes.Value, node.HasForeignKeys(name), $"Its tables cannot be listed: {e.Failure.Detail}", []));
             }
         }
 
@@ -102,7 +113,7 @@ internal sealed class DatabaseCatalog(ClusterNode node)
 
         async Task<(IReadOnlyList<SqlValue[]> Rows, Failure? Failure)> QueryAsync(string database, Statement statement)
         {
-            if (deadline.HasPassed)
+            if (share.HasPassed)
             {
                 throw new RequestRejectedException(
                     FailureCode.Timeout,
@@ -111,7 +122,7 @@ internal sealed class DatabaseCatalog(ClusterNode node)
             }
 
             // With a row limit, all rows are buffered.
-            var limits = new ReadLimits(deadline.Remaining) { RowsMax = long.MaxValue, Memory = memory };
+            var limits = new ReadLimits(share.Remaining) { RowsMax = long.MaxValue, Memory = memory };
             return await node.QueryAsync(database, statement, default, limits, cancellationToken).ConfigureAwait(false) switch
             {
                 QueryResult.Done { Rows: var all } => (all.Rows, null),

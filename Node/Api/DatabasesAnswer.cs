@@ -10,7 +10,7 @@ public sealed record DatabasesAnswer(IReadOnlyList<DatabaseAnswer> Databases, lo
 /// <param name="Name">Its name, in lower case.</param>
 /// <param name="Bytes">Its size on the node that responds, including changes in SQLite's write-ahead log.</param>
 /// <param name="ForeignKeys">Whether it enforces foreign keys.</param>
-/// <param name="Problem">Why clients can only read it; null if they can write to it.</param>
+/// <param name="Problem">Why clients can only read it, or why its tables cannot be listed; otherwise null.</param>
 /// <param name="Tables">Tables, views and virtual tables, by name; without internal and shadow tables.</param>
 public sealed record DatabaseAnswer(string Name, long Bytes, bool ForeignKeys, string? Problem, IReadOnlyList<TableAnswer> Tables);
 

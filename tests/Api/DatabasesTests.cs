@@ -10,6 +10,19 @@ public sealed class DatabasesTests(ApiCluster api)
     private TestCluster Cluster => api.Cluster;
 
     [Fact]
+    public async Task Database_whose_tables_cannot_be_listed_does_not_hide_the_others()
+    {
+        await DoAsync("main", "CREATE DATABASE hiding");
+        await DoAsync("hiding", "CREATE TABLE pragma_table_list (a)");
+
+        var answer = await Cluster.Master.GetAsync("/databases");
+        await DoAsync("main", "DROP DATABASE hiding");
+
+        Find(answer, "hiding").GetProperty("problem").GetString().Should().StartWith("Its tables cannot be listed");
+        Find(answer, "main").GetProperty("problem").GetString().Should().BeNull();
+    }
+
+    [Fact]
     public async Task Every_node_lists_only_user_defined_schema_objects()
     {
         await DoAsync("main", "CREATE DATABASE listed WITH foreign_keys = off");

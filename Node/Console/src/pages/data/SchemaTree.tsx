@@ -87,7 +87,7 @@ function DatabaseBranch({ database, tables, isOpenAtFirst, isSearched, isOpenDat
           <b>{database.name}</b> <small>{formatBytes(database.bytes)}</small>{' '}
           {database.problem !== null && (
             <small className="bad-text" title={database.problem}>
-              read-only
+              restricted
             </small>
           )}
         </a>
