@@ -152,6 +152,14 @@ public sealed class DatabaseWriterTests : IDisposable
             .BeOfType<WriteOutcome.Failed>()
             .Subject.Failure.Code.Should()
             .Be(FailureCode.Timeout);
+
+        // If the statement is far too late, an allocation fails, and SQLite rolls back the whole entry.
+        if (writer.TransactionLost)
+        {
+            writer.Rollback();
+            writer.Begin(_database.NextStamp());
+        }
+
         writer.Commit();
         _database.Value("SELECT count(*) FROM t").Integer.Should().Be(0);
     }
