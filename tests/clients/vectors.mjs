@@ -46,11 +46,7 @@ for (const [i, db] of clients.entries()) {
   assert.deepEqual(await nearest(db), ['equal', 'close']);
 }
 
-// SQLite reports a damaged file for this key. Only the statement fails.
-await clients[0].execute('CREATE TABLE notes(doc REFERENCES docs_index(id))');
-await assert.rejects(clients[0].execute('INSERT INTO notes VALUES (1)'), /foreign key to a virtual table/);
-await clients[0].execute('DROP TABLE notes');
-assert.equal((await (await fetch(`${nodes[0]}/status`)).json()).repair ?? null, null);
+await assert.rejects(clients[0].execute('CREATE TABLE notes(doc REFERENCES docs_index(id))'), /cannot refer to a virtual table/);
 
 const verified = await post('/cluster/verify', {});
 assert.equal(verified.outcome, 'equal', JSON.stringify(verified));

@@ -25,6 +25,12 @@ internal sealed class StatementExecutor(
     DatabaseOptions options
 )
 {
+    /// <summary>Selects the definitions of virtual tables to which foreign keys refer.</summary>
+    private const string FindVirtualParents = """
+        SELECT v.sql FROM sqlite_master AS t CROSS JOIN temp.pragma_foreign_key_list(t.name) AS f CROSS JOIN sqlite_master AS v
+        WHERE t.type = 'table' AND t.sql LIKE '%REFERENCES%' AND v.type = 'table' AND v.rootpage = 0 AND v.name = f."table" COLLATE NOCASE
+        """;
+
     private readonly StatementRunner _runner = new(connection);
     private readonly List<StatementSummary> _summaries = [];
 
@@ -167,13 +173,9 @@ internal sealed class StatementExecutor(
             _ = new SchemaCompiler(connection).FindReadError(table);
         }
 
-        if (connection.Limit.IsBounded && !FreesSpace(prepared.Summary, statement.Sql) && connection.SchemaBytes > options.SchemaBytesMax)
+        if (connection.Limit.IsBounded && !FreesSpace(prepared.Summary, statement.Sql))
         {
-            failure ??= new(
-                FailureCode.TooLarge,
-                $"The schema would need more than {options.SchemaBytesMax} bytes of memory. Nothing was changed; drop or simplify "
-                    + "views, triggers or tables, or use several databases."
-            );
+            failure ??= CheckNewSchema();
         }
 
         // A check that was stopped may have come to another result than it would on a replica.
@@ -218,6 +220,29 @@ internal sealed class StatementExecutor(
         {
             connection.Authorizer.IsDescribing = false;
         }
+    }
+
+    /// <summary>The rules that only the leader applies, so that older logs and backups still work.</summary>
+    private Failure? CheckNewSchema()
+    {
+        if (connection.SchemaBytes > options.SchemaBytesMax)
+        {
+            return new(
+                FailureCode.TooLarge,
+                $"The schema would need more than {options.SchemaBytesMax} bytes of memory. Nothing was changed; drop or simplify "
+                    + "views, triggers or tables, or use several databases."
+            );
+        }
+
+        // SQLite's result for such a key depends on whether the connection has used the virtual table before, so replicas could differ.
+        var parents =
+            options.Extensions != SqliteExtensions.None && schema.HasVirtualTables ? connection.ReadTexts(FindVirtualParents) : [];
+        return parents.Exists(sql => options.Extensions.HasModule(VirtualTableDefinition.Parse(sql).Module))
+            ? new(
+                FailureCode.Forbidden,
+                "A foreign key cannot refer to a virtual table of an extension. Nothing was changed; remove the key."
+            )
+            : null;
     }
 
     /// <summary>The summary is not enough, because SQLite compiles inserts when a statement first uses an R-Tree.</summary>
