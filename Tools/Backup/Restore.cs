@@ -37,7 +37,7 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
         }
         catch (Exception e) when (e is InvalidDataException or IOException or UnauthorizedAccessException)
         {
-            throw new ToolException($"{backup.DescribeFailure(e.Message)} Nothing was restored.", ExitCode.Failure);
+            throw Unusable(backup, e);
         }
 
         if (replay is not null)
@@ -76,6 +76,9 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
     }
 
     public void Dispose() => _folder.Dispose();
+
+    private static ToolException Unusable(BackupSource backup, Exception error) =>
+        new($"{backup.DescribeFailure(error.Message)} Nothing was restored.", ExitCode.Failure);
 
     /// <summary>Finds the backup, and returns its local path.</summary>
     private async Task<(BackupSource Backup, string Path)> FetchAsync(string from, CancellationToken cancellation)
@@ -129,7 +132,7 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
         }
         catch (Exception e) when (e is InvalidDataException or IOException)
         {
-            throw new ToolException($"{backup.DescribeFailure(e.Message)} Nothing was restored.", ExitCode.Failure);
+            throw Unusable(backup, e);
         }
 
         var names = await SelectAsync(only).ConfigureAwait(false);
