@@ -31,8 +31,8 @@ public sealed record DatabaseOptions
     public const int ValueBytesMax = 128 * 1024 * 1024;
 
     /// <summary>
-    /// Maximum bytes of a database's schema in memory, which is enough for tens of thousands of tables. Every connection loads it, outside of
-    /// the limits of a statement.
+    /// Maximum bytes of a database's schema in memory, which is enough for tens of thousands of tables. Every connection loads it, outside
+    /// of the limits of a statement.
     /// </summary>
     internal int SchemaBytesMax { get; init; } = 32 * 1024 * 1024;
 
