@@ -5,7 +5,7 @@ using DistDb.Node.Backups;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
 using DistDb.Tests.Support;
-using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Testing;
 
 namespace DistDb.Tests.Backups;
 
@@ -17,7 +17,7 @@ public sealed class BackupScheduleTests : IDisposable
 
     private readonly DirectoryInfo _place = Directory.CreateTempSubdirectory("distdb-backup-schedule-");
     private readonly ManualTime _time = new();
-    private readonly Notes _notes = new();
+    private readonly FakeLogger<BackupSchedule> _notes = new();
     private readonly List<long> _pruned = [];
     private bool _isReady = true;
     private bool _awaitsRestore;
@@ -42,12 +42,12 @@ public sealed class BackupScheduleTests : IDisposable
     {
         _exception = new FormatException("unexpected");
         using var schedule = await StartAsync();
-        await UntilWaitingAsync(_notes, 1);
-        _notes.Last.Should().StartWith("Warning:").And.Contain("unexpected");
+        await UntilWaitingAsync(1);
+        LastNote().Should().StartWith("Warning:").And.Contain("unexpected");
 
         _exception = null;
         _time.Advance(5 * _minute);
-        await UntilWaitingAsync(_notes, 2);
+        await UntilWaitingAsync(2);
         Names.Should().ContainSingle();
     }
 
@@ -56,7 +56,7 @@ public sealed class BackupScheduleTests : IDisposable
     {
         using var schedule = await StartAsync();
 
-        await UntilWaitingAsync(_notes, 1);
+        await UntilWaitingAsync(1);
 
         Names.Should().Equal("distdb-20261128T155914Z-7.tar");
         if (!OperatingSystem.IsWindows())
@@ -71,7 +71,7 @@ public sealed class BackupScheduleTests : IDisposable
                 ("a.db", "content of a at 7"),
                 ("main.db", "content of main at 7")
             );
-        _notes.Last.Should().StartWith("Information: Backed up 2 databases to " + Folder);
+        LastNote().Should().StartWith("Information: Backed up 2 databases to " + Folder);
         Directory.GetFileSystemEntries(WorkFolder).Should().BeEmpty();
     }
 
@@ -86,12 +86,12 @@ public sealed class BackupScheduleTests : IDisposable
         using var schedule = await StartAsync(keptCount: 3);
         for (var made = 1; made <= 4; made++)
         {
-            await UntilWaitingAsync(_notes, made);
+            await UntilWaitingAsync(made);
             _index++;
             _time.Advance(_hour);
         }
 
-        await UntilWaitingAsync(_notes, 5);
+        await UntilWaitingAsync(5);
         _pruned.Should().Equal([1, 1, 1, 7, 8], "the archive reaches back to the last deleted backup");
         Directory
             .GetFiles(Folder)
@@ -114,16 +114,16 @@ public sealed class BackupScheduleTests : IDisposable
         using var schedule = await StartAsync(keptAge: 90 * _minute);
         for (var made = 1; made <= 3; made++)
         {
-            await UntilWaitingAsync(_notes, made);
+            await UntilWaitingAsync(made);
             schedule.NewestAt.Should().Be(_time.GetUtcNow());
             _time.Advance(_hour);
         }
 
-        await UntilWaitingAsync(_notes, 4);
+        await UntilWaitingAsync(4);
         Names.Should().Equal("distdb-20261128T175914Z-7.tar", "distdb-20261128T185914Z-7.tar");
 
         _time.Advance(TimeSpan.FromDays(2));
-        await UntilWaitingAsync(_notes, 5);
+        await UntilWaitingAsync(5);
         Names.Should().HaveCount(1);
     }
 
@@ -138,14 +138,14 @@ public sealed class BackupScheduleTests : IDisposable
         using var schedule = await StartAsync();
         if (minutes > 0)
         {
-            await UntilWaitingAsync(_notes, 0);
+            await UntilWaitingAsync(0);
             _time.Advance((minutes * _minute) - TimeSpan.FromSeconds(1));
-            await UntilWaitingAsync(_notes, 0);
+            await UntilWaitingAsync(0);
             Names.Should().Equal([there], because);
             _time.Advance(TimeSpan.FromSeconds(1));
         }
 
-        await UntilWaitingAsync(_notes, 1);
+        await UntilWaitingAsync(1);
         Names.Should().HaveCount(2, because);
     }
 
@@ -154,19 +154,19 @@ public sealed class BackupScheduleTests : IDisposable
     {
         _failure = new(FailureCode.NotReady, "Not now.");
         using var schedule = await StartAsync();
-        await UntilWaitingAsync(_notes, 1);
-        _notes
-            .Last.Should()
+        await UntilWaitingAsync(1);
+        LastNote()
+            .Should()
             .StartWith($"Warning: The scheduled backup to {Folder} failed: Not now. Earlier backups are kept. Retrying in 00:05:00");
         Names.Should().BeEmpty();
 
         _failure = null;
         _time.Advance(4 * _minute);
-        await UntilWaitingAsync(_notes, 1);
+        await UntilWaitingAsync(1);
         Names.Should().BeEmpty("not every moment");
         _time.Advance(_minute);
 
-        await UntilWaitingAsync(_notes, 2);
+        await UntilWaitingAsync(2);
         Names.Should().Equal("distdb-20261128T160414Z-7.tar");
     }
 
@@ -175,12 +175,12 @@ public sealed class BackupScheduleTests : IDisposable
     {
         File.WriteAllText(Path.Combine(_place.FullName, "backups"), "a file");
         using var schedule = await StartAsync();
-        await UntilWaitingAsync(_notes, 1);
-        _notes.Last.Should().StartWith("Warning").And.Contain($"backup to {Folder} failed");
+        await UntilWaitingAsync(1);
+        LastNote().Should().StartWith("Warning").And.Contain($"backup to {Folder} failed");
 
         File.Delete(Path.Combine(_place.FullName, "backups"));
         _time.Advance(5 * _minute);
-        await UntilWaitingAsync(_notes, 2);
+        await UntilWaitingAsync(2);
         Names.Should().HaveCount(1);
     }
 
@@ -189,11 +189,11 @@ public sealed class BackupScheduleTests : IDisposable
     {
         _isReady = false;
         using var schedule = await StartAsync();
-        await UntilWaitingAsync(_notes, 0);
+        await UntilWaitingAsync(0);
         Names.Should().BeEmpty();
         _isReady = true;
         _time.Advance(TimeSpan.FromSeconds(2));
-        await UntilWaitingAsync(_notes, 1);
+        await UntilWaitingAsync(1);
         Names.Should().HaveCount(1);
     }
 
@@ -204,18 +204,18 @@ public sealed class BackupScheduleTests : IDisposable
         await target.PrepareAsync(CancellationToken.None);
         var other = await target.TryEnterAsync(CancellationToken.None);
         using var schedule = await StartAsync();
-        await UntilWaitingAsync(_notes, 0);
+        await UntilWaitingAsync(0);
         Names.Should().BeEmpty("another node is making one");
 
         File.WriteAllText(Path.Combine(Folder, "distdb-20261128T155914Z-7.tar"), "the other's");
         await other!.DisposeAsync();
         _time.Advance(5 * _minute);
-        await UntilWaitingAsync(_notes, 0);
+        await UntilWaitingAsync(0);
         _time.Advance(54 * _minute);
-        await UntilWaitingAsync(_notes, 0);
+        await UntilWaitingAsync(0);
         Names.Should().HaveCount(1, "the other's will do for an hour");
         _time.Advance(_minute);
-        await UntilWaitingAsync(_notes, 1);
+        await UntilWaitingAsync(1);
         Names.Should().HaveCount(2);
     }
 
@@ -226,14 +226,14 @@ public sealed class BackupScheduleTests : IDisposable
         File.WriteAllText(Path.Combine(Folder, "distdb-20261128T155900Z-99.tar"), "");
         _awaitsRestore = true;
         using var schedule = await StartAsync();
-        await UntilWaitingAsync(_notes, 0);
+        await UntilWaitingAsync(0);
         _time.Advance(_minute);
-        await UntilWaitingAsync(_notes, 0);
+        await UntilWaitingAsync(0);
         Names.Should().ContainSingle();
 
         _awaitsRestore = false;
         _time.Advance(_minute);
-        await UntilWaitingAsync(_notes, 1);
+        await UntilWaitingAsync(1);
 
         Names.Should().HaveCount(2);
     }
@@ -246,9 +246,9 @@ public sealed class BackupScheduleTests : IDisposable
         File.WriteAllText(Path.Combine(Folder, "distdb-20200101T000000Z-aaaaaaaa-50.tar"), "");
         using var schedule = await StartAsync(keptCount: 1, keptAge: _hour);
 
-        await UntilWaitingAsync(_notes, 1);
+        await UntilWaitingAsync(1);
 
-        _notes.Last.Should().StartWith("Warning").And.Contain("aaaaaaaa-50.tar has later entries than this cluster");
+        LastNote().Should().StartWith("Warning").And.Contain("aaaaaaaa-50.tar has later entries than this cluster");
         Names.Should().Equal("distdb-20200101T000000Z-aaaaaaaa-50.tar");
     }
 
@@ -261,10 +261,10 @@ public sealed class BackupScheduleTests : IDisposable
         Directory.CreateDirectory(Folder);
         File.WriteAllText(Path.Combine(Folder, $"distdb-20300101T000000Z-{other}.tar"), "");
         using var schedule = await StartAsync(keptCount: 1);
-        await UntilWaitingAsync(_notes, 0);
+        await UntilWaitingAsync(0);
 
         _time.Advance(_hour);
-        await UntilWaitingAsync(_notes, 1);
+        await UntilWaitingAsync(1);
 
         Names.Should().Equal("distdb-20261128T165914Z-aaaaaaaa-7.tar");
     }
@@ -278,7 +278,7 @@ public sealed class BackupScheduleTests : IDisposable
         File.WriteAllText(Path.Combine(Folder, "distdb-20210101T000000Z-bbbbbbbb-2.tar"), "");
         using var schedule = await StartAsync(keptCount: 1, keptAge: _hour);
 
-        await UntilWaitingAsync(_notes, 1);
+        await UntilWaitingAsync(1);
 
         Names.Should().Equal("distdb-20200101T000000Z-bbbbbbbb-5.tar", "distdb-20261128T155914Z-aaaaaaaa-7.tar");
     }
@@ -345,58 +345,14 @@ public sealed class BackupScheduleTests : IDisposable
     }
 
     /// <summary>Waits until the schedule has logged the given number of messages and is waiting for its next run.</summary>
-    private async Task UntilWaitingAsync(Notes notes, int count)
+    private async Task UntilWaitingAsync(int count)
     {
         using var timeoutSource = new CancellationTokenSource(TimeSpan.FromSeconds(60));
-        while (notes.Count != count || _time.WaitingCount == 0)
+        while (_notes.Collector.Count != count || _time.WaitingCount == 0)
         {
             await Task.Delay(5, timeoutSource.Token);
         }
     }
 
-    private sealed class Notes : ILogger<BackupSchedule>
-    {
-        private readonly List<string> _lines = [];
-
-        public int Count
-        {
-            get
-            {
-                lock (_lines)
-                {
-                    return _lines.Count;
-                }
-            }
-        }
-
-        public string Last
-        {
-            get
-            {
-                lock (_lines)
-                {
-                    return _lines[^1];
-                }
-            }
-        }
-
-        public IDisposable? BeginScope<TState>(TState state)
-            where TState : notnull => null;
-
-        public bool IsEnabled(LogLevel logLevel) => true;
-
-        public void Log<TState>(
-            LogLevel logLevel,
-            EventId eventId,
-            TState state,
-            Exception? exception,
-            Func<TState, Exception?, string> formatter
-        )
-        {
-            lock (_lines)
-            {
-                _lines.Add($"{logLevel}: {formatter(state, exception)}");
-            }
-        }
-    }
+    private string LastNote() => $"{_notes.LatestRecord.Level}: {_notes.LatestRecord.Message}";
 }

@@ -13,16 +13,20 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Testing;
 
 namespace DistDb.Tests.Hosting;
 
 /// <summary>Nodes inside applications.</summary>
 public sealed class EmbeddedNodeTests : IDisposable
 {
+    private const int OpenEvent = 110;
+    private const int UnencryptedEvent = 111;
+
     private const string Secret = "a secret that is long enough";
     private const string Token = "a-token-that-is-long-enough";
 
-    private readonly EventLog _log = new();
+    private readonly FakeLoggerProvider _log = new();
     private readonly int _basePort = FreePorts.Find(3);
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("distdb-hosting-");
 
@@ -62,9 +66,9 @@ public sealed class EmbeddedNodeTests : IDisposable
             await alone.StopAsync();
         }
 
-        _log.Events.Should().NotContain(EventLog.Open);
+        LoggedEvents().Should().NotContain(OpenEvent);
         using var app = await StartAsync(0, 1);
-        _log.Events.Should().Contain(EventLog.Open);
+        LoggedEvents().Should().Contain(OpenEvent);
         await using var local = await OpenAsync(app);
         (await ReadAsync(local, "SELECT text FROM notes")).Should().Be("kept");
         await using var waiter = TestCluster.CreateEmpty();
@@ -98,7 +102,7 @@ public sealed class EmbeddedNodeTests : IDisposable
         });
         await app.StartAsync();
         NodeHost.WarnAboutAccess(settings, app.Services.GetRequiredService<DistDb.Node.Api.AccessControl>().Mode, _log.CreateLogger(""));
-        _log.Events.Should().Contain(EventLog.Unencrypted).And.NotContain(EventLog.Open);
+        LoggedEvents().Should().Contain(UnencryptedEvent).And.NotContain(OpenEvent);
         var (secret, token) = (Path.Combine(_folder.FullName, "secret"), Path.Combine(_folder.FullName, "token"));
         await using var waiter = TestCluster.CreateEmpty();
         using var http = new HttpClient();
@@ -137,7 +141,7 @@ public sealed class EmbeddedNodeTests : IDisposable
             (await RunToolAsync([.. query, "--token-file", token])).Output.Contains("replicated", StringComparison.Ordinal)
         );
         (await RunToolAsync(query)).Error.Should().Contain("requires a token");
-        _log.Events.Should().NotContain(EventLog.Open);
+        LoggedEvents().Should().NotContain(OpenEvent);
 
         void Secure(DistDbOptions options)
         {
@@ -409,31 +413,7 @@ public sealed class EmbeddedNodeTests : IDisposable
         return builder.Build();
     }
 
-    /// <summary>Records the ids of log events.</summary>
-    private sealed class EventLog : ILoggerProvider, ILogger
-    {
-        public const int Open = 110;
-        public const int Unencrypted = 111;
-
-        public ConcurrentBag<int> Events { get; } = [];
-
-        public ILogger CreateLogger(string categoryName) => this;
-
-        public IDisposable? BeginScope<TState>(TState state)
-            where TState : notnull => null;
-
-        public bool IsEnabled(LogLevel logLevel) => true;
-
-        public void Log<TState>(
-            LogLevel logLevel,
-            EventId eventId,
-            TState state,
-            Exception? exception,
-            Func<TState, Exception?, string> formatter
-        ) => Events.Add(eventId.Id);
-
-        public void Dispose() { }
-    }
+    private IEnumerable<int> LoggedEvents() => _log.Collector.GetSnapshot().Select(record => record.Id.Id);
 
     private sealed class NotesContext(DbContextOptions<NotesContext> options) : DbContext(options)
     {
