@@ -45,6 +45,7 @@ internal sealed unsafe class Connection : IDisposable
         Path = System.IO.Path.GetFullPath(path);
         Authorizer = new(forWrites, extensions) { Bypass = true };
         Counters = new(this);
+        Limit = new(share: forWrites ? null : Path);
         _self = GCHandle.Alloc(this);
         Interlocked.Add(ref _fileHandleCount, HandleCountMax);
         try
@@ -148,7 +149,7 @@ internal sealed unsafe class Connection : IDisposable
     /// <summary>Its <see cref="Authorizer.Bypass"/> is set except while a client's statement is compiled or executed.</summary>
     public Authorizer Authorizer { get; }
 
-    public StatementLimits Limit { get; } = new();
+    public StatementLimits Limit { get; }
 
     /// <summary>The results of <c>last_insert_rowid()</c> and <c>changes()</c> in clients' statements.</summary>
     public CounterFunctions Counters { get; }
@@ -477,17 +478,11 @@ internal sealed unsafe class Connection : IDisposable
     /// <summary>Compiles an internal statement without executing it.</summary>
     /// <returns>SQLite's error message, or null.</returns>
     /// <exception cref="StorageFailedException">The storage failed.</exception>
-    public string? FindCompileError(string sql)
-    {
-        var bytes = Encoding.UTF8.GetBytes(sql);
-        fixed (byte* text = bytes)
-        {
-            var code = Sqlite.Prepare(_handle, text, bytes.Length, 0, out var statement, out _);
-            var said = code == Sqlite3.Ok ? null : ErrorMessage;
-            _ = Sqlite.sqlite3_finalize(statement);
-            return said is null || SqliteErrors.BlamesStatement(code) || Limit.IsReached ? said : throw StorageFailed(code, said);
-        }
-    }
+    public string? FindCompileError(string sql) => FindError(sql, executes: false);
+
+    /// <summary>Executes an internal query up to its first row.</summary>
+    /// <inheritdoc cref="FindCompileError"/>
+    public string? FindQueryError(string sql) => FindError(sql, executes: true);
 
     public void Dispose()
     {
@@ -498,11 +493,25 @@ internal sealed unsafe class Connection : IDisposable
             _handle = 0;
         }
 
+        Limit.Clear();
         _random?.Dispose();
         if (_self.IsAllocated)
         {
             _self.Free();
             Interlocked.Add(ref _fileHandleCount, -HandleCountMax);
+        }
+    }
+
+    private string? FindError(string sql, bool executes)
+    {
+        var bytes = Encoding.UTF8.GetBytes(sql);
+        fixed (byte* text = bytes)
+        {
+            var code = Sqlite.Prepare(_handle, text, bytes.Length, 0, out var statement, out _);
+            code = code == Sqlite3.Ok && executes ? Sqlite.Step(statement) : code;
+            var said = code is Sqlite3.Ok or Sqlite3.Row or Sqlite3.Done ? null : ErrorMessage;
+            _ = Sqlite.sqlite3_finalize(statement);
+            return said is null || SqliteErrors.BlamesStatement(code) || Limit.IsReached ? said : throw StorageFailed(code, said);
         }
     }
 

@@ -1,4 +1,5 @@
 using System.ComponentModel.DataAnnotations;
+using DistDb.Node.Commands;
 using DistDb.Node.Database.Native;
 
 namespace DistDb.Node.Database;
@@ -55,7 +56,14 @@ public sealed record DatabaseOptions
     /// Maximum bytes that SQLite may allocate for a client's statement, including cached pages. Default 256 MiB, twice the largest value.
     /// Sorting and temporary tables use files instead. Only the node that executes a write first applies it, so replicas cannot differ.
     /// </summary>
-    public long StatementMemoryBytesMax { get; init; } = 2L * ValueBytesMax;
+    public long StatementMemoryBytesMax
+    {
+        get;
+        init => (field, QueryMemory) = (value, new(LargestQueriesMax * value));
+    } = DefaultStatementMemoryBytes;
+
+    /// <summary>The memory of all running queries together, with a share for each database. Copies of the options have the same.</summary>
+    internal SharedLimit QueryMemory { get; private init; } = new(LargestQueriesMax * DefaultStatementMemoryBytes);
 
     /// <summary>See <see cref="StatementLimits.DefaultStackBytesMax"/>. Tests use less.</summary>
     internal int StatementStackBytesMax { get; init; } = StatementLimits.DefaultStackBytesMax;
@@ -128,4 +136,9 @@ public sealed record DatabaseOptions
 
     /// <summary>At least this many databases stay open, whatever they use.</summary>
     internal const int OpenDatabasesMin = 16;
+
+    /// <summary>How many queries can use all of their memory at the same time. With a share of one half, a database has two.</summary>
+    private const int LargestQueriesMax = 4;
+
+    private const long DefaultStatementMemoryBytes = 2L * ValueBytesMax;
 }

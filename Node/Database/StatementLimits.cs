@@ -11,7 +11,9 @@ namespace DistDb.Node.Database;
 /// checks the time between instructions, and each allocation checks all three. The limits apply only between <see cref="Arm"/> and
 /// <see cref="Disarm"/>, so that internal statements never fail. Statements from the log have none: they must succeed on every replica.
 /// </summary>
-internal sealed unsafe class StatementLimits
+/// <param name="share">For queries: the share of <see cref="DatabaseOptions.QueryMemory"/>. Null for the writer, of which there is one, and
+/// which queries must not make fail.</param>
+internal sealed unsafe class StatementLimits(string? share)
 {
     /// <summary>
     /// The stack that a statement may have used when it allocates. It fits SQLite's own limits of depth. Threads have eight times as much
@@ -24,6 +26,11 @@ internal sealed unsafe class StatementLimits
 
     /// <summary>Reading the clock takes as long as an allocation.</summary>
     private const int AllocationsBetweenLooks = 32;
+
+    /// <summary>
+    /// A query takes shared memory in this many steps, 4 MiB by default. The first is free, so that ordinary queries never fail.
+    /// </summary>
+    private const int SharedStepCount = 64;
 
     /// <summary>After a statement of this size, free memory is returned to the system. Otherwise each thread would keep it.</summary>
     private const long LargeBytes = 32 << 20;
@@ -40,6 +47,8 @@ internal sealed unsafe class StatementLimits
     private DatabaseOptions? _bounds;
     private byte* _stackStart;
     private long _usedBytes;
+    private SharedLimit? _shared;
+    private long _sharedBytes;
     private bool _wasLarge;
     private uint _allocationCount;
     private long _passedAt;
@@ -50,6 +59,7 @@ internal sealed unsafe class StatementLimits
         None,
         Time,
         Memory,
+        SharedMemory,
         Stack,
     }
 
@@ -68,8 +78,11 @@ internal sealed unsafe class StatementLimits
     /// <summary>Whether the running statement must stop.</summary>
     public bool IsReached => _isArmed && (_exhausted != Resource.None || HasPassed);
 
+    /// <summary>Whether the token has ended the time.</summary>
+    public bool IsCancelled => _cancellation.IsCancellationRequested;
+
     /// <summary>Whether the time is over, whatever is running.</summary>
-    public bool HasPassed => _cancellation.IsCancellationRequested || Stopwatch.GetTimestamp() >= _deadline;
+    public bool HasPassed => IsCancelled || Stopwatch.GetTimestamp() >= _deadline;
 
     /// <summary>
     /// The error if an allocation of the statement was refused, or null. The statement has then failed even if SQLite reports success,
@@ -85,6 +98,11 @@ internal sealed unsafe class StatementLimits
                 $"The statement needs more than {_bounds!.StatementMemoryBytesMax} bytes of memory (--statement-memory), and was stopped. "
                     + "Nothing was changed; simplify it, or process the data in parts."
             ),
+            Resource.SharedMemory => new(
+                FailureCode.Overloaded,
+                "Running queries use this node's memory for statements (four times --statement-memory), or this database's share of it. "
+                    + "Nothing was done; try again in a moment."
+            ),
             _ => new(
                 FailureCode.TooLarge,
                 "The statement is nested too deeply, together with its views, triggers and generated columns. "
@@ -99,16 +117,15 @@ internal sealed unsafe class StatementLimits
     public void Set(TimeSpan limit, CancellationToken cancellation, DatabaseOptions? bounds = null)
     {
         (_cancellation, _bounds, _exhausted, _passedAt) = (cancellation, bounds, Resource.None, 0);
-        _deadline =
-            limit == Timeout.InfiniteTimeSpan
-                ? long.MaxValue
-                : Stopwatch.GetTimestamp() + (long)(Math.Max(0, limit.TotalSeconds) * Stopwatch.Frequency);
+        _deadline = DeadlineAfter(limit);
     }
 
     /// <summary>Removes the limits, and releases the token. Call it when the statements are reset.</summary>
     public void Clear()
     {
         Set(Timeout.InfiniteTimeSpan, CancellationToken.None);
+        _shared?.GiveBack(share, _sharedBytes);
+        (_shared, _sharedBytes) = (null, 0);
         if (_wasLarge)
         {
             _wasLarge = false;
@@ -116,10 +133,11 @@ internal sealed unsafe class StatementLimits
         }
     }
 
-    /// <summary>Sets only the memory and stack for the next statement, while the limits are armed; null for no limits.</summary>
-    public void Bound(DatabaseOptions? bounds)
+    /// <summary>Changes the limits for the next statement while they are armed. The token stays.</summary>
+    /// <inheritdoc cref="Set" path="/param"/>
+    public void Change(TimeSpan limit, DatabaseOptions? bounds)
     {
-        _bounds = bounds;
+        Set(limit, _cancellation, bounds);
         BeginStatement();
         Arm();
     }
@@ -144,6 +162,7 @@ internal sealed unsafe class StatementLimits
         byte here;
         var exhausted =
             _usedBytes + bytes > _bounds!.StatementMemoryBytesMax ? Resource.Memory
+            : !TryShare(_usedBytes + bytes) ? Resource.SharedMemory
             : _stackStart - &here > _bounds.StatementStackBytesMax || !RuntimeHelpers.TryEnsureSufficientExecutionStack() ? Resource.Stack
             : (++_allocationCount % AllocationsBetweenLooks == 0 || bytes > short.MaxValue) && IsOverdue() ? Resource.Time
             : Resource.None;
@@ -160,6 +179,30 @@ internal sealed unsafe class StatementLimits
 
     /// <summary>Counts memory that SQLite has released. That of earlier statements gives no credit.</summary>
     public void Release(long bytes) => _usedBytes = Math.Max(0, _usedBytes - bytes);
+
+    private static long DeadlineAfter(TimeSpan limit) =>
+        limit == Timeout.InfiniteTimeSpan
+            ? long.MaxValue
+            : Stopwatch.GetTimestamp() + (long)(Math.Max(0, limit.TotalSeconds) * Stopwatch.Frequency);
+
+    /// <summary>Takes the shared memory that a query of this size still lacks.</summary>
+    private bool TryShare(long bytes)
+    {
+        var step = _bounds!.StatementMemoryBytesMax / SharedStepCount;
+        if (share is null || bytes <= _sharedBytes + step)
+        {
+            return true;
+        }
+
+        _shared ??= _bounds.QueryMemory;
+        if (!_shared.TryTake(share, bytes - _sharedBytes))
+        {
+            return false;
+        }
+
+        _sharedBytes = bytes;
+        return true;
+    }
 
     private bool IsOverdue()
     {

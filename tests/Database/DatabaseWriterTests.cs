@@ -410,36 +410,16 @@ public sealed class DatabaseWriterTests : IDisposable
         _database.Do(create, "INSERT INTO f VALUES ('two')");
 
         // The same between other writes in one entry.
-        var writer = _database.Writer;
-        writer.Begin(_database.NextStamp());
-        writer
-            .Execute(_database.Command(Sql("INSERT INTO f VALUES ('three')")), 0, new(true), Timeout.InfiniteTimeSpan)
-            .Should()
-            .BeOfType<WriteOutcome.Succeeded>();
+        LeaderEntry entry = new(_database.Writer, _database.NextStamp());
         var other = create.Replace(" f ", " g ", StringComparison.Ordinal);
-        writer
-            .Execute(
-                _database.Transaction(
-                    Sql(other),
-                    Sql("INSERT INTO g VALUES ('one')"),
-                    Sql("INSERT INTO f VALUES ('four')"),
-                    Sql("nonsense")
-                ),
-                1,
-                new(true),
-                Timeout.InfiniteTimeSpan
-            )
-            .Should()
-            .BeOfType<WriteOutcome.Failed>();
-        writer
-            .Execute(_database.Transaction(Sql("DROP TABLE f"), Sql("nonsense")), 1, new(true), Timeout.InfiniteTimeSpan)
-            .Should()
-            .BeOfType<WriteOutcome.Failed>();
-        writer
-            .Execute(_database.Command(Sql("INSERT INTO f VALUES ('five')")), 1, new(true), Timeout.InfiniteTimeSpan)
-            .Should()
-            .BeOfType<WriteOutcome.Succeeded>();
-        writer.Commit();
+        entry.Execute("INSERT INTO f VALUES ('three')");
+        entry.Execute(
+            _database.Transaction(Sql(other), Sql("INSERT INTO g VALUES ('one')"), Sql("INSERT INTO f VALUES ('four')"), Sql("nonsense"))
+        );
+        entry.Execute(_database.Transaction(Sql("DROP TABLE f"), Sql("nonsense")));
+        entry.Execute("INSERT INTO f VALUES ('five')");
+        entry.Writes.Should().HaveCount(2);
+        _database.Writer.Commit();
         _database
             .Rows("SELECT body FROM f WHERE f MATCH 'two OR three OR four OR five'")
             .Rows.Select(row => row[0].Text)

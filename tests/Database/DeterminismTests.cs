@@ -234,9 +234,7 @@ public sealed class DeterminismTests : IDisposable
     public void Full_text_rows_survive_a_schema_change_in_the_same_entry()
     {
         _database.Do("CREATE VIRTUAL TABLE f USING fts5(body)", "CREATE VIRTUAL TABLE f4 USING fts4(body)");
-        var writer = _database.Writer;
-        writer.Begin(_database.NextStamp());
-        var ordinal = 0;
+        LeaderEntry entry = new(_database.Writer, _database.NextStamp());
         foreach (
             var sql in (string[])
                 [
@@ -250,22 +248,14 @@ public sealed class DeterminismTests : IDisposable
                 ]
         )
         {
-            writer
-                .Execute(_database.Command(Sql(sql)), ordinal++, new(true), Timeout.InfiniteTimeSpan)
-                .Should()
-                .BeOfType<WriteOutcome.Succeeded>(because: sql);
+            entry.Execute(sql).Should().BeOfType<WriteOutcome.Succeeded>(because: sql);
         }
 
-        writer
-            .Execute(
-                _database.Transaction(Sql("INSERT INTO f VALUES ('two')"), Sql("CREATE TABLE x(a)"), Sql("nonsense")),
-                ordinal,
-                new(true),
-                Timeout.InfiniteTimeSpan
-            )
+        entry
+            .Execute(_database.Transaction(Sql("INSERT INTO f VALUES ('two')"), Sql("CREATE TABLE x(a)"), Sql("nonsense")))
             .Should()
             .BeOfType<WriteOutcome.Failed>();
-        writer.Commit();
+        _database.Writer.Commit();
         _database.Value("SELECT count(*) FROM f WHERE f MATCH 'one'").Integer.Should().Be(2);
         _database.Value("SELECT count(*) FROM f WHERE f MATCH 'two'").Integer.Should().Be(2);
         _database.Value("SELECT count(*) FROM f4 WHERE f4 MATCH 'two'").Integer.Should().Be(1);

@@ -21,8 +21,7 @@ public sealed class InnerTableTests : IDisposable
             Path.Combine(_folder.FullName, "main.db"),
             new() { Extensions = SqliteExtensions.Read(extensions) }
         );
-        writer.Begin(new(1, 0, 0));
-        var ordinal = 0;
+        LeaderEntry entry = new(writer, new(1, 0, 0));
         Run(null, "CREATE VIRTUAL TABLE v USING vec0", "INSERT INTO v VALUES (1)", "CREATE TABLE t(a)", "INSERT INTO t VALUES (1)");
         Run(null, "CREATE TRIGGER g AFTER INSERT ON t BEGIN DELETE FROM v_vector_chunks00; END");
         Run(
@@ -35,18 +34,24 @@ public sealed class InnerTableTests : IDisposable
             "ALTER TABLE v_vector_chunks00 RENAME TO other",
             "CREATE INDEX i ON v_vector_chunks00(a)",
             "CREATE TRIGGER h AFTER INSERT ON v_vector_chunks00 BEGIN SELECT 1; END",
-            "CREATE TABLE v_vector_chunks01(a)"
+            "CREATE TABLE v_vector_chunks01(a)",
+            "ALTER TABLE t RENAME TO v_vector_chunks01",
+            "CREATE TABLE child(a REFERENCES V(a))",
+            "CREATE TABLE child(a REFERENCES v_vector_chunks00(a))"
         );
-        Run(null, "INSERT INTO v VALUES (2)", "CREATE TABLE v_notes AS SELECT * FROM v_vector_chunks00", "DROP TABLE v");
+        Run(
+            null,
+            "INSERT INTO v VALUES (2)",
+            "CREATE TABLE v_notes AS SELECT * FROM v_vector_chunks00",
+            "CREATE TABLE child(a REFERENCES v_notes(a))",
+            "DROP TABLE v"
+        );
 
         void Run(FailureCode? expected, params string[] statements)
         {
             foreach (var sql in statements)
             {
-                var write = new WriteCommand { Statements = [new(sql, StatementParameters.None)] };
-                var failure = (
-                    writer.Execute(write, ordinal++, new(MayChangeSchema: true), Timeout.InfiniteTimeSpan) as WriteOutcome.Failed
-                )?.Failure;
+                var failure = (entry.Execute(sql) as WriteOutcome.Failed)?.Failure;
                 (failure?.Code).Should().Be(expected, $"{sql}: {failure?.Detail}");
             }
         }

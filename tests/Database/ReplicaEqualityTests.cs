@@ -76,15 +76,13 @@ public sealed class ReplicaEqualityTests(ITestOutputHelper output)
         {
             timeMs += random.Next(1, 5_000_000);
             var stamp = new EntryContext(writer.AppliedIndex + 1, timeMs, (ulong)random.NextInt64(), ChangesBytesMax);
-            var logged = new List<LoggedWrite>();
-            writer.Begin(stamp);
+            LeaderEntry entry = new(writer, stamp);
             var size = random.Next(1, 40);
             for (var i = 0; i < size && writes.MoveNext(); i++)
             {
-                switch (writer.Execute(writes.Current, logged.Count, new(MayChangeSchema: true), Timeout.InfiniteTimeSpan))
+                switch (entry.Execute(writes.Current))
                 {
-                    case WriteOutcome.Succeeded succeeded:
-                        logged.Add(new(writes.Current, succeeded.Observation));
+                    case WriteOutcome.Succeeded:
                         counts.Succeeded++;
                         break;
                     case WriteOutcome.Remembered:
@@ -94,20 +92,10 @@ public sealed class ReplicaEqualityTests(ITestOutputHelper output)
                         counts.Failed++;
                         break;
                 }
-
-                if (writer.TransactionLost)
-                {
-                    counts.Lost++;
-                    writer.Rollback();
-                    writer.Begin(stamp);
-                    for (var again = 0; again < logged.Count; again++)
-                    {
-                        writer.Replay(logged[again], again, collectRows: false);
-                    }
-                }
             }
 
-            if (logged.Count == 0)
+            counts.Lost += entry.LostCount;
+            if (entry.Writes.Count == 0)
             {
                 writer.Rollback();
                 if (counts.Total >= Writes)
@@ -119,7 +107,7 @@ public sealed class ReplicaEqualityTests(ITestOutputHelper output)
             }
 
             writer.Commit();
-            LogFile.Append(file, new(stamp.TimeMs, stamp.Seed, logged) { ChangesBytesMax = ChangesBytesMax });
+            LogFile.Append(file, new(stamp.TimeMs, stamp.Seed, entry.Writes) { ChangesBytesMax = ChangesBytesMax });
         }
     }
 

@@ -32,21 +32,19 @@ public sealed class SizeLimitTests : IDisposable
         }
 
         using var leader = Open();
-        leader.Begin(new(2, 0, 0));
-        Execute("DELETE FROM t", 0).Should().BeOfType<WriteOutcome.Succeeded>();
-        Execute("INSERT INTO t VALUES (1, 2, 3)", 1)
+        LeaderEntry entry = new(leader, new(2, 0, 0));
+        entry.Execute("DELETE FROM t").Should().BeOfType<WriteOutcome.Succeeded>();
+        entry
+            .Execute("INSERT INTO t VALUES (1, 2, 3)")
             .Should()
             .BeOfType<WriteOutcome.Failed>()
             .Which.Failure.Code.Should()
             .Be(FailureCode.TooLarge);
-        Execute("DROP TABLE t", 1).Should().BeOfType<WriteOutcome.Succeeded>();
-        Execute("DROP TABLE large", 2).Should().BeOfType<WriteOutcome.Succeeded>();
-        Execute($"CREATE {table}", 3).Should().BeOfType<WriteOutcome.Succeeded>();
+        entry.Execute("DROP TABLE t").Should().BeOfType<WriteOutcome.Succeeded>();
+        entry.Execute("DROP TABLE large").Should().BeOfType<WriteOutcome.Succeeded>();
+        entry.Execute($"CREATE {table}").Should().BeOfType<WriteOutcome.Succeeded>();
 
         DatabaseWriter Open() => DatabaseWriter.Open(path, new() { DatabaseBytesMax = 1 << 20 });
-
-        WriteOutcome Execute(string sql, int ordinal) =>
-            leader.Execute(Write(sql), ordinal, new(MayChangeSchema: true), Timeout.InfiniteTimeSpan);
     }
 
     private static WriteCommand Write(string sql) => new() { Statements = [new(sql, StatementParameters.None)], Client = "127.0.0.1" };

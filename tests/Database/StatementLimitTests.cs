@@ -106,7 +106,47 @@ public sealed class StatementLimitTests : IDisposable
     {
         _db.Do("ALTER TABLE t ADD COLUMN g TEXT AS (zeroblob(200000000 + a))");
         using var snapshot = DatabaseSnapshot.Open("main", _db.Path, index: null);
-        snapshot.Digest(CancellationToken.None).Damage.Should().BeNull();
+        snapshot.Digest(CancellationToken.None).Should().BeEquivalentTo(new { Damage = (string?)null, IsCheckIncomplete = true });
+    }
+
+    [Fact]
+    public void Slow_generated_column_ends_the_integrity_check_of_a_verification()
+    {
+        // The whole check would take minutes.
+        _db.Do(
+            "CREATE TABLE slow(a)",
+            $"INSERT INTO slow {Numbers(20_000)}",
+            "ALTER TABLE slow ADD COLUMN g TEXT AS (length(hex(zeroblob(10000000 + a))))"
+        );
+        using var snapshot = DatabaseSnapshot.Open("main", _db.Path, index: null, new() { BusyTimeout = TimeSpan.Zero });
+        var digest = snapshot.Digest(CancellationToken.None);
+        digest.Should().BeEquivalentTo(new { Damage = (string?)null, IsCheckIncomplete = true });
+        digest.Tables.Should().Contain(t => t.Name == "slow" && t.RowCount == 20_000);
+    }
+
+    [Fact]
+    public void Queries_share_the_memory_of_a_node_and_each_database_has_its_part()
+    {
+        // It keeps its text while the client does not read the rows.
+        var large = $"SELECT n, substr(printf('%.*c', 1500000, 'x'), n, 100) FROM ({Numbers(10_000)})";
+        var options = new DatabaseOptions { StatementMemoryBytesMax = 4 << 20, ReaderCount = 20 };
+        using TestDatabase greedy = new(options),
+            other = new(options);
+        List<RowCursor> open = [];
+        ReadOutcome outcome;
+        while ((outcome = greedy.Query(large)) is ReadOutcome.RowsBegun begun && open.Count < 10)
+        {
+            open.Add(begun.Rest);
+        }
+
+        outcome.Should().BeOfType<ReadOutcome.Failed>().Which.Failure.Code.Should().Be(FailureCode.Overloaded);
+        open.Should().HaveCountGreaterThanOrEqualTo(2);
+        greedy.Value("SELECT 1").Integer.Should().Be(1);
+        greedy.Do($"CREATE TABLE t AS {large} LIMIT 1");
+        other.Rows(large + " LIMIT 1").Rows.Should().ContainSingle();
+
+        open.ForEach(cursor => cursor.Dispose());
+        options.QueryMemory.Taken.Should().Be(0);
     }
 
     [Fact]
@@ -153,7 +193,7 @@ public sealed class StatementLimitTests : IDisposable
     [Fact]
     public void Allocations_fail_when_the_time_is_over()
     {
-        StatementLimits limits = new();
+        StatementLimits limits = new(share: null);
         limits.Set(TimeSpan.Zero, CancellationToken.None, new());
         limits.Arm();
         try

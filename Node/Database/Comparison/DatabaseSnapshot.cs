@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Runtime.InteropServices;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Recomputing;
@@ -16,16 +17,24 @@ public sealed class DatabaseSnapshot : IDisposable
 
     private const int DamageLinesMax = 5;
 
+    /// <summary>
+    /// The integrity check of a database with generated columns or indexed expressions may take this many times as long as reading its
+    /// rows, plus the time of a request. A client decides what they cost, and all databases wait for a verification.
+    /// </summary>
+    private const int CheckTimeFactor = 30;
+
     private readonly Connection _connection;
+    private readonly TimeSpan _requestTimeout;
 
     // Held while the connection is used.
     private readonly Lock _lock = new();
     private readonly CancellationTokenSource _closing = new();
 
-    private DatabaseSnapshot(string name, Connection connection)
+    private DatabaseSnapshot(string name, Connection connection, TimeSpan requestTimeout)
     {
         Name = name;
         _connection = connection;
+        _requestTimeout = requestTimeout;
     }
 
     /// <summary>The database's name.</summary>
@@ -48,7 +57,7 @@ public sealed class DatabaseSnapshot : IDisposable
             using var state = connection.CreateInternal("SELECT applied_index FROM _distdb_state");
             var found = state.Step() ? state.Integer(0) : -1;
             return index is null || found == index
-                ? new(name, connection)
+                ? new(name, connection, options?.BusyTimeout ?? DatabaseOptions.DefaultRequestTimeout)
                 : throw new DatabaseTamperedException(
                     $"The file {path} is at entry {found}, but this node has written entry {index}: the file was replaced."
                 );
@@ -71,7 +80,7 @@ public sealed class DatabaseSnapshot : IDisposable
         {
             using var snapshot = Open(name: "", path, index: null, options);
             using var timeout = new CancellationTokenSource(limit);
-            return snapshot.Run(snapshot.Check, timeout.Token) is not null;
+            return snapshot.Run(() => snapshot.Check(Timeout.InfiniteTimeSpan), timeout.Token).Damage is not null;
         }
         catch (Exception e) when (e is OperationCanceledException or StorageFailedException)
         {
@@ -89,10 +98,13 @@ public sealed class DatabaseSnapshot : IDisposable
             {
                 List<TableDigest> tables = [];
                 string? damage;
+                var isComplete = true;
                 try
                 {
+                    var started = Stopwatch.GetTimestamp();
                     tables.AddRange(TableScan.All(_connection).Select(DigestOf));
-                    damage = Check();
+                    var limit = _requestTimeout + CheckTimeFactor * Stopwatch.GetElapsedTime(started);
+                    (damage, isComplete) = Check(new ComputedContent(_connection).HasExpressions() ? limit : Timeout.InfiniteTimeSpan);
                 }
                 catch (StorageFailedException e) when (e.IsDamage)
                 {
@@ -100,7 +112,8 @@ public sealed class DatabaseSnapshot : IDisposable
                     damage = _connection.ErrorMessage;
                 }
 
-                return new DatabaseDigest(Name, damage ?? (tables.Exists(t => t.IsDamaged) ? "some tables cannot be read" : null), tables);
+                damage ??= tables.Exists(t => t.IsDamaged) ? "some tables cannot be read" : null;
+                return new DatabaseDigest(Name, damage, tables) { IsCheckIncomplete = !isComplete };
             },
             cancellationToken
         );
@@ -282,12 +295,13 @@ public sealed class DatabaseSnapshot : IDisposable
         return ListEnd.Complete;
     }
 
-    /// <summary>The problems found by SQLite's integrity check, or null.</summary>
-    private string? Check()
+    /// <summary>The problems found by SQLite's integrity check, or null, and whether it came to its end.</summary>
+    private (string? Damage, bool IsComplete) Check(TimeSpan limit)
     {
         // The check computes generated columns, which no statement may have done for these rows.
         List<string> lines = [];
-        _connection.Limit.Bound(new());
+        var isComplete = true;
+        _connection.Limit.Change(limit, new());
         try
         {
             using var check = _connection.CreateInternal($"PRAGMA integrity_check({IntegrityReport.LinesMax})");
@@ -299,19 +313,23 @@ public sealed class DatabaseSnapshot : IDisposable
                 }
             }
         }
-        catch (StorageFailedException e) when (IsOfExpression(e) && !_connection.Limit.HasPassed)
+        catch (StorageFailedException e) when (IsOfExpression(e) && !_connection.Limit.IsCancelled)
         {
             // ALTER TABLE can add a generated column that fails for the existing rows. That ends the check, but is not damage.
+            isComplete = false;
         }
         finally
         {
-            _connection.Limit.Bound(null);
+            _connection.Limit.Change(Timeout.InfiniteTimeSpan, bounds: null);
         }
 
-        return lines.Count == 0 ? null : string.Join("; ", CollectionsMarshal.AsSpan(lines));
+        return (lines.Count == 0 ? null : string.Join("; ", CollectionsMarshal.AsSpan(lines)), isComplete);
     }
 
     private bool IsOfExpression(StorageFailedException error) =>
         _connection.Limit.Exceeded is not null
-        || (!error.IsDamage && error.SqliteCode is SqliteErrors.Error or SqliteErrors.TooBig or SqliteErrors.NoMemory);
+        || (
+            !error.IsDamage
+            && error.SqliteCode is SqliteErrors.Error or SqliteErrors.TooBig or SqliteErrors.NoMemory or SqliteErrors.Interrupt
+        );
 }

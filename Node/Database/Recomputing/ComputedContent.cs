@@ -32,8 +32,11 @@ internal sealed class ComputedContent(Connection connection)
 
     /// <summary>Whether <see cref="Recompute"/> could find violations.</summary>
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
-    public bool CanHaveViolations() =>
-        Tables.Any(t => Has(t, FindIndexes) || Has(t, FindGeneratedColumns) || ViolationFinder.ChecksOf(t).Any());
+    public bool CanHaveViolations() => HasExpressions() || Tables.Any(t => ViolationFinder.ChecksOf(t).Any());
+
+    /// <summary>Whether there are generated columns, or indexes with expressions.</summary>
+    /// <exception cref="StorageFailedException">The file cannot be read.</exception>
+    public bool HasExpressions() => Tables.Any(t => Has(t, FindIndexes) || Has(t, FindGeneratedColumns));
 
     /// <summary>Whether <see cref="Recompute"/> can change rows.</summary>
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>

@@ -19,6 +19,8 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
     private const string TemporaryRefusal =
         "Temporary tables, views and triggers are not available: requests have no session to keep them in.";
 
+    private readonly List<string> _writtenTables = [];
+
     private bool _preparing;
     private bool _schema;
     private bool _rows;
@@ -45,6 +47,9 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
     /// <summary>The context of the last compiled statement, for <see cref="BeginStep"/>.</summary>
     public StatementContext Context => _context;
 
+    /// <summary>The tables whose rows the last compiled statement may change, also through triggers and foreign keys.</summary>
+    public IReadOnlyList<string> WrittenTables => _writtenTables;
+
     /// <summary>Must be called before a statement is compiled.</summary>
     /// <param name="maySetPragma">See <see cref="StatementContext.MaySetPragma"/>.</param>
     public void BeginPrepare(bool maySetPragma)
@@ -54,6 +59,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
         _schema = _rows = _statistics = _asked = _selects = false;
         _schemaSummary = _rowSummary = null;
         _pragma = null;
+        _writtenTables.Clear();
         Refusal = null;
     }
 
@@ -249,6 +255,9 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
         }
     }
 
+    /// <inheritdoc cref="IsUndeclaredShadow(ReadOnlySpan{byte})"/>
+    public bool IsUndeclaredShadow(string table) => IsUndeclaredShadow(Encoding.UTF8.GetBytes(table));
+
     /// <summary>Records that a write called one of <see cref="OwnStateFunctions"/>.</summary>
     public void RefuseOwnStateFunction() =>
         Refusal =
@@ -301,7 +310,8 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
         if (!Is(table, "sqlite_master"u8) && !Is(table, "sqlite_temp_master"u8) && _preparing)
         {
             _rows = true;
-            _rowSummary ??= new(NameOf(action), Text(table));
+            _writtenTables.Add(Text(table));
+            _rowSummary ??= new(NameOf(action), _writtenTables[0]);
             _statistics |= StartsWith(table, "sqlite_stat"u8);
         }
 

@@ -33,6 +33,9 @@ internal sealed unsafe class PreparedStatement : IDisposable
     /// <summary>The parts of the client's text that were replaced.</summary>
     public IReadOnlyList<SchemaListing.Replacement> Replacements { get; init; } = [];
 
+    /// <summary>The tables whose rows it may change, also through triggers and foreign keys.</summary>
+    public string[] WrittenTables { get; init; } = [];
+
     /// <summary>What the authorizer allows it.</summary>
     public StatementContext Context { get; init; }
 

@@ -160,7 +160,12 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
 
         // The rules for a PRAGMA depend on the current settings, and SQLite compiles it for each execution anyway.
         var isKept = pragma is null && sql.Length <= CachedLengthMax && connection.Sqlite.MemoryOf(handle) <= CachedBytesMax;
-        statement = new(connection.Sqlite, handle, kind, summary, isKept) { Replacements = replacements, Context = authorizer.Context };
+        statement = new(connection.Sqlite, handle, kind, summary, isKept)
+        {
+            Replacements = replacements,
+            Context = authorizer.Context,
+            WrittenTables = [.. authorizer.WrittenTables.Distinct()],
+        };
         return true;
     }
 

@@ -7,8 +7,9 @@ namespace DistDb.Node.Database.Statements;
 /// that all replicas do the same. When the transaction ends, all settings are reset.
 /// </summary>
 /// <param name="connection">The writer's connection.</param>
+/// <param name="cache">Its compiled statements.</param>
 /// <param name="foreignKeys">Whether the database enforces foreign keys.</param>
-internal sealed class TransactionSettings(Connection connection, bool foreignKeys)
+internal sealed class TransactionSettings(Connection connection, StatementCache cache, bool foreignKeys)
 {
     private bool _areForeignKeysOff;
     private bool _areForeignKeysDeferred;
@@ -73,7 +74,7 @@ internal sealed class TransactionSettings(Connection connection, bool foreignKey
     {
         if (connection.EnforcesForeignKeys)
         {
-            connection.EnforcesForeignKeys = false;
+            EnforceForeignKeys(false);
             _areForeignKeysOff = true;
         }
     }
@@ -83,7 +84,7 @@ internal sealed class TransactionSettings(Connection connection, bool foreignKey
     {
         if (_areForeignKeysOff)
         {
-            connection.EnforcesForeignKeys = true;
+            EnforceForeignKeys(true);
         }
 
         if (_areForeignKeysDeferred)
@@ -97,5 +98,13 @@ internal sealed class TransactionSettings(Connection connection, bool foreignKey
         }
 
         _areForeignKeysOff = _areForeignKeysDeferred = IsLegacyAlterTable = false;
+    }
+
+    private void EnforceForeignKeys(bool isOn)
+    {
+        connection.EnforcesForeignKeys = isOn;
+
+        // This changes which tables the statements write.
+        cache.Clear();
     }
 }

@@ -59,8 +59,16 @@ public sealed class DatabaseWriter : IDisposable
         _changeLog = new(connection, _changes);
         _transaction = new(connection);
         _compactor = new(connection, _transaction, options.FreePercentMax);
-        _savepoint = new(connection, _schema, _changes, _changeLog);
-        var statements = new StatementExecutor(connection, _cache, new(connection, foreignKeys), _schema, _changes, _compactor, options);
+        _savepoint = new(connection, _transaction, _schema, _changes, _changeLog);
+        var statements = new StatementExecutor(
+            connection,
+            _cache,
+            new(connection, _cache, foreignKeys),
+            _schema,
+            _changes,
+            _compactor,
+            options
+        );
         _interactive = new(connection, _cache, statements, _schema, _changes);
         _session = new(connection, _transaction, _savepoint, statements, _interactive, _schema);
         _writes = new(
@@ -100,9 +108,9 @@ public sealed class DatabaseWriter : IDisposable
     public IReadOnlyList<SavedQuery> SavedQueries => _queries.Committed;
 
     /// <summary>
-    /// Whether SQLite has rolled back the whole entry, including earlier writes, because of the last write: a timeout during a change,
-    /// <c>ON CONFLICT ROLLBACK</c> or <c>RAISE(ROLLBACK)</c>. The caller must call <see cref="Rollback"/> and execute the entry again
-    /// without that write.
+    /// Whether the whole entry was rolled back, including earlier writes, because the last write failed: with a timeout during a change,
+    /// <c>ON CONFLICT ROLLBACK</c> or <c>RAISE(ROLLBACK)</c>, or in an entry that has written to a virtual table. The caller must call
+    /// <see cref="Rollback"/> and execute the entry again without that write.
     /// </summary>
     public bool TransactionLost => _begun && !_connection.InTransaction;
 

@@ -65,7 +65,6 @@ internal sealed class InteractiveSession(
             // After an interrupt or ON CONFLICT ROLLBACK, SQLite has rolled back the whole transaction.
             _current = null;
             End();
-            writerTransaction.Begin();
             return new(null, failure, IsOver: true);
         }
 
@@ -157,5 +156,9 @@ internal sealed class InteractiveSession(
         interactive.ClearSavepoints();
         statements.End();
         schema.EndInteractive();
+        if (!connection.InTransaction)
+        {
+            writerTransaction.Begin();
+        }
     }
 }

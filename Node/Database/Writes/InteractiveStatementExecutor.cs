@@ -183,7 +183,7 @@ internal sealed class InteractiveStatementExecutor(
             ) + depth
         );
         NoteSavepoint(control.Verb, depth);
-        if (control.Verb == TransactionVerb.RollbackTo && schema.IsChangedByWrite)
+        if (control.Verb == TransactionVerb.RollbackTo && (schema.IsChangedByWrite || schema.HasWrittenVirtualTables))
         {
             schema.Reload();
         }

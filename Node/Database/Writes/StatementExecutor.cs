@@ -25,10 +25,12 @@ internal sealed class StatementExecutor(
     DatabaseOptions options
 )
 {
-    /// <summary>Selects the definitions of virtual tables to which foreign keys refer.</summary>
+    /// <summary>Selects the tables to which foreign keys refer, if their names begin with that of a virtual table, and its row.</summary>
     private const string FindVirtualParents = """
-        SELECT v.sql FROM sqlite_master AS t CROSS JOIN temp.pragma_foreign_key_list(t.name) AS f CROSS JOIN sqlite_master AS v
-        WHERE t.type = 'table' AND t.sql LIKE '%REFERENCES%' AND v.type = 'table' AND v.rootpage = 0 AND v.name = f."table" COLLATE NOCASE
+        SELECT f."table", v.name, v.sql
+        FROM sqlite_master AS t CROSS JOIN temp.pragma_foreign_key_list(t.name) AS f CROSS JOIN sqlite_master AS v
+        WHERE t.type = 'table' AND t.sql LIKE '%REFERENCES%' AND v.type = 'table' AND v.rootpage = 0
+            AND v.name = substr(f."table", 1, length(v.name)) COLLATE NOCASE
         """;
 
     private readonly StatementRunner _runner = new(connection);
@@ -144,6 +146,7 @@ internal sealed class StatementExecutor(
                 schema.OnChanging();
             }
 
+            schema.OnWriting(prepared.WrittenTables);
             schemaVersion = kind == StatementKind.Schema && changes.IsOn ? schema.ReadVersion() : null;
             alterTable = isAlterTable && !settings.IsLegacyAlterTable ? new(connection, statement.Sql) : null;
             if (!_runner.TryRun(prepared, statement.Parameters, collectRows, out var done, out failure))
@@ -175,7 +178,7 @@ internal sealed class StatementExecutor(
 
         if (connection.Limit.IsBounded && !FreesSpace(prepared.Summary, statement.Sql))
         {
-            failure ??= CheckNewSchema();
+            failure ??= CheckNewSchema(prepared.Summary, statement.Sql);
         }
 
         // A check that was stopped may have come to another result than it would on a replica.
@@ -223,7 +226,7 @@ internal sealed class StatementExecutor(
     }
 
     /// <summary>The rules that only the leader applies, so that older logs and backups still work.</summary>
-    private Failure? CheckNewSchema()
+    private Failure? CheckNewSchema(StatementSummary summary, string sql)
     {
         if (connection.SchemaBytes > options.SchemaBytesMax)
         {
@@ -234,16 +237,49 @@ internal sealed class StatementExecutor(
             );
         }
 
-        // SQLite's result for such a key depends on whether the connection has used the virtual table before, so replicas could differ.
-        var parents =
-            options.Extensions != SqliteExtensions.None && schema.HasVirtualTables ? connection.ReadTexts(FindVirtualParents) : [];
-        return parents.Exists(sql => options.Extensions.HasModule(VirtualTableDefinition.Parse(sql).Module))
+        if (
+            summary.Operation == "ALTER TABLE"
+            && AlterTable.Parse(sql).NewName is { } name
+            && connection.Authorizer.IsUndeclaredShadow(name)
+        )
+        {
+            return new(FailureCode.Forbidden, $"The name \"{name}\" is reserved for an inner table of sqlite-vec; choose another one.");
+        }
+
+        return options.Extensions != SqliteExtensions.None && schema.HasVirtualTables && HasKeyToExtension()
             ? new(
                 FailureCode.Forbidden,
-                "A foreign key cannot refer to a virtual table of an extension. Nothing was changed; remove the key."
+                "A foreign key cannot refer to a virtual table of an extension, or to its inner tables. Nothing was changed; remove the key."
             )
             : null;
     }
+
+    /// <summary>
+    /// SQLite's result for a key to a virtual table depends on whether the connection has used that table before, so replicas could differ.
+    /// And an extension does not expect its own statements to have other effects.
+    /// </summary>
+    private bool HasKeyToExtension()
+    {
+        using var keys = connection.CreateInternal(FindVirtualParents);
+        while (keys.Step())
+        {
+            var parent = keys.Text(0);
+            if (
+                options.Extensions.HasModule(VirtualTableDefinition.Parse(keys.Text(2)).Module)
+                && (parent.Length == keys.Text(1).Length || connection.Authorizer.IsUndeclaredShadow(parent) || IsShadow(parent))
+            )
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    /// <summary>Asks SQLite without <c>pragma_table_list</c>, which compiles all views.</summary>
+    private bool IsShadow(string table) =>
+        connection.FindCompileError($"DELETE FROM main.{SqlName.Quote(table)}") is { } error
+        && error.Equals($"table {table} may not be modified", StringComparison.OrdinalIgnoreCase);
 
     /// <summary>The summary is not enough, because SQLite compiles inserts when a statement first uses an R-Tree.</summary>
     private static bool FreesSpace(StatementSummary summary, string sql) =>

@@ -8,7 +8,13 @@ namespace DistDb.Node.Database.Writes;
 /// random numbers are set from the context. SQLite's last rowid and number of changes, which survive a rollback but not a restart, are
 /// set to 0 and 1. Replicas use the same savepoints as the leader, because full-text indexes write their data at savepoints.</para>
 /// </summary>
-internal sealed class WriteSavepoint(Connection connection, WriterSchema schema, ChangeCapture changes, ChangeLog changeLog) : IDisposable
+internal sealed class WriteSavepoint(
+    Connection connection,
+    WriterTransaction transaction,
+    WriterSchema schema,
+    ChangeCapture changes,
+    ChangeLog changeLog
+) : IDisposable
 {
     private readonly InternalStatement _pin = connection.CreateInternal("UPDATE _distdb_state SET pin = 0");
     private readonly InternalStatement _savepoint = connection.CreateInternal("SAVEPOINT write");
@@ -48,10 +54,14 @@ internal sealed class WriteSavepoint(Connection connection, WriterSchema schema,
         }
     }
 
-    /// <summary>Rolls back a write. Does nothing if SQLite has rolled back the whole transaction.</summary>
+    /// <summary>Rolls back a write, if necessary with the whole transaction. Does nothing if SQLite has already done that.</summary>
     public void Rollback()
     {
-        if (connection.InTransaction)
+        if (schema.HasWrittenVirtualTables)
+        {
+            transaction.Rollback();
+        }
+        else if (connection.InTransaction)
         {
             _rollbackTo.Run();
             changes.Cut(_mark);

@@ -19,19 +19,29 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     private readonly InternalStatement _flush = connection.CreateInternal("SAVEPOINT flush");
     private readonly InternalStatement _endFlush = connection.CreateInternal("RELEASE flush");
 
-    private bool? _hasVirtualTables;
+    // For each virtual table, whether it must still read its state.
+    private Dictionary<string, bool>? _virtualTables;
 
     /// <inheritdoc cref="DatabaseWriter.Fault"/>
     public string? Fault { get; private set; }
 
     /// <summary>Whether there are virtual tables.</summary>
-    public bool HasVirtualTables => _hasVirtualTables ??= FindVirtualTable();
+    public bool HasVirtualTables => VirtualTables.Count > 0;
+
+    /// <summary>
+    /// Whether the open transaction has written to a virtual table. Such tables keep settings and counters in memory, which affect what
+    /// they store later, and which a rollback does not restore (findings/sqlite-fts5-state-in-connection.sh). So they are opened again
+    /// after a rollback. A rollback that replicas do not repeat must include the whole transaction, because they also write at its commit.
+    /// </summary>
+    public bool HasWrittenVirtualTables { get; private set; }
 
     /// <summary>Whether an earlier write of the open entry has changed the schema.</summary>
     public bool IsChangedByEntry { get; private set; }
 
     /// <summary>Whether the current write has changed the schema.</summary>
     public bool IsChangedByWrite { get; private set; }
+
+    private Dictionary<string, bool> VirtualTables => _virtualTables ??= ReadVirtualTables();
 
     /// <summary>
     /// Checks the schema for definitions with which writes can fail inside SQLite. Only a file from outside can contain one, or a database
@@ -56,6 +66,24 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
 
     /// <summary>Notes that the current write is about to execute a schema statement.</summary>
     public void OnChanging() => IsChangedByWrite = true;
+
+    /// <summary>Notes that a statement is about to change the rows of some tables.</summary>
+    public void OnWriting(string[] tables)
+    {
+        foreach (var table in tables)
+        {
+            if (VirtualTables.TryGetValue(table, out var mustRead))
+            {
+                HasWrittenVirtualTables = true;
+                if (mustRead)
+                {
+                    // Otherwise 'rebuild' would store a counter that FTS5 has not read yet. It must also work if this query fails.
+                    _ = connection.FindQueryError($"SELECT 1 FROM main.{SqlName.Quote(table)}('\"\"')");
+                    VirtualTables[table] = false;
+                }
+            }
+        }
+    }
 
     /// <summary>Checks the schema after each schema statement.</summary>
     /// <returns>Why the statement is rejected, or null.</returns>
@@ -96,7 +124,7 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     {
         cache.Clear();
         changes.ForgetTables();
-        _hasVirtualTables = null;
+        _virtualTables = null;
     }
 
     /// <summary>Within a write, has SQLite read the schema again after it was changed or rolled back.</summary>
@@ -118,32 +146,32 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
         }
     }
 
-    /// <summary>Ends an interactive transaction. If SQLite has rolled it back by itself, <see cref="EndWrite"/> was not called.</summary>
+    /// <summary>Ends an interactive transaction. If it was rolled back as a whole, <see cref="EndWrite"/> was not called.</summary>
     public void EndInteractive()
     {
-        if (IsChangedByWrite)
+        if (IsChangedByWrite || HasWrittenVirtualTables)
         {
             Reload();
-            IsChangedByWrite = false;
+            IsChangedByWrite = HasWrittenVirtualTables = false;
         }
     }
 
     /// <summary>Ends the entry.</summary>
     public void EndEntry(bool isCommitted)
     {
-        if (!isCommitted && (IsChangedByEntry || IsChangedByWrite))
+        if (!isCommitted && (IsChangedByEntry || IsChangedByWrite || HasWrittenVirtualTables))
         {
             Forget();
             IsChangedByWrite = false;
         }
 
-        IsChangedByEntry = false;
+        IsChangedByEntry = HasWrittenVirtualTables = false;
     }
 
     /// <summary>Reads the schema of the content that has replaced the previous one. No entry is open.</summary>
     public void OnContentReplaced()
     {
-        IsChangedByEntry = IsChangedByWrite = false;
+        IsChangedByEntry = IsChangedByWrite = HasWrittenVirtualTables = false;
         Forget();
         Check();
     }
@@ -162,11 +190,17 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
         connection.ForgetSchema();
     }
 
-    private bool FindVirtualTable()
+    private Dictionary<string, bool> ReadVirtualTables()
     {
         // Only they have no pages.
-        using var find = connection.CreateInternal("SELECT 1 FROM sqlite_schema WHERE type = 'table' AND rootpage = 0");
-        return find.Step();
+        using var find = connection.CreateInternal("SELECT name, sql FROM sqlite_schema WHERE type = 'table' AND rootpage = 0");
+        Dictionary<string, bool> tables = new(StringComparer.Ordinal);
+        while (find.Step())
+        {
+            tables[find.Text(0)] = VirtualTableDefinition.Parse(find.Text(1)).Module == "fts5";
+        }
+
+        return tables;
     }
 
     private string? FindFault()

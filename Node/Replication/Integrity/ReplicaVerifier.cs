@@ -379,6 +379,14 @@ internal sealed class ReplicaVerifier(
             _digestTurn.Release();
         }
 
+        foreach (var digest in digests.Where(d => d.IsCheckIncomplete))
+        {
+            Problem(
+                $"The integrity check of the database \"{digest.Database}\" ended early, because a generated column or an indexed "
+                    + "expression fails or is too slow. Its rows are still compared. Simplify the expression, so that indexes are checked."
+            );
+        }
+
         var report = ContentCodec.Encode(digests);
         if (report.Length > ReportBytesMax)
         {

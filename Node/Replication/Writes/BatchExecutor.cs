@@ -338,8 +338,8 @@ internal sealed class BatchExecutor(
                 break;
             }
 
-            // SQLite rolled back the whole transaction because of the last write (an interrupted statement, ON CONFLICT ROLLBACK). All
-            // results in this batch are void; the other writes are executed again without it.
+            // The last write has rolled back the whole transaction. All results in this batch are void; the other writes are executed
+            // again without it.
             databases.Rollback();
             var culprit = batch.Unlogged[^1];
             batch.Succeeded.Clear();
