@@ -37,6 +37,7 @@ public sealed class ClusterNode : BackgroundService
     private readonly MasterRole _masterRole;
     private readonly TableStatistics _statistics;
     private readonly ReadRecorder? _recorder;
+    private readonly ILogger _logger;
     private volatile bool _isToldToStop;
 
     /// <summary>Opens this node's files. Nothing runs until the service starts.</summary>
@@ -55,6 +56,7 @@ public sealed class ClusterNode : BackgroundService
     )
     {
         instruments ??= new();
+        _logger = logger;
         (_options, _transport, _isReadReplica, _meter) = (options, transport, cluster.IsReadReplica, new(instruments));
         var replica = _replica = new(folder, cluster, options, databaseOptions, transport, instruments, logger);
         _loops = new(replica, options, lifetime, logger);
@@ -238,7 +240,13 @@ public sealed class ClusterNode : BackgroundService
     ) => _writer.WriteAsync(write, timeout, memory, cancellationToken);
 
     /// <inheritdoc cref="WriteService.QueueAsync"/>
-    public Task<WriteResult> QueueAsync(WriteCommand write, TimeSpan timeout) => _writer.QueueAsync(write, timeout);
+    public Task<WriteResult> QueueAsync(WriteCommand write, TimeSpan timeout)
+    {
+        // The client may never request the result.
+        var result = _writer.QueueAsync(write, timeout);
+        _ = result.LogFailureAsync(_logger, "A queued write");
+        return result;
+    }
 
     /// <inheritdoc cref="ReadService.QueryAsync"/>
     public Task<QueryResult> QueryAsync(
@@ -381,7 +389,7 @@ public sealed class ClusterNode : BackgroundService
     /// <summary>Called every few dozen milliseconds.</summary>
     private void Sweep()
     {
-        _replica.Sweep(IsUpToDate, () => _ = _writer.SubmitAsync(new VerifyOperation(Repairs: true), CancellationToken.None));
+        _replica.Sweep(IsUpToDate, StartVerification);
         _transactions.Sweep();
         _recorder?.Sweep();
         _tokens.Sweep();
@@ -391,4 +399,9 @@ public sealed class ClusterNode : BackgroundService
         _statistics.Sweep(IsReady && Master == Id);
         _readiness.Sweep();
     }
+
+    private void StartVerification() =>
+        _ = _writer
+            .SubmitAsync(new VerifyOperation(Repairs: true), CancellationToken.None)
+            .LogFailureAsync(_logger, "Starting a verification");
 }

@@ -5,6 +5,7 @@ using DistDb.Node.Database.Files;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Storage;
+using DistDb.Node.Telemetry;
 
 namespace DistDb.Node.Replication;
 
@@ -230,9 +231,8 @@ internal sealed partial class DatabaseTransfers(
 
         if (abandoned.Count > 0)
         {
-            _stagingSweep = Task.WhenAll(
-                abandoned.Select(n => writer.SubmitAsync(new DropDatabaseOperation(n, IfExists: true), CancellationToken.None))
-            );
+            var drops = abandoned.Select(n => writer.SubmitAsync(new DropDatabaseOperation(n, IfExists: true), CancellationToken.None));
+            _stagingSweep = Task.WhenAll(drops).LogFailureAsync(logger, "Dropping abandoned staging databases");
         }
     }
 

@@ -2,6 +2,7 @@ using DistDb.Node.Commands;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Writes;
+using DistDb.Node.Telemetry;
 
 namespace DistDb.Node.Replication;
 
@@ -42,7 +43,9 @@ internal sealed partial class MasterRole(
         )
         {
             // If it fails, it is tried again.
-            _takeover = writer.SubmitAsync(new PromoteOperation(self.Value), CancellationToken.None);
+            _takeover = writer
+                .SubmitAsync(new PromoteOperation(self.Value), CancellationToken.None)
+                .LogFailureAsync(logger, "Taking over the master role");
         }
     }
 

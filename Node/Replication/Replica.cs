@@ -131,7 +131,8 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
                 options,
                 instruments,
                 replacement,
-                this
+                this,
+                logger
             );
 
             // Repair

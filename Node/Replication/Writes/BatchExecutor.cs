@@ -31,6 +31,7 @@ namespace DistDb.Node.Replication.Writes;
 /// <param name="damage">What happens to damaged databases.</param>
 /// <param name="options">Settings.</param>
 /// <param name="instruments">Metrics.</param>
+/// <param name="logger">Logs failures of background work.</param>
 /// <param name="wake">Wakes the write loop. Thread safe.</param>
 /// <param name="stopped">Cancelled when the node stops.</param>
 internal sealed class BatchExecutor(
@@ -49,6 +50,7 @@ internal sealed class BatchExecutor(
     DamagePolicy damage,
     ReplicationOptions options,
     NodeInstruments instruments,
+    ILogger logger,
     Action wake,
     CancellationToken stopped
 )
@@ -550,7 +552,7 @@ internal sealed class BatchExecutor(
             return;
         }
 
-        raft.ReadIndexAsync(stopped)
+        _ = raft.ReadIndexAsync(stopped)
             .ContinueWith(
                 confirmed =>
                 {
@@ -562,7 +564,8 @@ internal sealed class BatchExecutor(
                 CancellationToken.None,
                 TaskContinuationOptions.None,
                 TaskScheduler.Default
-            );
+            )
+            .LogFailureAsync(logger, "Answering writes without a log entry");
     }
 
     /// <summary>Answers this node's clients, on any thread. Other nodes answer theirs when they apply the entry.</summary>

@@ -87,7 +87,8 @@ internal sealed class WriteLoop : IDisposable
         ReplicationOptions options,
         NodeInstruments instruments,
         RepairTask? repair,
-        IWriteEvents events
+        IWriteEvents events,
+        ILogger logger
     )
     {
         (_databases, _log, _raft, _options, _health, _retention) = (databases, log, raft, options, health, retention);
@@ -121,6 +122,7 @@ internal sealed class WriteLoop : IDisposable
             damage,
             options,
             instruments,
+            logger,
             Wake,
             _stopped.Token
         );
