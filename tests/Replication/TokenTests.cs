@@ -7,7 +7,7 @@ using DistDb.Tests.Database;
 
 namespace DistDb.Tests.Replication;
 
-/// <summary>Tokens that were created or revoked while a node was down or isolated.</summary>
+/// <summary>Tokens in a cluster: how nodes learn about them, and how they affect transactions.</summary>
 public sealed class TokenTests
 {
     [Fact]
@@ -120,20 +120,64 @@ public sealed class TokenTests
         transaction.Loss!.Detail.Should().Contain("requires tokens");
     }
 
+    [Fact]
+    public async Task Token_cannot_open_all_transactions_of_the_leader()
+    {
+        await using var cluster = await TestCluster.StartAsync(_ =>
+            TestCluster.Options with
+            {
+                TransactionsMax = 4,
+                TransactionIdle = TimeSpan.FromMinutes(10),
+                TransactionTimeout = TimeSpan.FromMinutes(10),
+            }
+        );
+
+        // Transactions on the same database would wait for each other.
+        foreach (var database in (string[])["a", "b", "c"])
+        {
+            var create = new WriteCommand { Operation = new CreateDatabaseOperation(database, false) };
+            (await cluster[0].WriteAsync(create, TestCluster.Options.RequestTimeout, null, CancellationToken.None))
+                .Should()
+                .BeOfType<WriteResult.Done>();
+        }
+
+        await MakeFirstAsync(cluster);
+        await MakeAsync(cluster, "greedy", 1);
+        await MakeAsync(cluster, "other", 2);
+        await cluster.UntilAsync(() => Enumerable.Range(0, 3).All(n => cluster[n].Tokens?.All.Count == 3), "all nodes know the tokens");
+
+        // One on each node, so that only the leader's limit applies.
+        using var first = await BeginAsync(cluster[0], "greedy", TransactionMode.Immediate, "a");
+        using var second = await BeginAsync(cluster[1], "greedy", TransactionMode.Immediate, "b");
+        using var third = Open(cluster[2], "greedy", TransactionMode.Immediate, "c");
+        var refusal = await third.BeginAsync(TestCluster.Options.RequestTimeout, CancellationToken.None);
+
+        refusal.Should().BeOfType<Failure>().Which.Code.Should().Be(FailureCode.Overloaded);
+        refusal!.Detail.Should().StartWith("The leader has reached its limit");
+        using var other = await BeginAsync(cluster[2], "other", TransactionMode.Immediate, "c");
+    }
+
     private static readonly TimeSpan _lifetime = TimeSpan.FromHours(1);
 
-    private static async Task<ClientTransaction> BeginAsync(ClusterNode node, string token, TransactionMode mode)
+    private static async Task<ClientTransaction> BeginAsync(ClusterNode node, string token, TransactionMode mode, string database = "main")
+    {
+        var transaction = Open(node, token, mode, database);
+        (await transaction.BeginAsync(TestCluster.Options.RequestTimeout, CancellationToken.None)).Should().BeNull();
+        return transaction;
+    }
+
+    private static ClientTransaction Open(ClusterNode node, string token, TransactionMode mode, string database)
     {
         var options = new TransactionOptions
         {
             Mode = mode,
+            Database = database,
             Client = "127.0.0.1",
             Token = node.Tokens!.All.Single(t => t.Name == token),
         };
         var transaction = node.OpenTransaction(options, out var failure);
         failure.Should().BeNull();
-        (await transaction!.BeginAsync(TestCluster.Options.RequestTimeout, CancellationToken.None)).Should().BeNull();
-        return transaction;
+        return transaction!;
     }
 
     private static async Task MakeAsync(TestCluster cluster, string name, byte hash) =>
