@@ -45,8 +45,11 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
     /// <summary>When it was last used, in <see cref="Environment.TickCount64"/>.</summary>
     public long UsedAtMs { get; set; } = Environment.TickCount64;
 
-    /// <summary>Whether no transaction is open.</summary>
+    /// <summary>Whether the client has no open transaction.</summary>
     public bool IsAutocommit => _transaction is null && _aborted is null;
+
+    /// <summary>Whether a transaction is open and has not been lost. Only these count towards the node's limit of transactions.</summary>
+    public bool HasLiveTransaction => _transaction is { IsOver: false };
 
     /// <summary>Ends the transaction. The stream can be used again.</summary>
     public void Reset()

@@ -10,17 +10,13 @@ namespace DistDb.Node.Api.Hrana;
 /// one for each of their connections and depend on it. Idle transactions are not (<see cref="ClientTransaction"/>).
 /// </summary>
 /// <param name="node">The node.</param>
-internal sealed class StreamStore(ClusterNode node) : BackgroundService
+/// <param name="streamsMax">
+/// Maximum number of streams. Each needs a few hundred bytes in addition to its stored texts. If there are more, the token with the most
+/// loses the one that was idle for the longest time. Streams with a live transaction are exempt, because transactions have their own limit.
+/// </param>
+/// <param name="storedCharsMax">Maximum number of characters of stored texts in all streams.</param>
+internal sealed class StreamStore(ClusterNode node, int streamsMax = 10_000, long storedCharsMax = 16 << 20) : BackgroundService
 {
-    /// <summary>
-    /// Maximum number of streams. Each needs a few hundred bytes in addition to its stored texts (<see cref="StoredCharsMax"/>). If there
-    /// are more, the token with the most loses the one that was idle for the longest time.
-    /// </summary>
-    private const int StreamsMax = 10_000;
-
-    /// <summary>Maximum number of characters of stored texts in all streams.</summary>
-    private const long StoredCharsMax = 16 << 20;
-
     /// <summary>Streams that were idle for longer are removed; their clients open new ones.</summary>
     private static readonly TimeSpan _idleMax = TimeSpan.FromMinutes(30);
 
@@ -31,7 +27,7 @@ internal sealed class StreamStore(ClusterNode node) : BackgroundService
     private readonly ConcurrentDictionary<Guid, HttpTransaction> _transactions = [];
 
     /// <summary>The characters of stored texts in all streams.</summary>
-    public SharedLimit StoredChars { get; } = new(StoredCharsMax);
+    public SharedLimit StoredChars { get; } = new(storedCharsMax);
 
     /// <summary>Stores a stream after a request.</summary>
     public void Keep(HranaStream stream)
@@ -39,8 +35,12 @@ internal sealed class StreamStore(ClusterNode node) : BackgroundService
         stream.UsedAtMs = Environment.TickCount64;
         _streams[stream.Id] = stream;
         if (
-            _streams.Count > StreamsMax
-            && _streams.Values.Where(s => s.IsAutocommit).GroupBy(s => s.Token?.Name).MaxBy(own => own.Count())?.MinBy(s => s.UsedAtMs)
+            _streams.Count > streamsMax
+            && _streams
+                .Values.Where(s => !s.HasLiveTransaction)
+                .GroupBy(s => s.Token?.Name)
+                .MaxBy(own => own.Count())
+                ?.MinBy(s => s.UsedAtMs)
                 is { } oldest
             && _streams.TryRemove(oldest.Id, out _)
         )
