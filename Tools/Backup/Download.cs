@@ -56,7 +56,7 @@ internal sealed class Download(string target, bool mayOverwrite, bool isArchive,
             await using (file.ConfigureAwait(false))
             {
                 bytes = await CopyAsync(response, body, file, onProgress, cancellation).ConfigureAwait(false);
-                Store(() => FileSync.Sync(file));
+                Store(keys is null ? () => FileSync.Sync(file) : file.Flush);
             }
 
             if ((isArchive ? await CheckArchiveAsync(plain, cancellation).ConfigureAwait(false) : CheckDatabase(plain)) is { } problem)
