@@ -85,6 +85,31 @@ public sealed class StreamStoreTests
         static int Fill(HranaStream stream) => Enumerable.Range(0, 20).Count(id => stream.StoreSql(id, "SELECT 1") is null);
     }
 
+    [Fact]
+    public async Task Token_with_many_ended_transactions_loses_its_oldest()
+    {
+        await using var cluster = await TestCluster.StartAsync(size: 1);
+        using var store = new StreamStore(cluster[0], endedMax: 2);
+        HttpTransaction[] all = [.. new[] { _other, _greedy, _greedy, _greedy, _greedy }.Select(Keep)];
+        using var open = all[1].Transaction;
+        foreach (var ended in all.Where(t => t.Transaction != open))
+        {
+            ended.Transaction.Dispose();
+        }
+
+        store.Sweep();
+
+        all.Select(t => store.Find(t.Id) is not null).Should().Equal(true, true, false, true, true);
+
+        HttpTransaction Keep(StoredToken token, int order)
+        {
+            HttpTransaction transaction = new(cluster[0].OpenTransaction(new() { Token = token }, out _)!);
+            transaction.UsedAtMs += 1000 * order;
+            store.Keep(transaction);
+            return transaction;
+        }
+    }
+
     private static bool IsKept(StreamStore store, HranaStream stream) => store.Take(new(default, stream.Id, stream.Sequence)) is not null;
 
     private static async Task<HranaFailure?> ExecuteAsync(HranaStream stream, string sql, string client = ClientAddress.Application)

@@ -15,7 +15,9 @@ namespace DistDb.Node.Api.Hrana;
 /// loses the one that was idle for the longest time. Streams with a live transaction are exempt, because transactions have their own limit.
 /// </param>
 /// <param name="storedCharsMax">Maximum number of characters of stored texts in all streams.</param>
-internal sealed class StreamStore(ClusterNode node, int streamsMax = 10_000, long storedCharsMax = 16 << 20) : BackgroundService
+/// <param name="endedMax">Number of ended transactions to keep for each token.</param>
+internal sealed class StreamStore(ClusterNode node, int streamsMax = 10_000, long storedCharsMax = 16 << 20, int endedMax = 100_000)
+    : BackgroundService
 {
     /// <summary>Streams that were idle for longer are removed; their clients open new ones.</summary>
     private static readonly TimeSpan _idleMax = TimeSpan.FromMinutes(30);
@@ -87,7 +89,8 @@ internal sealed class StreamStore(ClusterNode node, int streamsMax = 10_000, lon
         }
     }
 
-    private void Sweep()
+    /// <summary>Removes what is too old or too much.</summary>
+    internal void Sweep()
     {
         var now = Environment.TickCount64;
         var transactionMax = node.TransactionTimeout + _endKept;
@@ -103,7 +106,12 @@ internal sealed class StreamStore(ClusterNode node, int streamsMax = 10_000, lon
             }
         }
 
-        foreach (var transaction in _transactions.Values.Where(t => now - t.UsedAtMs > (long)transactionMax.TotalMilliseconds))
+        var expired = _transactions.Values.Where(t => now - t.UsedAtMs > (long)transactionMax.TotalMilliseconds);
+        var surplus = _transactions
+            .Values.Where(t => t.Transaction.IsOver)
+            .GroupBy(t => t.Transaction.Options.Token?.Name)
+            .SelectMany(own => own.OrderByDescending(t => t.UsedAtMs).Skip(endedMax));
+        foreach (var transaction in expired.Union(surplus))
         {
             _transactions.TryRemove(transaction.Id, out _);
             transaction.Transaction.Dispose();
