@@ -7,9 +7,8 @@ namespace DistDb.Tools;
 /// <summary><c>distdb compact</c>: makes all nodes return the unused space in their database files to the operating system.</summary>
 public static class CompactTool
 {
-    /// <summary>The unused bytes of a file, and whether it supports incremental vacuum.</summary>
-    private const string SpaceSql =
-        "SELECT freelist_count * page_size, auto_vacuum = 2 FROM pragma_freelist_count, pragma_page_size, pragma_auto_vacuum";
+    /// <summary>The unused bytes of a file.</summary>
+    private const string SpaceSql = "SELECT freelist_count * page_size FROM pragma_freelist_count, pragma_page_size";
 
     /// <summary>Creates the command.</summary>
     public static Command Create()
@@ -46,7 +45,6 @@ public static class CompactTool
     )
     {
         using var cluster = await ClusterConnection.OpenAsync(settings, cancellation).ConfigureAwait(false);
-        var exitCode = ExitCode.Success;
         foreach (var name in database is null ? await ListAsync(cluster, cancellation).ConfigureAwait(false) : [database])
         {
             var (query, vacuum) = (
@@ -61,23 +59,15 @@ public static class CompactTool
             );
             var space = await cluster.AskAsync(n => cluster.Client.QueryAsync(n, query, cancellation), cancellation).ConfigureAwait(false);
             await cluster.AskAsync(n => cluster.Client.ExecAsync(n, vacuum, cancellation), cancellation).ConfigureAwait(false);
-            var (unused, isSupported) = (space.Rows[0][0].Integer, space.Rows[0][1].Integer != 0);
+            var unused = space.Rows[0][0].Integer;
             var line =
-                settings.Json
-                    ? new JsonObject
-                    {
-                        ["database"] = name,
-                        ["unused_bytes"] = unused,
-                        ["supported"] = isSupported,
-                    }.ToJsonString()
-                : !isSupported ? $"{name}: files of version 0.2 cannot be compacted. Back up the database and restore it with --replace."
+                settings.Json ? new JsonObject { ["database"] = name, ["unused_bytes"] = unused }.ToJsonString()
                 : unused == 0 ? $"{name}: no unused space."
                 : $"{name}: each node releases {ByteSize.Describe(unused)} in the background.";
             await output.WriteLineAsync(line).ConfigureAwait(false);
-            exitCode = isSupported ? exitCode : ExitCode.Failure;
         }
 
-        return exitCode;
+        return ExitCode.Success;
     }
 
     /// <summary>The databases that accept writes.</summary>

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # Upgrades a cluster under load from an earlier version to this one, node by node, and downgrades it again.
 # Usage: tests/upgrade.sh [REVISION]
-#   REVISION  the earlier version; default: the last commit with the previous protocol version
+#   REVISION  the earlier version; default: the newest release, or before the first one the last commit
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-revision=${1:-$(git log -1 --format=%H -G 'int Current =' -- Node/Commands/ProtocolVersion.cs)^}
+revision=${1:-$(git describe --tags --abbrev=0 --match 'v*' 2>/dev/null || echo HEAD)}
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 git log -1 --format='Building %h: %s' "$revision"

@@ -310,7 +310,7 @@ internal static class BackupEndpoints
 /// <param name="Index">The log index of the change.</param>
 /// <param name="Node">The node that responds.</param>
 /// <param name="ElapsedMs">The duration of the request in milliseconds.</param>
-/// <param name="Warnings">Objects that need attention, such as views that do not compile; null in responses of older nodes.</param>
+/// <param name="Warnings">Objects that need attention, such as views that do not compile.</param>
 public sealed record RestoreAnswer(
     string Database,
     long Bytes,

@@ -75,7 +75,7 @@ public sealed record NodeStatus
 
     public required double UptimeS { get; init; }
 
-    /// <summary>The node's machine; null for tokens that are limited to some databases, and from older versions.</summary>
+    /// <summary>The node's machine; null for tokens that are limited to some databases.</summary>
     public MachineStatus? Machine { get; init; }
 
     /// <summary>Returns the status without databases that a client cannot use, and then without the machine's details.</summary>

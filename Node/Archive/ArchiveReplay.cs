@@ -109,9 +109,9 @@ internal sealed class ArchiveReplay : IDisposable
                 DatabaseFile.Delete(_path);
                 EntryCount++;
                 break;
-            case UseSqliteOperation use when _database is not null:
+            case UseSqliteOperation when _database is not null:
                 _database.Begin(stamp);
-                _ = _database.Recompute(use);
+                _ = _database.Recompute();
                 _database.Commit();
                 EntryCount++;
                 break;

@@ -11,7 +11,7 @@ namespace DistDb.Node.Archive;
 /// Writes a segment of the archived log: a SQLite file that gets its final name only when it is complete and on disk (docs/adr/0015). With
 /// keys, it is encrypted first. Not thread safe.
 /// <code>
-/// piece      format = 1, cluster_id TEXT, node, first_index, last_index,
+/// piece      format = 2, cluster_id TEXT, node, first_index, last_index,
 ///            first_time_ms, last_time_ms (NULL if no entry has a time), sqlite TEXT
 /// entries    idx INTEGER PRIMARY KEY, term, kind, checksum, data BLOB,
 ///            overruled (NULL, or a digest of the effect that a majority observed)
@@ -19,7 +19,7 @@ namespace DistDb.Node.Archive;
 /// </summary>
 internal sealed class ArchiveSegmentWriter : IDisposable
 {
-    public const long Format = 1;
+    public const long Format = 2;
 
     private readonly string _folder;
     private readonly BackupKeys? _keys;

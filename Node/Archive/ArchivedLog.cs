@@ -151,7 +151,7 @@ internal sealed class ArchivedLog
         {
             throw new PointInTimeException(
                 $"{piece.Path} has format {format}, but this version of DistDb reads format "
-                    + $"{ArchiveSegmentWriter.Format}. Use the version that wrote it, or a newer one."
+                    + $"{ArchiveSegmentWriter.Format}. Use the version that wrote it."
             );
         }
 

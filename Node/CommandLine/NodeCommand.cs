@@ -14,7 +14,6 @@ internal static class NodeCommand
         yield return CreateMaster();
         yield return CreateNode();
         yield return RecoverCommand.Create(IdArgument("Id of the node"), CountArgument());
-        yield return DowngradeCommand.Create(IdArgument("Id of the node"));
     }
 
     private static Command CreateMaster()

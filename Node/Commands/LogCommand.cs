@@ -5,8 +5,7 @@ public abstract record LogCommand;
 
 /// <summary>The first command in a cluster's log. It sets the id that distinguishes its nodes from those of other clusters.</summary>
 /// <param name="ClusterId">Random; never changes.</param>
-/// <param name="Sqlite">The fingerprint of the SQLite library that executes the entries; null in logs of DistDb 0.2, which did not record
-/// it.</param>
+/// <param name="Sqlite">The fingerprint of the SQLite library that executes the entries; null after a recovery, which keeps it.</param>
 public sealed record BootstrapCommand(Guid ClusterId, string? Sqlite) : LogCommand
 {
     /// <summary>Which nodes accept schema changes at first.</summary>

@@ -6,18 +6,10 @@ namespace DistDb.Node.Commands;
 /// <code>
 /// entry      kind: byte, body
 ///   kind 1   bootstrap
-///            cluster id: 16 bytes
-///   kind 5   bootstrap with the SQLite library that executes the entries
-///            cluster id: 16 bytes, fingerprint: text
-///   kind 6   the same, if not only the master accepts schema changes
-///            cluster id: 16 bytes, fingerprint: text, SchemaPolicy: byte
+///            cluster id: 16 bytes, fingerprint of SQLite: optional text, SchemaPolicy: byte
 ///   kind 2   write batch
-///            time: signed, seed: 8 bytes, count, count x write
-///   kind 3   write batch with history
-///            time: signed, seed: 8 bytes, rows max: signed, age max: signed, count, count x (node: signed, address: text),
-///            count, count x (write, summary)
-///   kind 4   write batch with changes and optional history
-///            time: signed, seed: 8 bytes, changes bytes max: signed, has history: bool, then as kind 3 or 2
+///            time: signed, seed: 8 bytes, changes bytes max: signed, has history: bool, [history], count, count x (write, [summary])
+/// history    rows max: signed, age max: signed, count, count x (node: signed, address: text)
 /// summary    operation: text (empty for no summary), table: optional text
 /// write      command, rows affected: signed, last insert id: signed
 /// command    origin: signed, incarnation: 8 bytes, sequence: signed, database: text,
@@ -27,19 +19,17 @@ namespace DistDb.Node.Commands;
 /// operation  kind: byte, then
 ///             1 promote: node: signed
 ///             2 verify: repairs: bool
-///             3 create database: name: text, if not exists: bool
+///             3 create database: name: text, if not exists: bool, foreign keys: bool
 ///             4 drop database: name: text, if exists: bool
 ///             5 create token: name: text, role: byte, count, count x database: text, lifetime in ms: signed (0 for no limit),
 ///               hash: 32 bytes, must be first: bool
 ///             6 revoke token: name: text
 ///             7 record reads: count, count x (time: signed, client: text, token: optional text, database: text, sql: text)
-///             8 create database without foreign keys: as 3
-///             9 load database: name: text, staging: text, bytes: signed, replaces: bool, foreign keys: bool
-///            10 use another SQLite library: fingerprint: text, version: text
-///            11 set which nodes accept schema changes: SchemaPolicy: byte
-///            12 save query: database: text, name: text, sql: text
-///            13 delete saved query: database: text, name: text
-///            14 like 10, and rebuild full-text indexes
+///             8 load database: name: text, staging: text, bytes: signed, replaces: bool, foreign keys: bool
+///             9 use another SQLite library: fingerprint: text, version: text
+///            10 set which nodes accept schema changes: SchemaPolicy: byte
+///            11 save query: database: text, name: text, sql: text
+///            12 delete saved query: database: text, name: text
 /// optional   has value: bool, [text]
 /// statement  sql: text, flags: byte (1 named parameters, 2 counters), [counters], count, count x ([name: text] value)
 /// counters   flags: byte (1 rowid, 2 changes), [rowid: signed], [changes: signed]
@@ -50,10 +40,6 @@ public static class LogCommandCodec
 {
     private const byte KindBootstrap = 1;
     private const byte KindWriteBatch = 2;
-    private const byte KindWriteBatchWithHistory = 3;
-    private const byte KindWriteBatchWithChanges = 4;
-    private const byte KindBootstrapWithSqlite = 5;
-    private const byte KindBootstrapWithPolicy = 6;
     private const byte FlagTransaction = 1;
     private const byte FlagKey = 2;
     private const byte FlagOperation = 4;
@@ -69,13 +55,11 @@ public static class LogCommandCodec
     private const byte OperationCreateToken = 5;
     private const byte OperationRevokeToken = 6;
     private const byte OperationRecordReads = 7;
-    private const byte OperationCreateDatabaseWithoutForeignKeys = 8;
-    private const byte OperationLoadDatabase = 9;
-    private const byte OperationUseSqliteWithoutFullText = 10;
-    private const byte OperationSetSchemaPolicy = 11;
-    private const byte OperationSaveQuery = 12;
-    private const byte OperationDeleteQuery = 13;
-    private const byte OperationUseSqlite = 14;
+    private const byte OperationLoadDatabase = 8;
+    private const byte OperationUseSqlite = 9;
+    private const byte OperationSetSchemaPolicy = 10;
+    private const byte OperationSaveQuery = 11;
+    private const byte OperationDeleteQuery = 12;
     private const byte FormPositional = 0;
     private const byte FormNamed = 1;
     private const byte FormCounters = 2;
@@ -86,21 +70,10 @@ public static class LogCommandCodec
         switch (command)
         {
             case BootstrapCommand bootstrap:
-                writer.WriteByte(
-                    bootstrap.Sqlite is null ? KindBootstrap
-                    : bootstrap.SchemaPolicy == default ? KindBootstrapWithSqlite
-                    : KindBootstrapWithPolicy
-                );
+                writer.WriteByte(KindBootstrap);
                 writer.WriteRaw(bootstrap.ClusterId.ToByteArray());
-                if (bootstrap.Sqlite is { } sqlite)
-                {
-                    writer.WriteText(sqlite);
-                    if (bootstrap.SchemaPolicy != default)
-                    {
-                        writer.WriteByte((byte)bootstrap.SchemaPolicy);
-                    }
-                }
-
+                writer.WriteOptionalText(bootstrap.Sqlite);
+                writer.WriteByte((byte)bootstrap.SchemaPolicy);
                 break;
             case WriteBatch batch:
                 WriteBatch(writer, batch);
@@ -118,15 +91,11 @@ public static class LogCommandCodec
         var reader = new WireReader(bytes);
         LogCommand command = reader.ReadByte() switch
         {
-            KindBootstrap => new BootstrapCommand(new Guid(reader.ReadRaw(16)), Sqlite: null),
-            KindBootstrapWithSqlite => new BootstrapCommand(new Guid(reader.ReadRaw(16)), reader.ReadText()),
-            KindBootstrapWithPolicy => new BootstrapCommand(new Guid(reader.ReadRaw(16)), reader.ReadText())
+            KindBootstrap => new BootstrapCommand(new Guid(reader.ReadRaw(16)), reader.ReadOptionalText())
             {
                 SchemaPolicy = (SchemaPolicy)reader.ReadByte(),
             },
-            KindWriteBatch => ReadBatch(ref reader, hasHistory: false, hasChanges: false),
-            KindWriteBatchWithHistory => ReadBatch(ref reader, hasHistory: true, hasChanges: false),
-            KindWriteBatchWithChanges => ReadBatch(ref reader, hasHistory: false, hasChanges: true),
+            KindWriteBatch => ReadBatch(ref reader),
             var kind => throw new InvalidDataException($"Unknown log entry kind {kind}; it may have been written by a newer version."),
         };
         return reader.AtEnd ? command : throw new InvalidDataException("A log entry has extra bytes at its end.");
@@ -137,7 +106,7 @@ public static class LogCommandCodec
     public static long? TimeOf(ReadOnlySpan<byte> bytes)
     {
         var reader = new WireReader(bytes);
-        return reader.ReadByte() is KindWriteBatch or KindWriteBatchWithHistory or KindWriteBatchWithChanges ? reader.ReadSigned() : null;
+        return reader.ReadByte() == KindWriteBatch ? reader.ReadSigned() : null;
     }
 
     /// <summary>Writes a single command, to be sent from its origin to the leader.</summary>
@@ -341,9 +310,10 @@ public static class LogCommandCodec
                 writer.WriteBool(verify.Repairs);
                 break;
             case CreateDatabaseOperation create:
-                writer.WriteByte(create.ForeignKeys ? OperationCreateDatabase : OperationCreateDatabaseWithoutForeignKeys);
+                writer.WriteByte(OperationCreateDatabase);
                 writer.WriteText(create.Name);
                 writer.WriteBool(create.IfNotExists);
+                writer.WriteBool(create.ForeignKeys);
                 break;
             case DropDatabaseOperation drop:
                 writer.WriteByte(OperationDropDatabase);
@@ -374,7 +344,7 @@ public static class LogCommandCodec
                 WriteToken(writer, create);
                 break;
             case UseSqliteOperation use:
-                writer.WriteByte(use.RebuildsFullText ? OperationUseSqlite : OperationUseSqliteWithoutFullText);
+                writer.WriteByte(OperationUseSqlite);
                 writer.WriteText(use.Fingerprint);
                 writer.WriteText(use.Version);
                 break;
@@ -404,12 +374,7 @@ public static class LogCommandCodec
             OperationPromote => new PromoteOperation(reader.ReadInt32()),
             OperationSetSchemaPolicy => new SetSchemaPolicyOperation((SchemaPolicy)reader.ReadByte()),
             OperationVerify => new VerifyOperation(reader.ReadBool()),
-            OperationCreateDatabase => new CreateDatabaseOperation(reader.ReadText(), reader.ReadBool()),
-            OperationCreateDatabaseWithoutForeignKeys => new CreateDatabaseOperation(
-                reader.ReadText(),
-                reader.ReadBool(),
-                ForeignKeys: false
-            ),
+            OperationCreateDatabase => new CreateDatabaseOperation(reader.ReadText(), reader.ReadBool(), reader.ReadBool()),
             OperationDropDatabase => new DropDatabaseOperation(reader.ReadText(), reader.ReadBool()),
             OperationLoadDatabase => new LoadDatabaseOperation(
                 reader.ReadText(),
@@ -421,7 +386,6 @@ public static class LogCommandCodec
             OperationCreateToken => ReadToken(ref reader),
             OperationRevokeToken => new RevokeTokenOperation(reader.ReadText()),
             OperationRecordReads => ReadRecordedReads(ref reader),
-            OperationUseSqliteWithoutFullText => new UseSqliteOperation(reader.ReadText(), reader.ReadText(), RebuildsFullText: false),
             OperationUseSqlite => new UseSqliteOperation(reader.ReadText(), reader.ReadText()),
             OperationSaveQuery => new SaveQueryOperation(new(reader.ReadText(), reader.ReadText(), reader.ReadText())),
             OperationDeleteQuery => new DeleteQueryOperation(reader.ReadText(), reader.ReadText()),
@@ -484,20 +448,11 @@ public static class LogCommandCodec
 
     private static void WriteBatch(WireWriter writer, WriteBatch batch)
     {
-        var hasChanges = batch.ChangesBytesMax > 0;
-        writer.WriteByte(
-            hasChanges ? KindWriteBatchWithChanges
-            : batch.History is null ? KindWriteBatch
-            : KindWriteBatchWithHistory
-        );
+        writer.WriteByte(KindWriteBatch);
         writer.WriteSigned(batch.TimeMs);
         writer.WriteFixed64(batch.Seed);
-        if (hasChanges)
-        {
-            writer.WriteSigned(batch.ChangesBytesMax);
-            writer.WriteBool(batch.History is not null);
-        }
-
+        writer.WriteSigned(batch.ChangesBytesMax);
+        writer.WriteBool(batch.History is not null);
         if (batch.History is { } history)
         {
             writer.WriteSigned(history.RowsMax);
@@ -545,12 +500,12 @@ public static class LogCommandCodec
         return operation.Length == 0 ? null : new(operation, table);
     }
 
-    private static WriteBatch ReadBatch(ref WireReader reader, bool hasHistory, bool hasChanges)
+    private static WriteBatch ReadBatch(ref WireReader reader)
     {
         var timeMs = reader.ReadSigned();
         var seed = reader.ReadFixed64();
-        var changesBytesMax = hasChanges ? reader.ReadSigned() : 0;
-        hasHistory |= hasChanges && reader.ReadBool();
+        var changesBytesMax = reader.ReadSigned();
+        var hasHistory = reader.ReadBool();
         var history = hasHistory ? ReadHistory(ref reader) : null;
         var writes = new LoggedWrite[reader.ReadCount()];
         for (var i = 0; i < writes.Length; i++)

@@ -6,7 +6,7 @@ namespace DistDb.Node.Commands;
 public abstract record Operation
 {
     /// <summary>The <see cref="ProtocolVersion"/> that all members must support before this operation may be in the log.</summary>
-    public virtual int Protocol => ProtocolVersion.FirstNegotiable;
+    public virtual int Protocol => ProtocolVersion.First;
 }
 
 /// <summary>Transfers the master role.</summary>
@@ -61,11 +61,7 @@ public sealed record LoadDatabaseOperation(string Name, string Staging, long Byt
 /// </summary>
 /// <param name="Fingerprint">The library's fingerprint.</param>
 /// <param name="Version">Its version, for messages.</param>
-/// <param name="RebuildsFullText">Whether full-text indexes are recomputed too; false in entries of older nodes.</param>
-public sealed record UseSqliteOperation(string Fingerprint, string Version, bool RebuildsFullText = true) : Operation
-{
-    public override int Protocol => RebuildsFullText ? ProtocolVersion.FullTextRebuild : base.Protocol;
-}
+public sealed record UseSqliteOperation(string Fingerprint, string Version) : Operation;
 
 /// <summary>Creates a token for clients. Only its hash is stored; its owner alone knows the token.</summary>
 /// <param name="Name">Its name, of 1 to 64 characters.</param>

@@ -6,18 +6,12 @@ namespace DistDb.Node.Commands;
 /// </summary>
 public static class ProtocolVersion
 {
-    /// <summary>The first version that can connect to others. The handshake has not changed since, except for added fields.</summary>
-    public const int FirstNegotiable = 10;
-
-    /// <summary>Added the messages with which read replicas fetch entries from another node.</summary>
-    public const int Upstreams = 11;
-
-    /// <summary>Added the rebuild of full-text indexes to the entry that changes SQLite.</summary>
-    public const int FullTextRebuild = 12;
+    /// <summary>The version of release 0.3. Lower numbers belong to builds that were never released.</summary>
+    public const int First = 13;
 
     /// <summary>The oldest version that this node can work with.</summary>
-    public const int Oldest = 10;
+    public const int Oldest = First;
 
     /// <summary>The version of this node.</summary>
-    public const int Current = 12;
+    public const int Current = First;
 }

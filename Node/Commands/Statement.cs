@@ -6,8 +6,8 @@ namespace DistDb.Node.Commands;
 public sealed record Statement(string Sql, StatementParameters Parameters)
 {
     /// <summary>
-    /// The counters before it; null to continue with those of the previous statement of its write. If no statement of a write has any, as
-    /// in logs of earlier versions, they begin at 0 and 1, and results do not contain them.
+    /// The counters before it; null to continue with those of the previous statement of its write. If no statement of a write has any,
+    /// they begin at 0 and 1, and results do not contain them.
     /// </summary>
     public SessionCounters? Counters { get; init; }
 }

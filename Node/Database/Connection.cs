@@ -74,8 +74,8 @@ internal sealed unsafe class Connection : IDisposable
             Configure(SqliteConfig.QuotedTexts, 1);
             Configure(SqliteConfig.QuotedTextsInSchema, 1);
 
-            // trusted_schema stays on. With it off, SQLite 3.38 to 3.40 reject JSON functions in CHECK, triggers, views and generated
-            // columns. It protects against functions with side effects, which are disabled above or rejected by the authorizer.
+            // trusted_schema stays on, so that schemas can call extensions. It protects against functions with side effects, which are
+            // disabled above or rejected by the authorizer.
             if (forWrites)
             {
                 _random = new(Sqlite, _handle);
@@ -92,7 +92,6 @@ internal sealed unsafe class Connection : IDisposable
             }
 
             SchemaTable.Register(library, _handle);
-            UnistrFunction.Register(Sqlite, _handle);
             SoundexFunction.Register(library, _handle);
             MathFunctions.Register(Sqlite, _handle);
             Bm25Function.Register(this);
@@ -520,9 +519,7 @@ internal sealed unsafe class Connection : IDisposable
         int now;
         if (Sqlite.sqlite3_db_config(_handle, option, value, &now) != Sqlite3.Ok || now != value)
         {
-            throw new InvalidOperationException(
-                $"This SQLite does not support the configuration option {option}; version 3.35 or newer is required."
-            );
+            throw new InvalidOperationException($"This SQLite does not support the configuration option {option}.");
         }
     }
 }

@@ -285,9 +285,8 @@ public sealed class DatabaseSet : IDisposable
         if (sqlite is not null)
         {
             Main.SetSqlite(sqlite);
+            _sqlite.NoteRecorded(sqlite);
         }
-
-        _sqlite.NoteRecorded(sqlite);
     }
 
     /// <summary>Commits the open entry in every database that it changes. Readers see it immediately.</summary>

@@ -51,8 +51,7 @@ internal static class InternalSchema
                 foreign_keys INTEGER NOT NULL) WITHOUT ROWID
             """,
         "INSERT OR IGNORE INTO _distdb_databases VALUES ('history_query', 0, 0, NULL, 1)",
-        // The SQLite that executes entries from "since" on, and the previous one; used in main only. Without a row, see
-        // SqliteSelector.Select.
+        // The SQLite that executes entries from "since" on, and the previous one; used in main only; see SqliteSelector.
         "CREATE TABLE IF NOT EXISTS _distdb_sqlite(id INTEGER PRIMARY KEY CHECK (id = 1), library TEXT NOT NULL, "
             + "since INTEGER NOT NULL, previous TEXT)",
         // The cluster's settings, used in main only. Without a row, a setting has its default.

@@ -1,9 +1,9 @@
+using System.Collections.Concurrent;
 using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using System.Text;
-using DistDb.Node.Database.Changes;
 using DistDb.Node.Database.Native;
 using Microsoft.Data.Sqlite;
 using SQLitePCL;
@@ -11,15 +11,13 @@ using SQLitePCL;
 namespace DistDb.Node.Database;
 
 /// <summary>
-/// A SQLite library in this process. The result of a write can depend on its version, so all replicas use the same (docs/adr/0024): the one
-/// that comes with the program, or the operating system's for data that DistDb 0.2 wrote with it.
+/// A SQLite library in this process. The result of a write can depend on its version, so all replicas use the same (docs/adr/0024). A
+/// release with a newer SQLite must also <see cref="Load"/> that of the previous release.
 /// </summary>
 public sealed unsafe class SqliteLibrary
 {
     /// <summary>The name that SQLitePCLRaw's provider requests.</summary>
     private const string BundledName = "e_sqlite3";
-
-    private const string InstalledName = "libsqlite3.so.0";
 
     /// <summary>
     /// If a library uses more memory, it reuses the pages of its caches instead of allocating more. So the caches of all open databases
@@ -27,11 +25,6 @@ public sealed unsafe class SqliteLibrary
     /// MiB was not measurably faster. It does not change what statements do.
     /// </summary>
     private const long HeapBytesSoftMax = 48 * 1024 * 1024;
-
-    /// <summary>
-    /// With older libraries replicas could differ: with 3.35 they returned different last insert ids.
-    /// </summary>
-    private static readonly Version _oldestSuitable = new(3, 38, 0);
 
     private static readonly Lazy<bool> _initialized = new(InitializeOnce);
 
@@ -44,11 +37,10 @@ public sealed unsafe class SqliteLibrary
         )
     );
 
-    private static readonly Lazy<SqliteLibrary?> _installed = new(LoadInstalled);
+    private static readonly ConcurrentDictionary<nint, Lazy<SqliteLibrary>> _others = [];
 
     private readonly nint _handle;
     private readonly Lazy<nint> _vfsName;
-    private readonly Lazy<bool> _countsAllColumns;
 
     private SqliteLibrary(nint handle, bool isBundled = false)
     {
@@ -56,7 +48,6 @@ public sealed unsafe class SqliteLibrary
         Api = new(handle);
         Context = GCHandle.ToIntPtr(GCHandle.Alloc(this));
         _vfsName = new(() => (nint)EntryTimeVfs.Register(Api));
-        _countsAllColumns = new(() => PreupdateHook.CountsAllColumns(Api));
 
         if (isBundled)
         {
@@ -85,23 +76,8 @@ public sealed unsafe class SqliteLibrary
         }
     }
 
-    /// <summary>The operating system's library, or null if it is missing or too old.</summary>
-    public static SqliteLibrary? Installed
-    {
-        get
-        {
-            Initialize();
-            return _installed.Value;
-        }
-    }
-
-    /// <summary>All libraries that this node can use, the newest first.</summary>
-    public static IReadOnlyList<SqliteLibrary> All => Installed is { } installed ? [Bundled, installed] : [Bundled];
-
     /// <summary>Bytes of memory that SQLite uses in this process, mostly for cached pages.</summary>
-    public static long MemoryBytes =>
-        Bundled.Api.sqlite3_memory_used()
-        + (_installed is { IsValueCreated: true, Value: { } installed } ? installed.Api.sqlite3_memory_used() : 0);
+    public static long MemoryBytes => Loaded.Sum(library => library.Api.sqlite3_memory_used());
 
     /// <summary>The limit of <see cref="MemoryBytes"/>; see <see cref="HeapBytesSoftMax"/>.</summary>
     public static long MemoryBytesSoftMax => HeapBytesSoftMax;
@@ -127,8 +103,7 @@ public sealed unsafe class SqliteLibrary
     /// <summary>The name of its <see cref="EntryTimeVfs"/>.</summary>
     internal byte* VfsName => (byte*)_vfsName.Value;
 
-    /// <summary><inheritdoc cref="PreupdateHook.CountsAllColumns"/></summary>
-    internal bool CountsAllColumns => _countsAllColumns.Value;
+    private static IEnumerable<SqliteLibrary> Loaded => _others.Select(other => other.Value.Value).Prepend(Bundled);
 
     /// <summary>
     /// Lets Microsoft.Data.Sqlite use the bundled library, unless the application has chosen another one. Does nothing when called again;
@@ -137,7 +112,13 @@ public sealed unsafe class SqliteLibrary
     public static void Initialize() => _ = _initialized.Value;
 
     /// <summary>The library with a fingerprint, or null if this node does not have it.</summary>
-    public static SqliteLibrary? Find(string fingerprint) => All.FirstOrDefault(l => l.Fingerprint == fingerprint);
+    public static SqliteLibrary? Find(string fingerprint) => Loaded.FirstOrDefault(l => l.Fingerprint == fingerprint);
+
+    /// <summary>Loads another library, which stays in the process.</summary>
+    /// <param name="name">Its path, or the name by which the operating system finds it.</param>
+    /// <returns>Null if there is none.</returns>
+    public static SqliteLibrary? Load(string name) =>
+        NativeLibrary.TryLoad(name, out var handle) ? _others.GetOrAdd(handle, _ => new(() => new(handle))).Value : null;
 
     public override string ToString() => Version;
 
@@ -169,21 +150,6 @@ public sealed unsafe class SqliteLibrary
 
     private static nint Resolve(string name, Assembly assembly, DllImportSearchPath? searchPath) =>
         name == BundledName ? _bundled.Value._handle : 0;
-
-    private static SqliteLibrary? LoadInstalled()
-    {
-        if (!NativeLibrary.TryLoad(InstalledName, out var handle))
-        {
-            return null;
-        }
-
-        var version = Sqlite3.Text(((delegate* unmanaged<byte*>)NativeLibrary.GetExport(handle, nameof(Sqlite3.sqlite3_libversion)))());
-        return
-            global::System.Version.Parse(version) >= _oldestSuitable
-            && NativeLibrary.TryGetExport(handle, nameof(Sqlite3.sqlite3_preupdate_hook), out _)
-            ? new(handle)
-            : null;
-    }
 
     private SortedSet<string> ReadCompileOptions()
     {

@@ -10,13 +10,6 @@ internal sealed record SqliteRecord(string Library, long Since, string? Previous
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
     public static SqliteRecord? Read(Connection connection)
     {
-        using var find = connection.CreateInternal("SELECT 1 FROM sqlite_master WHERE name = '_distdb_sqlite'");
-        if (!find.Step())
-        {
-            // Written by DistDb 0.2.
-            return null;
-        }
-
         using var read = connection.CreateInternal("SELECT library, since, previous FROM _distdb_sqlite");
         return read.Step() ? new(read.Text(0), read.Integer(1), read.IsNull(2) ? null : read.Text(2)) : null;
     }

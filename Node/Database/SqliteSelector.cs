@@ -33,11 +33,7 @@ internal sealed class SqliteSelector(DatabaseCache databases, DatabaseList list)
         : null;
 
     /// <summary>Notes which library the open entry has recorded.</summary>
-    /// <param name="fingerprint">Its fingerprint; null if the entry keeps the current one.</param>
-    public void NoteRecorded(string? fingerprint) =>
-        // DistDb 0.2 did not record the library, and used the operating system's.
-        NeedsOtherLibrary =
-            (fingerprint ?? _recorded?.Library ?? SqliteLibrary.Installed?.Fingerprint) != databases.Options.Library.Fingerprint;
+    public void NoteRecorded(string fingerprint) => NeedsOtherLibrary = fingerprint != databases.Options.Library.Fingerprint;
 
     /// <summary>Selects the library that the files need. They must be closed.</summary>
     /// <exception cref="StorageFailedException">This node does not have it.</exception>
@@ -87,7 +83,7 @@ internal sealed class SqliteSelector(DatabaseCache databases, DatabaseList list)
             {
                 writer.Begin(entry);
                 write(writer);
-                report.Add(name, writer.Recompute((UseSqliteOperation)command.Operation!));
+                report.Add(name, writer.Recompute());
                 writer.Commit();
             }
         }
@@ -102,13 +98,10 @@ internal sealed class SqliteSelector(DatabaseCache databases, DatabaseList list)
             return current;
         }
 
-        bool hasCluster;
         try
         {
             using var connection = Connection.OpenReader(mainPath);
             _recorded = SqliteRecord.Read(connection);
-            using var read = connection.CreateInternal("SELECT cluster_id IS NOT NULL FROM _distdb_state");
-            hasCluster = read.Step() && read.Integer(0) != 0;
         }
         catch (StorageFailedException)
         {
@@ -116,18 +109,7 @@ internal sealed class SqliteSelector(DatabaseCache databases, DatabaseList list)
             return current;
         }
 
-        return _recorded is { } record ? SqliteLibrary.Find(record.Library) ?? throw Missing($"SQLite {record.Library}")
-            : hasCluster
-                ? SqliteLibrary.Installed
-                    ?? throw new StorageFailedException(
-                        $"The databases in {databases.Folder} were written by DistDb 0.2 with the operating system's SQLite, "
-                            + "which is not installed. Install it (on "
-                            + "Debian the package libsqlite3-0) and start the node again. Once all nodes run this "
-                            + "version, they change to the SQLite that "
-                            + "comes with it, and the package is no longer needed.",
-                        SqliteErrors.CannotOpen
-                    )
-            : current;
+        return _recorded is { } record ? SqliteLibrary.Find(record.Library) ?? throw Missing($"SQLite {record.Library}") : current;
     }
 
     private StorageFailedException Missing(string library) =>

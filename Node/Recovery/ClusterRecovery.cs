@@ -22,20 +22,8 @@ public static class ClusterRecovery
     public static RecoverySummary Inspect(NodeFolder folder)
     {
         using var held = NodeLock.Acquire(folder.Path);
-        var hasPreviousFormat = File.Exists(folder.RaftLogPath) && SqliteLog.HasFormat(folder.RaftLogPath);
-        try
-        {
-            using var log = Open(folder);
-            return Summarize(folder, log, out _);
-        }
-        finally
-        {
-            // The operator may decide against a recovery, and start the previous version again.
-            if (hasPreviousFormat)
-            {
-                RaftStorage.Downgrade(folder.RaftLogPath, folder.Node);
-            }
-        }
+        using var log = Open(folder);
+        return Summarize(folder, log, out _);
     }
 
     /// <summary>

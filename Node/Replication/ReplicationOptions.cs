@@ -106,7 +106,7 @@ public sealed record ReplicationOptions
     public long ChangesBytesMax { get; init; } = 16 << 20;
 
     /// <summary>The SQLite libraries that this node can use, the newest first. Default: all that are available.</summary>
-    public IReadOnlyList<SqliteLibrary> SqliteLibraries { get; init; } = SqliteLibrary.All;
+    public IReadOnlyList<SqliteLibrary> SqliteLibraries { get; init; } = [SqliteLibrary.Bundled];
 
     /// <summary>
     /// Whether this node records its clients' queries in the query history. Each one is an additional small write. Default false.

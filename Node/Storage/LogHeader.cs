@@ -15,8 +15,8 @@ namespace DistDb.Node.Storage;
 /// <param name="End">All records before this position were synced. More may follow.</param>
 internal readonly record struct LogHeader(long Generation, long Salt, long Start, long End)
 {
-    /// <summary>The version of the file format. Earlier ones were SQLite databases.</summary>
-    public const long Format = 3;
+    /// <summary>The version of the file format, and of the commands in it.</summary>
+    public const long Format = 4;
 
     /// <summary>The space for both copies.</summary>
     public const int ReservedBytes = 2 * PageBytes;
@@ -33,6 +33,15 @@ internal readonly record struct LogHeader(long Generation, long Salt, long Start
         new[] { ReadCopy(file, 0), ReadCopy(file, PageBytes) }.MaxBy(copy => copy?.Generation)
         ?? throw new InvalidDataException("it has no valid header");
 
+    /// <summary>The format of a file; null if it has no valid header.</summary>
+    /// <exception cref="IOException">The file cannot be read.</exception>
+    public static long? FindFormat(string path)
+    {
+        using var file = File.OpenHandle(path, share: FileShare.ReadWrite | FileShare.Delete);
+        Span<byte> bytes = stackalloc byte[Bytes];
+        return RandomAccess.Read(file, bytes, 0) == Bytes && IsValid(bytes) ? ReadInt64LittleEndian(bytes[16..]) : null;
+    }
+
     /// <summary>Writes the header without a sync.</summary>
     public void Write(DiskFile file)
     {
@@ -47,10 +56,12 @@ internal readonly record struct LogHeader(long Generation, long Salt, long Start
         file.Write(Generation % 2 * PageBytes, bytes);
     }
 
+    private static bool IsValid(ReadOnlySpan<byte> bytes) => ReadUInt64LittleEndian(bytes[56..]) == XxHash3.HashToUInt64(bytes[..56]);
+
     private static LogHeader? ReadCopy(DiskFile file, long offset)
     {
         Span<byte> bytes = stackalloc byte[Bytes];
-        if (!file.TryRead(offset, bytes) || ReadUInt64LittleEndian(bytes[56..]) != XxHash3.HashToUInt64(bytes[..56]))
+        if (!file.TryRead(offset, bytes) || !IsValid(bytes))
         {
             return null;
         }

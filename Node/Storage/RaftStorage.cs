@@ -1,8 +1,6 @@
 using System.Diagnostics;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Database.Native;
 using DistDb.Node.Raft;
-using Microsoft.Data.Sqlite;
 
 namespace DistDb.Node.Storage;
 
@@ -34,11 +32,7 @@ public sealed class RaftStorage : ILogStore, IDisposable
         File.Delete(DraftPath);
         if (!File.Exists(path))
         {
-            Replace(draft => Create(draft, LogState.Create(node), []));
-        }
-        else if (SqliteLog.HasFormat(path))
-        {
-            Replace(draft => Upgrade(draft, node));
+            Replace(LogState.Create(node), []);
         }
         else
         {
@@ -110,7 +104,7 @@ public sealed class RaftStorage : ILogStore, IDisposable
         }
     }
 
-    /// <summary>Opens or creates a node's log. A log in the previous format is converted.</summary>
+    /// <summary>Opens or creates a node's log.</summary>
     /// <param name="path">The file.</param>
     /// <param name="node">The node to which the log must belong.</param>
     /// <param name="options">Settings.</param>
@@ -125,44 +119,15 @@ public sealed class RaftStorage : ILogStore, IDisposable
         {
             throw new RaftStorageException($"The Raft log {path} {e.Message}. Nothing was changed; use the version that wrote it.", e);
         }
-        catch (Exception e) when (e is InvalidDataException or FormatException || (e is SqliteException s && SqliteLog.IsDamage(s)))
+        catch (Exception e) when (e is InvalidDataException or FormatException)
         {
             throw Damaged(path, e.Message, e);
         }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException or SqliteException)
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             throw new RaftStorageException(
                 $"The Raft log {path} cannot be opened: {e.Message.TrimEnd('.')}. Nothing was changed. Check the folder's "
                     + "permissions and the disk, then start the node again.",
-                e
-            );
-        }
-    }
-
-    /// <summary>Converts a stopped node's log to the previous format, for a downgrade. This is atomic.</summary>
-    /// <param name="path">An existing file.</param>
-    /// <param name="node">The node to which the log must belong.</param>
-    /// <exception cref="RaftStorageException">The file cannot be read or written, or belongs to another node.</exception>
-    /// <exception cref="IOException">The file cannot be opened.</exception>
-    public static void Downgrade(string path, NodeId node)
-    {
-        if (SqliteLog.HasFormat(path))
-        {
-            return;
-        }
-
-        using var log = Open(path, node, new());
-        try
-        {
-            // These remain if only the main file of an earlier log was deleted. SQLite would apply them to the converted file.
-            File.Delete(path + "-wal");
-            File.Delete(path + "-shm");
-            log.Replace(draft => SqliteLog.Create(draft, log.State, log.ReadAll()));
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException or SqliteException)
-        {
-            throw new RaftStorageException(
-                $"The Raft log {path} was not converted: {e.Message.TrimEnd('.')}. It is intact. Check the disk, and try again.",
                 e
             );
         }
@@ -249,7 +214,7 @@ public sealed class RaftStorage : ILogStore, IDisposable
 
         try
         {
-            Replace(draft => Create(draft, State, ReadAll()));
+            Replace(State, ReadAll());
             var restored = Load(State.Node);
             lock (_fileLock)
             {
@@ -315,29 +280,12 @@ public sealed class RaftStorage : ILogStore, IDisposable
 
     public void Dispose() => _file.Dispose();
 
-    private static void Create(string path, LogState state, IEnumerable<Entry> entries) =>
-        LogFile.Create(path, entries.Select(e => new LogRecord(null, [e])).Prepend(new(state, [])).Select(r => r.Encode()));
-
-    private void Upgrade(string draft, NodeId node) => SqliteLog.Export(_path, (state, entries) =>
-        {
-            state ??= LogState.Create(node);
-            CheckOwner(state, node);
-            Create(draft, state, entries);
-        });
-
     /// <summary>Replaces the file atomically.</summary>
-    /// <param name="write">Writes and syncs the new content at the given path.</param>
-    private void Replace(Action<string> write)
+    private void Replace(LogState state, IEnumerable<Entry> entries)
     {
         try
         {
-            write(DraftPath);
-            if (OperatingSystem.IsLinux() && Environment.IsPrivilegedProcess && File.Exists(_path))
-            {
-                // After a conversion with sudo, the service must still be able to open its log.
-                LibC.CopyOwner(_path, DraftPath);
-            }
-
+            LogFile.Create(DraftPath, entries.Select(e => new LogRecord(null, [e])).Prepend(new(state, [])).Select(r => r.Encode()));
             File.Move(DraftPath, _path, overwrite: true);
             SyncFolder();
         }

@@ -51,12 +51,12 @@ internal sealed class OutgoingConnection : IDisposable
     /// <summary>Sends a message, or adds it to the queue if others are being sent. Drops it if the queue is full.</summary>
     public void Send(PeerMessage message)
     {
-        if (PeerMessageCodec.ForVersion(message, Peer.Protocol) is not { } understood)
+        if (message.Protocol > Peer.Protocol)
         {
             return;
         }
 
-        _queue.Writer.TryWrite(understood);
+        _queue.Writer.TryWrite(message);
         if (message is not ForwardedWrite { FollowsOthers: true })
         {
             _ = SendQueuedAsync();

@@ -163,7 +163,7 @@ public sealed class PeerHandshake(params IReadOnlyList<byte[]> secrets)
         {
             // In other versions, the data after the version number may have any format.
             var reader = new WireReader(hello[_magic.Length..]);
-            if (reader.ReadInt32() is (< ProtocolVersion.FirstNegotiable or > ProtocolVersion.Current) and var version)
+            if (reader.ReadInt32() is (< ProtocolVersion.First or > ProtocolVersion.Current) and var version)
             {
                 throw new PeerRefusedException(OtherVersion(version));
             }

@@ -143,10 +143,10 @@ public sealed record PeerIdentity
         writer.WriteSigned(ClockMs);
         writer.WriteBool(IsReadReplica);
         writer.WriteText(Extensions);
-
-        // New fields go to the end, where older versions ignore them.
         writer.WriteSigned(Protocol);
         writer.WriteBool(IsAdvertised);
+
+        // New fields go here, where older versions ignore them.
     }
 
     private static string[] ReadList(ref WireReader reader)
@@ -178,8 +178,8 @@ public sealed record PeerIdentity
             ClockMs = reader.ReadSigned(),
             IsReadReplica = reader.ReadBool(),
             Extensions = reader.ReadText(),
-            Protocol = reader.AtEnd ? ProtocolVersion.FirstNegotiable : reader.ReadInt32(),
-            IsAdvertised = !reader.AtEnd && reader.ReadBool(),
+            Protocol = reader.ReadInt32(),
+            IsAdvertised = reader.ReadBool(),
             ReadAtMs = Environment.TickCount64,
         };
 }

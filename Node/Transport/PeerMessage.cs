@@ -5,7 +5,11 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Transport;
 
 /// <summary>A message between two connected nodes.</summary>
-public abstract record PeerMessage;
+public abstract record PeerMessage
+{
+    /// <summary>The <see cref="ProtocolVersion"/> that added it. Older nodes do not get it.</summary>
+    public virtual int Protocol => ProtocolVersion.First;
+}
 
 /// <summary>A message of the Raft algorithm.</summary>
 public sealed record RaftPeerMessage(Message Message) : PeerMessage;

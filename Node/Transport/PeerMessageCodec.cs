@@ -45,21 +45,12 @@ namespace DistDb.Node.Transport;
 ///    failure                code:byte detail flags:byte (1 SQLite code, 2 statement, 4 result bytes, 8 counters)
 ///                           [SQLite code] [statement] [result bytes] [counters]
 /// </code>
-/// A kind never changes. A new kind needs a new <see cref="ProtocolVersion"/>, and a case in <see cref="ForVersion"/>.
+/// A released kind never changes. A new kind needs a new <see cref="ProtocolVersion"/> in <see cref="PeerMessage.Protocol"/>.
 /// </summary>
 public static class PeerMessageCodec
 {
     /// <summary>The size of an encoded W3C trace context, in bytes.</summary>
     private const int TraceBytes = 25;
-
-    /// <summary>The form of a message that a node with this <see cref="ProtocolVersion"/> understands; null if there is none.</summary>
-    public static PeerMessage? ForVersion(PeerMessage message, int version) =>
-        (version, (message as RaftPeerMessage)?.Message) switch
-        {
-            (< ProtocolVersion.Upstreams, Fetch or FetchResponse) => null,
-            (< ProtocolVersion.Upstreams, AppendEntriesAccepted m) => new RaftPeerMessage(m with { HasUpstream = false }),
-            _ => message,
-        };
 
     public static void Write(WireWriter writer, PeerMessage message)
     {

@@ -5,12 +5,12 @@ using Xunit.Abstractions;
 
 namespace DistDb.Tests.Cluster;
 
-/// <summary>A third-party database: Chinook, a music shop with 11 tables and 15,607 rows (see data/Chinook_LICENSE.md).</summary>
+/// <summary>A third-party database: Chinook, a music shop with 11 tables and 15,607 rows (see Fixtures/Chinook_LICENSE.md).</summary>
 public sealed class ChinookTests(ITestOutputHelper output)
 {
     private const int RequestsAtOncePerNode = 32;
 
-    private static readonly string _script = File.ReadAllText(Path.Combine(AppContext.BaseDirectory, "data", "Chinook_Sqlite.sql"));
+    private static readonly string _script = File.ReadAllText(Repository.Fixture("Chinook_Sqlite.sql"));
 
     [Fact]
     public async Task Chinook_script_gives_the_same_result_as_sqlite3()

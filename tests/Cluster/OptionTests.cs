@@ -379,12 +379,6 @@ public sealed class OptionTests : IDisposable
             (await node.StopAsync()).Should().Be(0);
         }
 
-        string[] downgrade = ["downgrade", "2", "--data", _cluster.Folder];
-        Note(downgrade);
-        using var converter = DistDbProcess.Start(_cluster.Folder, new Dictionary<string, string>(), downgrade);
-        (await converter.WaitForExitAsync(TimeSpan.FromSeconds(60))).Should().Be(0, converter.Errors);
-        File.ReadAllText(Path.Combine(_cluster[2].Folder, "raft.db")).Should().StartWith("SQLite format 3");
-
         string[] arguments =
         [
             "recover",

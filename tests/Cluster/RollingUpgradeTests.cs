@@ -38,13 +38,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
                 var leader = await cluster.FindLeaderAsync();
                 foreach (var node in cluster.Nodes.OrderByDescending(n => (n == leader) == isLeaderFirst))
                 {
-                    (await DowngradeAsync(cluster, node)).Should().Be(1, "the node is running");
                     (await node.StopAsync()).Should().Be(0);
-                    if (isDowngrade)
-                    {
-                        (await DowngradeAsync(cluster, node)).Should().Be(0);
-                    }
-
                     node.Executable = isDowngrade ? _previous : DistDbProcess.Executable;
                     await cluster.RestartAsync(node);
                     var count = _acknowledged.Count + 50;
@@ -63,13 +57,6 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
         rows.Select(r => r[0].GetString()).Order().Should().Equal(_acknowledged.Order());
         cluster.Nodes.SelectMany(n => n.QuarantineFiles).Should().BeEmpty("no replica had to be repaired");
         output.WriteLine($"{_acknowledged.Count} writes and as many strong reads succeeded.");
-    }
-
-    private static async Task<int> DowngradeAsync(TestCluster cluster, TestNode node)
-    {
-        string[] arguments = ["downgrade", $"{node.Id}", "--data", cluster.Folder];
-        using var tool = DistDbProcess.Start(cluster.Folder, new Dictionary<string, string>(), arguments);
-        return await tool.WaitForExitAsync(TimeSpan.FromSeconds(60));
     }
 
     private static async Task CheckAsync(TestCluster cluster)

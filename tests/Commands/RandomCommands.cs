@@ -48,7 +48,7 @@ internal sealed class RandomCommands(int seed)
                 Bytes(CreateTokenOperation.HashBytes),
                 Next(2) == 0
             ),
-            5 => new UseSqliteOperation(Text(), Text(), RebuildsFullText: _random.Next(2) == 0),
+            5 => new UseSqliteOperation(Text(), Text()),
             6 => new SaveQueryOperation(new(Text(), Text(), Text())),
             7 => new DeleteQueryOperation(Text(), Text()),
             _ => new RevokeTokenOperation(Text()),

@@ -85,15 +85,11 @@ public sealed class ChangeFeedTests : IDisposable
     [Fact]
     public void Keys_after_a_generated_column_are_correct()
     {
-        // SQLite 3.40 returns the rowid instead of b here, so b is omitted.
         _database.Do("CREATE TABLE t(a, g AS (a + 1) VIRTUAL, id INTEGER PRIMARY KEY, b, c)");
         var from = _database.Writer.AppliedIndex;
         _database.Do("INSERT INTO t(a, id, b, c) VALUES (1, 77, 'b', 'c')", "UPDATE t SET c = 'd'", "DELETE FROM t");
 
-        Told(from)
-            .Select(t => t.Replace(" b='b'", "", StringComparison.Ordinal))
-            .Should()
-            .Equal("insert t id=77: a=1 id=77 c='c'", "update t id=77: a=1 id=77 c='d'", "delete t id=77");
+        Told(from).Should().Equal("insert t id=77: a=1 id=77 b='b' c='c'", "update t id=77: a=1 id=77 b='b' c='d'", "delete t id=77");
     }
 
     [Fact]

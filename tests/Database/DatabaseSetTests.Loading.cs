@@ -130,7 +130,7 @@ public sealed partial class DatabaseSetTests
         (await ReadAsync("main", "SELECT sum(a) FROM t")).Should().Be(6);
     }
 
-    /// <summary>Such files are now rejected, but a database may have been loaded by an earlier version.</summary>
+    /// <summary>Imports reject such files, but a node must not depend on that.</summary>
     [Theory]
     [InlineData("main", "REFERENCES _distdb_state(applied_index)")]
     [InlineData("main", "REFERENCES _distdb_tokens(role) DEFERRABLE INITIALLY DEFERRED")]

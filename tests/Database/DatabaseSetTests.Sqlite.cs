@@ -31,7 +31,7 @@ public sealed partial class DatabaseSetTests
         _set.Dispose();
         Restore(before, lost);
         _set = Open(before.Index);
-        _set.Library.Should().Be(lost.Contains("main") ? SqliteLibrary.Installed : SqliteLibrary.Bundled);
+        _set.Library.Should().Be(lost.Contains("main") ? Prerequisites.InstalledSqlite : SqliteLibrary.Bundled);
 
         if (lost.Contains("main"))
         {
@@ -46,18 +46,16 @@ public sealed partial class DatabaseSetTests
         }
     }
 
-    [Theory]
-    [InlineData(true, "30000000000000004")]
-    [InlineData(false, "3")]
-    public async Task SQLite_version_change_rebuilds_full_text_indexes_only_if_its_entry_says_so(bool rebuilds, string word)
+    [Fact]
+    public async Task SQLite_version_change_rebuilds_full_text_indexes()
     {
         BeginWithInstalledSqlite();
         Log("main", "CREATE VIRTUAL TABLE f USING fts5(a)");
         Log("main", "INSERT INTO f VALUES (0.1 + 0.2)");
 
-        LogOperation(_useBundled with { RebuildsFullText = rebuilds });
+        LogOperation(_useBundled);
 
-        (await ReadAsync("main", $"SELECT count(*) FROM f('{word}')")).Should().Be(1);
+        (await ReadAsync("main", "SELECT count(*) FROM f('30000000000000004')")).Should().Be(1);
     }
 
     [Fact]

@@ -124,7 +124,7 @@ public sealed class ReplayTests : IDisposable
     }
 
     [Fact]
-    public void Table_of_overruled_entries_is_added_to_older_files()
+    public void Internal_table_of_a_later_version_is_added_to_a_file()
     {
         using (var connection = new SqliteConnection($"Data Source={_database.Path};Pooling=False"))
         {

@@ -1,44 +1,38 @@
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
 using DistDb.Node.Database.Writes;
 using static DistDb.Tests.Database.TestDatabase;
 
 namespace DistDb.Tests.Database;
 
-/// <summary>In every library that nodes can use, each SQLite function behaves as classified in <see cref="SqlFunctions"/>.</summary>
+/// <summary>Each SQLite function behaves as classified in <see cref="SqlFunctions"/>.</summary>
 public sealed class SqlFunctionTests
 {
-    public static TheoryData<string> Versions => [.. SqliteLibrary.All.Select(library => library.Version)];
-
-    [Theory]
-    [MemberData(nameof(Versions))]
-    public void All_SQLite_functions_are_classified(string version)
+    [Fact]
+    public void All_SQLite_functions_are_classified()
     {
-        using var database = Create(version);
+        using var database = Create();
         string[] all = [.. SqlFunctions.Deterministic, .. SqlFunctions.Pinned, .. SqlFunctions.Refused, .. SqlFunctions.Operators];
         var calls = all.Select(SqlFunctions.Parse).ToList();
         var unknown = FunctionsOf(database).Where(f => !calls.Exists(c => IsCall(f, c)));
         unknown.Should().BeEmpty("each must be in one of the lists of SqlFunctions");
     }
 
-    [Theory]
-    [MemberData(nameof(Versions))]
-    public void Deterministic_functions_do_not_depend_on_connection_or_time(string version)
+    [Fact]
+    public void Deterministic_functions_do_not_depend_on_connection_or_time()
     {
-        using var one = Create(version);
-        using var other = Create(version);
+        using var one = Create();
+        using var other = Create();
         var calls = Existing(one, SqlFunctions.Deterministic);
         var first = Results(one, calls, new(1, StartMs, 1));
         first.Count(r => r.EndsWith("NULL", StringComparison.Ordinal)).Should().BeLessThan(10, "otherwise the calls show nothing");
         Results(other, calls, new(1, StartMs + 100_000_000, 2)).Should().Equal(first);
     }
 
-    [Theory]
-    [MemberData(nameof(Versions))]
-    public void Pinned_functions_depend_only_on_the_log_entry(string version)
+    [Fact]
+    public void Pinned_functions_depend_only_on_the_log_entry()
     {
-        using var one = Create(version);
-        using var other = Create(version);
+        using var one = Create();
+        using var other = Create();
         var calls = Existing(one, SqlFunctions.Pinned);
         var first = Results(one, calls, new(1, StartMs, 1));
         Results(other, calls, new(1, StartMs, 1)).Should().Equal(first);
@@ -52,11 +46,10 @@ public sealed class SqlFunctionTests
             .And.NotIntersectWith(first, "they depend on time or chance");
     }
 
-    [Theory]
-    [MemberData(nameof(Versions))]
-    public void Other_functions_are_rejected_in_writes_and_defaults(string version)
+    [Fact]
+    public void Other_functions_are_rejected_in_writes_and_defaults()
     {
-        using var database = Create(version);
+        using var database = Create();
         foreach (var call in SqlFunctions.Refused)
         {
             var (name, _) = SqlFunctions.Parse(call);
@@ -70,9 +63,9 @@ public sealed class SqlFunctionTests
         }
     }
 
-    private static TestDatabase Create(string version)
+    private static TestDatabase Create()
     {
-        var database = new TestDatabase(new() { Library = SqliteLibrary.All.Single(library => library.Version == version) });
+        var database = new TestDatabase();
         database.Do(
             "CREATE TABLE seen(call, value)",
             "CREATE VIRTUAL TABLE f4 USING fts4(x)",

@@ -21,13 +21,11 @@ public sealed class SqliteDifferencesTests
                 .TakeWhile(line => !line.StartsWith("## ", StringComparison.Ordinal));
             var table = lines.Where(line => line.StartsWith("| ", StringComparison.Ordinal)).Select(Cells).ToList();
             var data = new TheoryData<string, string, string>();
-            foreach (var library in SqliteLibrary.All)
+            foreach (var column in (int[])[1, 2])
             {
-                var column = table[0].IndexOf(string.Join('.', library.Version.Split('.')[..2]));
-                column.Should().BePositive($"the table has a column for {library}");
                 foreach (var row in table.Skip(1))
                 {
-                    data.Add(library.Version, row[0].Trim('`'), row[column].Trim('`'));
+                    data.Add(table[0][column], row[0].Trim('`'), row[column].Trim('`'));
                 }
             }
 
@@ -39,7 +37,14 @@ public sealed class SqliteDifferencesTests
     [MemberData(nameof(Documented))]
     public void Documented_differences_between_SQLite_versions_are_correct(string version, string sql, string expected)
     {
-        using var database = new TestDatabase(new() { Library = SqliteLibrary.All.Single(l => l.Version == version) });
+        var library = version == "3.40" ? Prerequisites.InstalledSqlite : SqliteLibrary.Bundled;
+        if (library != SqliteLibrary.Bundled && !library.Version.StartsWith(version, StringComparison.Ordinal))
+        {
+            throw new MissingPrerequisiteException($"SQLite {version}");
+        }
+
+        library.Version.Should().StartWith(version);
+        using var database = new TestDatabase(new() { Library = library });
         var statements = sql.Split("; ");
         foreach (var write in statements[..^1])
         {

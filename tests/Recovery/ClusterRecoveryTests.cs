@@ -57,17 +57,6 @@ public sealed class ClusterRecoveryTests : IDisposable
     }
 
     [Fact]
-    public void Inspection_keeps_the_previous_format_of_a_log()
-    {
-        WriteNode(knowsMembers: true, appliedIndex: 2);
-        RaftStorage.Downgrade(_folder.RaftLogPath, _folder.Node);
-
-        ClusterRecovery.Inspect(_folder).EntryCount.Should().Be(5);
-
-        SqliteLog.HasFormat(_folder.RaftLogPath).Should().BeTrue();
-    }
-
-    [Fact]
     public void Recovery_creates_a_new_cluster_with_this_node_as_voter_and_master()
     {
         WriteNode(knowsMembers: true, appliedIndex: 2);

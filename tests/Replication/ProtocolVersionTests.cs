@@ -21,7 +21,7 @@ public sealed class ProtocolVersionTests
             .Assembly.GetTypes()
             .Where(t => t.IsSubclassOf(typeof(Operation)) && t.GetProperty(nameof(Operation.Protocol))!.DeclaringType != t)
             .Should()
-            .HaveCount(11, "version 10 has these, and older nodes would stop at any other");
+            .HaveCount(12, "the first version has these, and older nodes would stop at any other");
 
     private sealed record FutureOperation : Operation
     {

@@ -12,12 +12,16 @@ namespace DistDb.Tests.Replication;
 public sealed class SqliteUpgradeTests
 {
     private static readonly ReplicationOptions _old = Options with { SqliteLibraries = [Prerequisites.InstalledSqlite] };
+    private static readonly ReplicationOptions _new = Options with
+    {
+        SqliteLibraries = [SqliteLibrary.Bundled, Prerequisites.InstalledSqlite],
+    };
 
     [Fact]
     public async Task Rolling_SQLite_upgrades_do_not_interrupt_writes()
     {
         var upgraded = new bool[3];
-        await using var cluster = await StartAsync(node => upgraded[node] ? Options : _old);
+        await using var cluster = await StartAsync(node => upgraded[node] ? _new : _old);
         cluster[0].SqliteVersion.Should().Be(Prerequisites.InstalledSqlite.Version);
         foreach (
             var sql in (string[])
@@ -80,7 +84,7 @@ public sealed class SqliteUpgradeTests
     public async Task SQLite_is_not_upgraded_if_rows_would_violate_a_constraint()
     {
         var upgraded = false;
-        await using var cluster = await StartAsync(_ => upgraded ? Options : _old, size: 1);
+        await using var cluster = await StartAsync(_ => upgraded ? _new : _old, size: 1);
         await DoAsync(cluster, "CREATE TABLE p(v REAL CHECK (v = 1 OR round(v, 2) > 1))");
         await DoAsync(cluster, "CREATE UNIQUE INDEX p_rounded ON p(round(v, 2))");
         await DoAsync(cluster, "INSERT INTO p VALUES (1.005), (1.0)");

@@ -384,7 +384,7 @@ internal sealed class TestCluster : IAsyncDisposable
     private string CopyDatabase(ClusterNode node)
     {
         var copy = Path.Combine(_folder.FullName, $"copy-{node.Id}");
-        var library = SqliteLibrary.All.First(l => l.Version == node.SqliteVersion);
+        var library = node.SqliteVersion == SqliteLibrary.Bundled.Version ? SqliteLibrary.Bundled : Prerequisites.InstalledSqlite;
         using var snapshot = DatabaseSnapshot.Open("main", DatabasePath(node.Id.Value), index: null, new() { Library = library });
         snapshot.CopyTo(copy);
         return copy;

@@ -312,11 +312,32 @@ public sealed class RaftStorageTests : IDisposable
     {
         _storage.Dispose();
         var bytes = File.ReadAllBytes(FilePath);
-        bytes[16] = 4;
+        bytes[16] = 5;
         BitConverter.GetBytes(XxHash3.HashToUInt64(bytes.AsSpan(0, 56))).CopyTo(bytes, 56);
         File.WriteAllBytes(FilePath, bytes);
 
-        this.Invoking(_ => Open()).Should().Throw<RaftStorageException>().WithMessage("*has format 4*reads format 3*");
+        this.Invoking(_ => Open()).Should().Throw<RaftStorageException>().WithMessage("*has format 5*reads format 4*");
+    }
+
+    [Fact]
+    public void Folder_with_an_unreleased_format_is_refused()
+    {
+        _storage.Dispose();
+        var bytes = File.ReadAllBytes(FilePath);
+        bytes[16] = 3;
+        BitConverter.GetBytes(XxHash3.HashToUInt64(bytes.AsSpan(0, 56))).CopyTo(bytes, 56);
+        var data = Path.GetDirectoryName(FilePath)!;
+        var folder = new NodeFolder(data, new(1));
+        File.WriteAllBytes(folder.RaftLogPath, bytes);
+        foreach (var name in (string[])["main", "shop", "history_query"])
+        {
+            File.WriteAllText(folder.DatabasePath(name), "");
+        }
+
+        this.Invoking(_ => new NodeFolder(data, new(1)))
+            .Should()
+            .Throw<RaftStorageException>()
+            .WithMessage("*before 0.3*databases:*distdb import main '*main.db'*distdb import shop '*shop.db'");
     }
 
     [Fact]

@@ -10,8 +10,9 @@ namespace DistDb.Tests.Support;
 /// <summary>Skips the current test if this machine lacks something. <c>tests/run.sh</c> lists such tests, and in CI they fail.</summary>
 internal static class Prerequisites
 {
-    /// <summary>The operating system's SQLite.</summary>
-    public static SqliteLibrary InstalledSqlite => SqliteLibrary.Installed ?? throw new MissingPrerequisiteException("libsqlite3-0");
+    /// <summary>The operating system's SQLite, as a second version.</summary>
+    public static SqliteLibrary InstalledSqlite =>
+        SqliteLibrary.Load("libsqlite3.so.0") ?? throw new MissingPrerequisiteException("libsqlite3-0");
 
     /// <summary>Returns the path of the first of these programs that is installed.</summary>
     public static string Program(params string[] names)

@@ -1,3 +1,5 @@
+using DistDb.Tests.Support;
+
 namespace DistDb.Tests.Tools;
 
 /// <summary>Databases as scripts: one for each type of table and module in SQLite, and some based on well-known applications.</summary>
@@ -134,6 +136,6 @@ internal static class RoundTripSchemas
                 INSERT INTO moz_keywords VALUES (3, 'ex', 1, NULL);
                 INSERT INTO moz_previews_tombstones VALUES ('d41d8cd98f00b204e9800998ecf8427e');
                 """,
-            ["Chinook"] = File.ReadAllText(Path.Combine(AppContext.BaseDirectory, "data", "Chinook_Sqlite.sql")),
+            ["Chinook"] = File.ReadAllText(Repository.Fixture("Chinook_Sqlite.sql")),
         };
 }

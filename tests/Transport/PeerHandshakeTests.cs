@@ -66,20 +66,18 @@ public sealed class PeerHandshakeTests
         acceptor.CreateChallenge(hello).Should().HaveCount(32);
     }
 
-    [Theory]
-    [InlineData(-2, ProtocolVersion.FirstNegotiable)]
-    [InlineData(5, ProtocolVersion.Current)]
-    public void Identities_of_other_versions_can_have_fewer_or_more_fields(int extraBytes, int protocol)
+    [Fact]
+    public void Identities_of_later_versions_can_have_more_fields()
     {
         var writer = new WireWriter();
         _one.Write(writer);
         var bytes = writer.ToArray();
-        Array.Resize(ref bytes, bytes.Length + extraBytes);
+        Array.Resize(ref bytes, bytes.Length + 5);
         var reader = new WireReader(bytes);
 
         var read = PeerIdentity.Read(ref reader);
 
-        read.Should().BeEquivalentTo(_one with { Protocol = protocol, ReadAtMs = read.ReadAtMs });
+        read.Should().BeEquivalentTo(_one with { ReadAtMs = read.ReadAtMs });
         PeerIdentity.Incompatibility(_zero, read).Should().BeNull();
     }
 

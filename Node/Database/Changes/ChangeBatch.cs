@@ -107,12 +107,12 @@ public sealed record ChangeBatch(ChangePosition Position, int Number, long TimeM
                 var table = tables[number];
                 if (kind is ChangeKind.Move or ChangeKind.Delete)
                 {
-                    SkipValues(ref reader, table, table.Key.Count(k => table.Columns[k].IsCaptured));
+                    SkipValues(ref reader, table, table.Key.Count(k => !table.Columns[k].IsRowid));
                 }
 
                 if (kind is not ChangeKind.Delete)
                 {
-                    SkipValues(ref reader, table, table.Columns.Count(c => c.IsCaptured));
+                    SkipValues(ref reader, table, table.Columns.Count(c => !c.IsRowid));
                 }
 
                 return (kind, number);
@@ -159,11 +159,8 @@ public sealed record ChangeBatch(ChangePosition Position, int Number, long TimeM
         for (var i = 0; i < all.Length; i++)
         {
             var column = table.Columns[i];
-            if (!column.IsLost)
-            {
-                all[i] = column.IsRowid ? SqlValue.From(rowid) : ReadValue(ref reader, column);
-                values.Add((column.Name, all[i]));
-            }
+            all[i] = column.IsRowid ? SqlValue.From(rowid) : ReadValue(ref reader, column);
+            values.Add((column.Name, all[i]));
         }
 
         var key = KeyOf(table, rowid, table.Key.Select(k => all[k]));
@@ -182,11 +179,7 @@ public sealed record ChangeBatch(ChangePosition Position, int Number, long TimeM
         foreach (var position in table.Key)
         {
             var column = table.Columns[position];
-            values.Add(
-                column.IsRowid ? SqlValue.From(rowid)
-                : column.IsLost ? SqlValue.Null
-                : ReadValue(ref reader, column)
-            );
+            values.Add(column.IsRowid ? SqlValue.From(rowid) : ReadValue(ref reader, column));
         }
 
         return KeyOf(table, rowid, values);

@@ -260,9 +260,9 @@ internal sealed unsafe class ChangeCapture(Connection connection)
 
             foreach (var column in table.Columns)
             {
-                if (column.IsCaptured)
+                if (!column.IsRowid)
                 {
-                    WriteNew(_buffer, kind == ChangeKind.Insert ? column.Position : column.UpdatePosition);
+                    WriteNew(_buffer, column.Position);
                 }
             }
         }
@@ -280,14 +280,14 @@ internal sealed unsafe class ChangeCapture(Connection connection)
         foreach (var position in table.Key)
         {
             var column = table.Columns[position];
-            if (!column.IsCaptured)
+            if (column.IsRowid)
             {
                 continue;
             }
 
             if (!isOld)
             {
-                WriteNew(buffer, column.UpdatePosition);
+                WriteNew(buffer, column.Position);
             }
             else if (Took(connection.Sqlite.PreupdateOld(connection.Handle, column.Position, out var value)))
             {

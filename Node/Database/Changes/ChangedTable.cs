@@ -9,7 +9,6 @@ internal sealed class ChangedTable
     private const byte FlagHasRowid = 1;
     private const byte FlagReal = 1;
     private const byte FlagRowid = 2;
-    private const byte FlagLost = 4;
 
     private readonly byte[] _form;
 
@@ -68,14 +67,14 @@ internal sealed class ChangedTable
 
         // If the primary key is not the rowid, it has an index. The type is not enough: INTEGER PRIMARY KEY DESC is not the rowid.
         using var keyIndex = connection.CreateInternal("SELECT 1 FROM temp.pragma_index_list(?1) WHERE origin = 'pk'");
-        return names.ConvertAll(t => Load(t.Name, t.HasRowid, connection.Library.CountsAllColumns, columns, keyIndex));
+        return names.ConvertAll(t => Load(t.Name, t.HasRowid, columns, keyIndex));
     }
 
     /// <summary>Whether a module declares an existing table as its own, so that SQLite reserves its name.</summary>
     private static bool IsShadow(Connection connection, string table) =>
         connection.FindCompileError($"CREATE TABLE IF NOT EXISTS main.{SqlName.Quote(table)} (a)") is not null;
 
-    private static ChangedTable Load(string name, bool hasRowid, bool countsAllColumns, InternalStatement list, InternalStatement keyIndex)
+    private static ChangedTable Load(string name, bool hasRowid, InternalStatement list, InternalStatement keyIndex)
     {
         List<(string Name, string Type, int KeyPosition, bool IsStored)> all = [];
         list.Bind(1, name);
@@ -104,14 +103,7 @@ internal sealed class ChangedTable
                 key[keyPosition - 1] = columns.Count;
             }
 
-            var isLost = !countsAllColumns && rowidColumn >= 0 && i != rowidColumn && columns.Count == rowidColumn;
-            columns.Add(
-                new(column, Affinities.Of(type) == Affinity.Real, IsRowid: i == rowidColumn, isLost)
-                {
-                    Position = hasRowid && !countsAllColumns ? columns.Count : i,
-                    UpdatePosition = countsAllColumns ? i : columns.Count,
-                }
-            );
+            columns.Add(new(column, Affinities.Of(type) == Affinity.Real, IsRowid: i == rowidColumn) { Position = i });
         }
 
         var rowidName = SqlName.FindRowid(all.Select(c => c.Name)) ?? "rowid";
@@ -127,7 +119,7 @@ internal sealed class ChangedTable
     /// Writes the table in this format:
     /// <code>
     /// table   name: text, flags: byte (1 has a rowid), rowid name: text, count, count x column, count, count x key column: unsigned
-    /// column  name: text, flags: byte (1 real, 2 the rowid, 4 lost)
+    /// column  name: text, flags: byte (1 real, 2 the rowid)
     /// </code>
     /// </summary>
     public void Write(WireWriter writer)
@@ -139,7 +131,7 @@ internal sealed class ChangedTable
         foreach (var column in Columns)
         {
             writer.WriteText(column.Name);
-            writer.WriteByte((byte)((column.IsReal ? FlagReal : 0) | (column.IsRowid ? FlagRowid : 0) | (column.IsLost ? FlagLost : 0)));
+            writer.WriteByte((byte)((column.IsReal ? FlagReal : 0) | (column.IsRowid ? FlagRowid : 0)));
         }
 
         writer.WriteUnsigned((ulong)Key.Count);
@@ -160,7 +152,7 @@ internal sealed class ChangedTable
         {
             var column = reader.ReadText();
             var flags = reader.ReadByte();
-            columns[i] = new(column, (flags & FlagReal) != 0, (flags & FlagRowid) != 0, (flags & FlagLost) != 0);
+            columns[i] = new(column, (flags & FlagReal) != 0, (flags & FlagRowid) != 0);
         }
 
         var key = new int[reader.ReadCount()];
@@ -178,17 +170,10 @@ internal sealed class ChangedTable
 
     /// <param name="Name">Its name.</param>
     /// <param name="IsReal">Whether SQLite stores whole numbers as integers and returns them as reals.</param>
-    /// <param name="IsRowid">Whether it is an alias of the rowid.</param>
-    /// <param name="IsLost">Whether SQLite's hook cannot return its value. SQLite 3.40 returns the rowid instead, if a virtual generated
-    /// column precedes an INTEGER PRIMARY KEY.</param>
-    public sealed record Column(string Name, bool IsReal, bool IsRowid, bool IsLost)
+    /// <param name="IsRowid">Whether it is an alias of the rowid, which changes contain separately.</param>
+    public sealed record Column(string Name, bool IsReal, bool IsRowid)
     {
-        /// <summary>Its number in SQLite's hook. For the new values of an update, see <see cref="UpdatePosition"/>.</summary>
+        /// <summary>Its number in SQLite's hook, which counts virtual generated columns too.</summary>
         public int Position { get; init; }
-
-        public int UpdatePosition { get; init; }
-
-        /// <summary>Whether changes contain its value. The rowid is stored separately.</summary>
-        public bool IsCaptured => !IsRowid && !IsLost;
     }
 }

@@ -21,12 +21,6 @@ internal sealed record TableScan(
 {
     private const string StateTable = "_distdb_state";
 
-    /// <summary>
-    /// Internal tables that later versions added. Nodes create them when they open the database, which may not have happened since the
-    /// upgrade.
-    /// </summary>
-    private static readonly string[] _addedTables = ["_distdb_settings", "_distdb_queries"];
-
     /// <summary>The scans of all tables of a database, including those of virtual tables, SQLite and the cluster.</summary>
     public static List<TableScan> All(Connection connection)
     {
@@ -50,7 +44,6 @@ internal sealed record TableScan(
             }
         }
 
-        tables.RemoveAll(t => _addedTables.Contains(t.Name) && IsEmpty(connection, t.Name));
         scans.AddRange(tables.Select(t => t.Name == StateTable ? State() : Of(connection, t.Name, t.HasRowid)));
         return scans;
     }
@@ -83,12 +76,6 @@ internal sealed record TableScan(
             1,
             [("id", 0)]
         );
-
-    private static bool IsEmpty(Connection connection, string table)
-    {
-        using var rows = connection.CreateInternal($"SELECT 1 FROM {table} LIMIT 1");
-        return !rows.Step();
-    }
 
     private static TableScan Of(Connection connection, string table, bool hasRowid)
     {

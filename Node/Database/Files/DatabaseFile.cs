@@ -30,6 +30,13 @@ public static class DatabaseFile
         return start[..file.ReadAtLeast(start, start.Length, throwOnEndOfStream: false)].SequenceEqual(signature);
     }
 
+    /// <summary>The names of the databases in a node's folder that clients write, sorted.</summary>
+    public static IEnumerable<string> FindUserDatabases(string folder) =>
+        (Directory.Exists(folder) ? Directory.GetFiles(folder, "*.db") : [])
+            .Select(path => Path.GetFileNameWithoutExtension(path))
+            .Where(name => name != DatabaseName.HistoryQuery.Value && !DatabaseName.IsStaging(name))
+            .Order(StringComparer.Ordinal);
+
     /// <summary>Whether a SQLite file is in WAL mode, so that its newest rows may be in another file.</summary>
     /// <exception cref="IOException">The file cannot be read.</exception>
     public static bool IsInWalMode(string path)

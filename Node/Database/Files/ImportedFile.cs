@@ -180,8 +180,7 @@ internal sealed class ImportedFile
         var connection = PlainSqlite.Open(_path, extensions: _extensions);
         try
         {
-            // trusted_schema stays on, as in Connection, because SQLite 3.38 to 3.40 would reject JSON functions in the schema. It protects
-            // against functions with side effects, and this connection has only those that clients can call too.
+            // trusted_schema stays on, as in Connection: this connection has only the functions that clients can call too.
             PlainSqlite.Run(connection, "PRAGMA locking_mode = EXCLUSIVE");
             PlainSqlite.Run(connection, "PRAGMA ignore_check_constraints = ON");
             return connection;

@@ -44,7 +44,6 @@ internal static class PlainSqlite
             Configure(connection, SqliteConfig.LoadExtension, 1);
             extensions?.AddTo(SqliteLibrary.Bundled.Api, handle);
             Configure(connection, SqliteConfig.LoadExtension, 0);
-            UnistrFunction.Register(SqliteLibrary.Bundled.Api, handle);
             SoundexFunction.Register(SqliteLibrary.Bundled, handle);
             MathFunctions.Register(SqliteLibrary.Bundled.Api, handle);
             return connection;

@@ -3,7 +3,7 @@ using System.Runtime.InteropServices;
 namespace DistDb.Node.Database.Native;
 
 /// <summary>
-/// Functions of the C library: calendar dates for SQLite's <c>localtime</c> modifier, syncs and owners of files, and their limit.
+/// Functions of the C library: calendar dates for SQLite's <c>localtime</c> modifier, syncs of files, and their limit.
 /// </summary>
 internal static partial class LibC
 {
@@ -57,27 +57,6 @@ internal static partial class LibC
         Span<ulong> limits = [0, 0];
         return GetLimit(resource, limits) == 0 ? (long)Math.Min(limits[0], long.MaxValue) : null;
     }
-
-    /// <summary>Gives a file the owner and group of another one. Requires Linux and root.</summary>
-    /// <exception cref="IOException">A file does not exist, or the owner cannot be changed.</exception>
-    public static void CopyOwner(string from, string to)
-    {
-        const int CurrentFolder = -100;
-        const uint OwnerAndGroup = 0x18;
-
-        // Unlike struct stat, struct statx is the same on all processors.
-        Span<uint> status = stackalloc uint[64];
-        if (GetStatus(CurrentFolder, from, 0, OwnerAndGroup, status) != 0 || ChangeOwner(to, owner: status[5], group: status[6]) != 0)
-        {
-            throw new IOException($"The owner of {from} cannot be kept: {Marshal.GetLastPInvokeErrorMessage()}.");
-        }
-    }
-
-    [LibraryImport("libc", EntryPoint = "statx", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
-    private static partial int GetStatus(int folder, string path, int flags, uint fields, Span<uint> status);
-
-    [LibraryImport("libc", EntryPoint = "lchown", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
-    private static partial int ChangeOwner(string path, uint owner, uint group);
 
     [LibraryImport("libc", EntryPoint = "getrlimit")]
     private static partial int GetLimit(int resource, Span<ulong> limits);

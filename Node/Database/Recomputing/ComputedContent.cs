@@ -46,7 +46,7 @@ internal sealed class ComputedContent(Connection connection)
     /// Recomputes everything in the writer's open transaction, and checks constraints, views and triggers. An index or table that cannot
     /// be recomputed keeps its old values.
     /// </summary>
-    /// <param name="rebuildsFullText">See <see cref="UseSqliteOperation.RebuildsFullText"/>.</param>
+    /// <param name="rebuildsFullText">Whether full-text indexes are included.</param>
     /// <exception cref="StorageFailedException">The storage failed.</exception>
     public RecomputeReport Recompute(bool rebuildsFullText = true)
     {

@@ -16,16 +16,10 @@ internal sealed class SavepointStack
     /// <summary>Executes a savepoint statement.</summary>
     /// <param name="control">The statement.</param>
     /// <param name="depth">The position of the savepoint, from 0.</param>
-    /// <param name="isLogged">Whether it is from the log. Earlier versions ignored the case of all letters.</param>
     /// <returns>Why it failed, or null.</returns>
-    public Failure? Apply(TransactionControl control, out int depth, bool isLogged = false)
+    public Failure? Apply(TransactionControl control, out int depth)
     {
         depth = control.Verb == TransactionVerb.Savepoint ? _names.Count : _names.FindLastIndex(name => AreSame(name, control.Name));
-        if (depth < 0 && isLogged)
-        {
-            depth = _names.FindLastIndex(name => name.Equals(control.Name, StringComparison.OrdinalIgnoreCase));
-        }
-
         if (depth < 0)
         {
             return new(FailureCode.SqlError, $"no such savepoint: {control.Name}", SqliteErrors.Error);

@@ -18,7 +18,7 @@ internal static partial class SqlAdvice
     public static Failure Complete(Failure failure, Connection connection, string sql) =>
         failure.Detail switch
         {
-            var detail when OrderOrLimit().IsMatch(detail) && IsLimitedWrite(connection.Library, sql) => failure with
+            var detail when OrderOrLimit().IsMatch(detail) && IsLimitedWrite(sql) => failure with
             {
                 Detail =
                     $"{detail}. UPDATE and DELETE cannot have ORDER BY or LIMIT. Select the rows in a subquery: "
@@ -44,14 +44,9 @@ internal static partial class SqlAdvice
             _ => failure,
         };
 
-    /// <summary>Whether a statement is an UPDATE or DELETE with ORDER BY or LIMIT, and SQLite was built without support for that.</summary>
-    private static bool IsLimitedWrite(SqliteLibrary library, string sql)
+    /// <summary>Whether a statement is an UPDATE or DELETE with ORDER BY or LIMIT, for which SQLite was built without support.</summary>
+    private static bool IsLimitedWrite(string sql)
     {
-        if (library.CompileOptions.Contains("ENABLE_UPDATE_DELETE_LIMIT"))
-        {
-            return false;
-        }
-
         var tokens = new SqlTokens(sql);
         var isWrite = false;
         var depth = 0;

@@ -48,14 +48,12 @@ public sealed record TransactionControl(TransactionVerb Verb, TransactionMode Mo
         .ToFrozenSet(StringComparer.OrdinalIgnoreCase);
 
     /// <summary>Parses a statement. Returns null for other statements and for invalid ones (<see cref="FindSyntaxError"/>).</summary>
-    /// <param name="sql">The statement.</param>
-    /// <param name="isLogged">Whether it is from the log, where earlier versions stored savepoints with any keyword as their name.</param>
-    public static TransactionControl? Parse(string sql, bool isLogged = false)
+    public static TransactionControl? Parse(string sql)
     {
         var tokens = new SqlTokens(sql);
         while (tokens.TakeSymbol(';')) { }
 
-        var control = Read(tokens, isLogged);
+        var control = Read(tokens);
         if (control is null)
         {
             return null;
@@ -75,7 +73,7 @@ public sealed record TransactionControl(TransactionVerb Verb, TransactionMode Mo
         var tokens = new SqlTokens(sql);
         while (tokens.TakeSymbol(';')) { }
 
-        if (!_firstWords.Any(tokens.IsKeyword) || (Read(tokens, isLogged: false) is not null && (tokens.AtEnd || tokens.TakeSymbol(';'))))
+        if (!_firstWords.Any(tokens.IsKeyword) || (Read(tokens) is not null && (tokens.AtEnd || tokens.TakeSymbol(';'))))
         {
             return null;
         }
@@ -90,7 +88,7 @@ public sealed record TransactionControl(TransactionVerb Verb, TransactionMode Mo
     }
 
     /// <summary>Reads as many tokens as SQLite's grammar allows. Returns null if they are not a complete statement.</summary>
-    private static TransactionControl? Read(SqlTokens tokens, bool isLogged)
+    private static TransactionControl? Read(SqlTokens tokens)
     {
         if (tokens.TakeKeyword("BEGIN"))
         {
@@ -131,16 +129,15 @@ public sealed record TransactionControl(TransactionVerb Verb, TransactionMode Mo
 
         return tokens.TakeKeyword("SAVEPOINT") ? Named(TransactionVerb.Savepoint) : null;
 
-        TransactionControl? Named(TransactionVerb verb) => TakeName(tokens, isLogged) is { } name ? new(verb, Name: name) : null;
+        TransactionControl? Named(TransactionVerb verb) => TakeName(tokens) is { } name ? new(verb, Name: name) : null;
     }
 
     /// <summary>Reads the optional <c>TRANSACTION [name]</c>, and returns the name. SQLite ignores both.</summary>
-    private static string? TakeTransaction(SqlTokens tokens) =>
-        tokens.TakeKeyword("TRANSACTION") ? TakeName(tokens, mayBeReserved: false) : null;
+    private static string? TakeTransaction(SqlTokens tokens) => tokens.TakeKeyword("TRANSACTION") ? TakeName(tokens) : null;
 
-    private static string? TakeName(SqlTokens tokens, bool mayBeReserved) =>
+    private static string? TakeName(SqlTokens tokens) =>
         tokens.Current.Kind is SqlTokenKind.Name or SqlTokenKind.Text
-        || (tokens.Current.Kind == SqlTokenKind.Word && (mayBeReserved || !_reserved.Contains(tokens.Current.Text)))
+        || (tokens.Current.Kind == SqlTokenKind.Word && !_reserved.Contains(tokens.Current.Text))
             ? tokens.Take().Text
             : null;
 }

@@ -313,11 +313,11 @@ public sealed class DatabaseWriter : IDisposable
     /// Recomputes stored values of expressions, as part of the open entry, because another SQLite executes entries from now on.
     /// </summary>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    internal RecomputeReport Recompute(UseSqliteOperation operation)
+    internal RecomputeReport Recompute()
     {
         RequireEntry();
         var content = new ComputedContent(_connection);
-        var report = content.Recompute(operation.RebuildsFullText);
+        var report = content.Recompute();
         if (content.HasStoredColumns())
         {
             // These changes were not captured.

@@ -4,19 +4,15 @@ namespace DistDb.Node.Database.Writes;
 
 /// <summary>
 /// Returns free pages of a database file to the operating system, in short steps between log entries. The last pages of the file move to
-/// the free ones, so the rows, their rowids and their order stay the same. Files that were created without <c>auto_vacuum = INCREMENTAL</c>
-/// are left as they are.
+/// the free ones, so the rows, their rowids and their order stay the same.
 /// </summary>
 internal sealed class FileCompactor(Connection connection, WriterTransaction transaction, int freePercentMax) : IDisposable
 {
-    private const int Incremental = 2;
-
     /// <summary>Fewer free pages are not worth the work: 1 MiB.</summary>
     private const int FreePagesMin = 256;
 
     private static readonly TimeSpan _stepMax = TimeSpan.FromMilliseconds(5);
 
-    private readonly InternalStatement _readMode = connection.CreateInternal("PRAGMA auto_vacuum");
     private readonly InternalStatement _countFree = connection.CreateInternal("PRAGMA freelist_count");
     private readonly InternalStatement _countAll = connection.CreateInternal("PRAGMA page_count");
     private readonly InternalStatement _release = connection.CreateInternal("PRAGMA incremental_vacuum(16)");
@@ -30,10 +26,7 @@ internal sealed class FileCompactor(Connection connection, WriterTransaction tra
     public bool IsDue()
     {
         var free = Read(_countFree);
-        _isRunning =
-            free > 0
-            && (_isRunning || (free >= FreePagesMin && free * 100 > Read(_countAll) * freePercentMax))
-            && Read(_readMode) == Incremental;
+        _isRunning = free > 0 && (_isRunning || (free >= FreePagesMin && free * 100 > Read(_countAll) * freePercentMax));
         return _isRunning;
     }
 
@@ -52,7 +45,6 @@ internal sealed class FileCompactor(Connection connection, WriterTransaction tra
 
     public void Dispose()
     {
-        _readMode.Dispose();
         _countFree.Dispose();
         _countAll.Dispose();
         _release.Dispose();

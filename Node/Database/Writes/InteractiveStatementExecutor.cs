@@ -64,9 +64,9 @@ internal sealed class InteractiveStatementExecutor(
             return null;
         }
 
-        if (TransactionControl.Parse(statement.Sql, isLogged) is { } control)
+        if (TransactionControl.Parse(statement.Sql) is { } control)
         {
-            return RunControl(control, isLogged);
+            return RunControl(control);
         }
 
         if (Pragma.Parse(statement.Sql) is { } pragma)
@@ -158,7 +158,7 @@ internal sealed class InteractiveStatementExecutor(
     }
 
     /// <summary>Executes a savepoint statement. SQLite's savepoints get internal names that cannot conflict with the client's.</summary>
-    private Failure? RunControl(TransactionControl control, bool isLogged)
+    private Failure? RunControl(TransactionControl control)
     {
         if (control.Verb is TransactionVerb.Begin or TransactionVerb.Commit or TransactionVerb.Rollback)
         {
@@ -166,7 +166,7 @@ internal sealed class InteractiveStatementExecutor(
             return new(FailureCode.SqlError, "cannot start a transaction within a transaction", SqliteErrors.Error);
         }
 
-        if (_savepoints.Apply(control, out var depth, isLogged) is { } failure)
+        if (_savepoints.Apply(control, out var depth) is { } failure)
         {
             _pinNothing.Run();
             return failure;

@@ -225,7 +225,7 @@ internal sealed class StatementExecutor(
         }
     }
 
-    /// <summary>The rules that only the leader applies, so that older logs and backups still work.</summary>
+    /// <summary>The rules that only the leader applies, so that replicas with other settings and older backups still work.</summary>
     private Failure? CheckNewSchema(StatementSummary summary, string sql)
     {
         if (connection.SchemaBytes > options.SchemaBytesMax)

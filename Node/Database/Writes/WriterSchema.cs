@@ -44,8 +44,8 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     private Dictionary<string, bool> VirtualTables => _virtualTables ??= ReadVirtualTables();
 
     /// <summary>
-    /// Checks the schema for definitions with which writes can fail inside SQLite. Only a file from outside can contain one, or a database
-    /// from an earlier version. Then clients can only read, and foreign keys are not enforced, so that internal writes succeed.
+    /// Checks the schema for definitions with which writes can fail inside SQLite. Only a file from outside can contain one.
+    /// Then clients can only read, and foreign keys are not enforced, so that internal writes succeed.
     /// </summary>
     public void Check()
     {

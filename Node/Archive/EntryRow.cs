@@ -1,8 +1,9 @@
 using DistDb.Node.Raft;
+using DistDb.Node.Storage;
 using Microsoft.Data.Sqlite;
 using SQLitePCL;
 
-namespace DistDb.Node.Storage;
+namespace DistDb.Node.Archive;
 
 /// <summary>
 /// The current row of a statement on the table <c>entries</c>: <c>SELECT idx, term, kind, checksum, data</c>. Does not copy the data.
