@@ -1,11 +1,13 @@
 using System.CommandLine;
-using DistDb.Node.CommandLine;
 using DistDb.Node.Database;
 using DistDb.Node.Replication;
 using DistDb.Tools;
+using DistDb.Tools.Admin;
 using DistDb.Tools.Backup;
 using DistDb.Tools.Bench;
+using DistDb.Tools.NodeCommands;
 using DistDb.Tools.Shell;
+using DistDb.Tools.ShowAll;
 
 namespace DistDb;
 

@@ -8,7 +8,7 @@ namespace DistDb.Master;
 /// possibly outdated view. The leader makes the final decision from the replicated state when it executes the write;
 /// SQLite determines during prepare whether a statement changes the schema.
 /// </summary>
-public sealed class SchemaGate(ClusterNode node)
+internal sealed class SchemaGate(ClusterNode node)
 {
     /// <summary>Whether this node believes that a client may change the schema here.</summary>
     /// <param name="client">The client's address, or <see cref="ClientAddress.Application"/>.</param>

@@ -11,7 +11,7 @@ namespace DistDb.Node;
 /// <param name="DataFolder">The folder that contains <c>node-&lt;id&gt;</c>.</param>
 /// <param name="Addresses">The URLs of all nodes, including this one, except those that must be discovered.</param>
 /// <param name="GivenAddresses">The URLs specified in <c>--peers</c>, which may include other nodes.</param>
-public sealed record NodeLocation(
+internal sealed record NodeLocation(
     NodeId Id,
     int NodeCount,
     string Host,

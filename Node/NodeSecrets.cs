@@ -5,7 +5,7 @@ namespace DistDb.Node;
 /// <param name="ClusterSecretSource">The source of the secret, for the start-up banner.</param>
 /// <param name="InitialToken">The first admin token, created if the cluster has no tokens yet; or null.</param>
 /// <param name="InitialTokenSource">The source of that token.</param>
-public sealed record NodeSecrets(
+internal sealed record NodeSecrets(
     IReadOnlyList<byte[]> ClusterSecrets,
     string ClusterSecretSource,
     string? InitialToken,

@@ -1,5 +1,6 @@
 using System.Globalization;
-using DistDb.Node.Api;
+using DistDb.Master;
+using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Backups;
 using DistDb.Node.Database;
 using DistDb.Node.Raft;
@@ -10,7 +11,7 @@ using DistDb.Node.Tls;
 namespace DistDb.Node;
 
 /// <summary>A node's validated settings.</summary>
-public sealed record NodeSettings
+internal sealed record NodeSettings
 {
     /// <summary>The location of this node, its files and the other nodes.</summary>
     public required NodeLocation Location { get; init; }

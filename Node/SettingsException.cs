@@ -1,4 +1,4 @@
 namespace DistDb.Node;
 
 /// <summary>A setting is invalid. The message is a sentence for the user.</summary>
-public sealed class SettingsException(string message) : Exception(message);
+internal sealed class SettingsException(string message) : Exception(message);

@@ -5,7 +5,7 @@ namespace DistDb.Tools;
 /// <summary>
 /// <c>distdb completion</c>: prints a shell's completion script, which gets its suggestions from the command-line parser.
 /// </summary>
-public static class CompletionTool
+internal static class CompletionTool
 {
     private const string Bash = """
         # Completion of distdb's commands and options in bash. To install: distdb completion bash > ~/.local/share/bash-completion/completions/distdb

@@ -1,7 +1,7 @@
 namespace DistDb.Tools;
 
 /// <summary>Exit codes of the tools. Scripts rely on them.</summary>
-public static class ExitCode
+internal static class ExitCode
 {
     /// <summary>The command succeeded and found no problem.</summary>
     public const int Success = 0;

@@ -8,7 +8,7 @@ namespace DistDb.Tools;
 /// <summary>
 /// <c>distdb man</c>: prints the manual page. It is generated from the command definitions, so it is complete and matches <c>--help</c>.
 /// </summary>
-public static class ManualTool
+internal static class ManualTool
 {
     /// <summary>Options that at least this many commands share are described once for all.</summary>
     private const int CommonFrom = 5;

@@ -1,12 +1,11 @@
 using System.Text;
-using DistDb.Node.Api;
-using DistDb.Node.Commands;
+using DistDb.Data.Core;
 using Spectre.Console;
 
 namespace DistDb.Tools;
 
 /// <summary>The common text output of all tools.</summary>
-public static class ToolConsole
+internal static class ToolConsole
 {
     /// <summary>Longer values are truncated, so that a row fits on one line. Comparisons use the full value.</summary>
     private const int ValueCharactersMax = 60;

@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.CommandLine.Help;
 using System.CommandLine.Invocation;
-using DistDb.Node.CommandLine;
+using DistDb.Tools.NodeCommands;
 
 namespace DistDb.Tools;
 

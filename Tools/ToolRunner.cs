@@ -3,11 +3,12 @@ using System.CommandLine.Invocation;
 using System.CommandLine.Parsing;
 using System.Runtime.InteropServices;
 using DistDb.Node;
+using DistDb.Tools.Client;
 
 namespace DistDb.Tools;
 
 /// <summary>Runs a tool and converts every result to an exit code and at most one line on standard error, without stack traces.</summary>
-public static class ToolRunner
+internal static class ToolRunner
 {
     /// <summary>Parses and runs a command line; a usage error prints a few lines and returns exit code 2.</summary>
     public static Task<int> InvokeAsync(Command root, IReadOnlyList<string> arguments, InvocationConfiguration? configuration = null)

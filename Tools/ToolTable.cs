@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.Text;
-using DistDb.Node.Api;
-using DistDb.Node.Commands;
+using DistDb.Data.Core;
+using DistDb.Node.Api.Query;
 using Spectre.Console;
 
 namespace DistDb.Tools;

@@ -1,5 +1,6 @@
 using DistDb.Tools;
 using DistDb.Tools.Bench;
+using DistDb.Tools.Client;
 
 namespace DistDb.Bench;
 

@@ -1,9 +1,9 @@
 using System.Globalization;
 using System.Text.Json;
-using DistDb.Node.Api;
-using DistDb.Node.Commands;
-using DistDb.Tools;
+using DistDb.Data.Core;
+using DistDb.Node.Api.Status;
 using DistDb.Tools.Bench;
+using DistDb.Tools.Client;
 
 namespace DistDb.Bench;
 

@@ -2,7 +2,7 @@ using System.Data;
 using System.Data.Common;
 using System.Diagnostics.CodeAnalysis;
 using System.Text.Json;
-using DistDb.Node.Commands;
+using DistDb.Data.Core;
 
 namespace DistDb.Data;
 

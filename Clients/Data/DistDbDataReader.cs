@@ -2,7 +2,7 @@ using System.Collections;
 using System.Data;
 using System.Data.Common;
 using System.Globalization;
-using DistDb.Node.Commands;
+using DistDb.Data.Core;
 
 namespace DistDb.Data;
 

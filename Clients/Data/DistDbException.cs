@@ -1,5 +1,5 @@
 using System.Data.Common;
-using DistDb.Node.Commands;
+using DistDb.Data.Core;
 
 namespace DistDb.Data;
 

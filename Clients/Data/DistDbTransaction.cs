@@ -1,7 +1,7 @@
 using System.Data;
 using System.Data.Common;
 using System.Text.Json;
-using DistDb.Node.Commands;
+using DistDb.Data.Core;
 
 namespace DistDb.Data;
 

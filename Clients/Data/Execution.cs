@@ -1,4 +1,4 @@
-using DistDb.Node.Commands;
+using DistDb.Data.Core;
 
 namespace DistDb.Data;
 

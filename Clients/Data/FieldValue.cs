@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text;
-using DistDb.Node.Commands;
+using DistDb.Data.Core;
 
 namespace DistDb.Data;
 

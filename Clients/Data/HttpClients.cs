@@ -2,7 +2,7 @@ using System.Collections.Concurrent;
 using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using DistDb.Node.Tls;
+using DistDb.Data.Core;
 
 namespace DistDb.Data;
 

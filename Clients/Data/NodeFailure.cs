@@ -1,7 +1,6 @@
 using System.Net;
 using System.Text.Json;
-using DistDb.Node.Api;
-using DistDb.Node.Commands;
+using DistDb.Data.Core;
 
 namespace DistDb.Data;
 

@@ -1,5 +1,5 @@
 using System.Globalization;
-using DistDb.Node.Commands;
+using DistDb.Data.Core;
 
 namespace DistDb.Data;
 

@@ -1,7 +1,8 @@
 using System.Diagnostics.Metrics;
 using DistDb.Data;
 using DistDb.Node;
-using DistDb.Node.Api;
+using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Api.Status;
 using DistDb.Node.Database;
 using DistDb.Node.Replication;
 using DistDb.Node.Telemetry;

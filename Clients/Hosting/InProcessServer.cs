@@ -1,4 +1,4 @@
-using DistDb.Node.Api;
+using DistDb.Node.Api.Pipeline;
 using Microsoft.AspNetCore.Hosting.Server;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.TestHost;

@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using DistDb.Node;
-using DistDb.Node.Api;
+using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
 using DistDb.Node.Raft;
 using DistDb.Node.Storage;

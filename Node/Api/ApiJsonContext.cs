@@ -1,6 +1,10 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
-using DistDb.Node.Commands;
+using DistDb.Data.Core;
+using DistDb.Node.Api.Admin;
+using DistDb.Node.Api.Query;
+using DistDb.Node.Api.Sessions;
+using DistDb.Node.Api.Status;
 using Microsoft.AspNetCore.Mvc;
 
 namespace DistDb.Node.Api;
@@ -37,7 +41,7 @@ namespace DistDb.Node.Api;
 [JsonSerializable(typeof(JsonElement))]
 [JsonSerializable(typeof(string))]
 [JsonSerializable(typeof(int))]
-public sealed partial class ApiJsonContext : JsonSerializerContext;
+internal sealed partial class ApiJsonContext : JsonSerializerContext;
 
 /// <summary>
 /// Serialization of a node's status only. A node needs it several times a second from its start, so this avoids generating code for
@@ -54,7 +58,7 @@ internal sealed partial class NodeStatusJsonContext : JsonSerializerContext;
 /// <param name="Status"><c>live</c>, <c>ready</c>, <c>not_ready</c> or <c>repairing</c>.</param>
 /// <param name="Detail">Why the node is not ready; otherwise null.</param>
 /// <param name="Checks">With <c>?verbose</c>, the result of each check.</param>
-public sealed record HealthStatus(
+internal sealed record HealthStatus(
     string Status,
     string? Detail = null,
     [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] IReadOnlyList<HealthCheckStatus>? Checks = null
@@ -64,4 +68,4 @@ public sealed record HealthStatus(
 /// <param name="Name">Its name.</param>
 /// <param name="Ok">Whether it succeeded.</param>
 /// <param name="Detail">The problem, as a sentence; null if there is none.</param>
-public sealed record HealthCheckStatus(string Name, bool Ok, string? Detail);
+internal sealed record HealthCheckStatus(string Name, bool Ok, string? Detail);

@@ -1,3 +1,5 @@
+using DistDb.Node.Api.Pipeline;
+
 namespace DistDb.Node.Api;
 
 /// <summary>

@@ -1,6 +1,6 @@
-using DistDb.Node.Database.Files;
 using DistDb.Node.Encryption;
 using DistDb.Node.ObjectStorage;
+using DistDb.Node.Platform;
 
 namespace DistDb.Node.Archive;
 
@@ -41,7 +41,7 @@ internal sealed class ArchiveDownloads(string folder, BackupKeys? keys = null) :
         var (place, name) = (Path.GetDirectoryName(segment.Path)!, Path.GetFileName(segment.Path));
         if (_stores.TryGetValue(place, out var store) && !File.Exists(segment.Path))
         {
-            PrivateFolder.Create(place);
+            PrivateFiles.CreateFolder(place);
             ObjectDownload.SaveAsync(store, name, segment.Path, null, CancellationToken.None).GetAwaiter().GetResult();
         }
 
@@ -52,7 +52,7 @@ internal sealed class ArchiveDownloads(string folder, BackupKeys? keys = null) :
                 return segment.Path;
             }
 
-            PrivateFolder.Create(folder);
+            PrivateFiles.CreateFolder(folder);
             plain = EncryptedFile.Decrypt(segment.Path, Path.Combine(folder, $"{_decrypted.Count}.plain"), keys, CancellationToken.None);
         }
         catch (Exception e) when (e is InvalidDataException or UnauthorizedAccessException)

@@ -1,6 +1,7 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Encryption;
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Storage;
 using Microsoft.Data.Sqlite;
@@ -51,7 +52,7 @@ internal sealed class ArchiveSegmentWriter : IDisposable
         _draft = DraftPath;
         if (_keys is not null)
         {
-            PrivateFolder.Create(options.DraftFolder);
+            PrivateFiles.CreateFolder(options.DraftFolder);
             _draft = System.IO.Path.Combine(options.DraftFolder, "unencrypted.db" + ArchiveSegment.DraftSuffix);
         }
 

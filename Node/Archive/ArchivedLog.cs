@@ -1,7 +1,6 @@
 using DistDb.Node.Database.Files;
 using DistDb.Node.ObjectStorage;
 using DistDb.Node.Raft;
-using DistDb.Node.Storage;
 using Microsoft.Data.Sqlite;
 
 namespace DistDb.Node.Archive;

@@ -7,7 +7,7 @@ namespace DistDb.Node.Archive;
 /// <param name="Folder">The folder for the archive.</param>
 /// <param name="Interval">A segment is closed this long after its first entry was added, or when it is large enough. Only entries in closed
 /// segments can be recovered.</param>
-public sealed record LogArchiveOptions(string Folder, TimeSpan Interval)
+internal sealed record LogArchiveOptions(string Folder, TimeSpan Interval)
 {
     /// <summary>
     /// The archive, if it is in an object store. The folder then only contains segments that are not uploaded yet, and the newest one.

@@ -1,4 +1,4 @@
-using DistDb.Node.Database.Files;
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using Microsoft.Data.Sqlite;
 
@@ -122,7 +122,7 @@ internal sealed class LogArchiver(
             return;
         }
 
-        PrivateFolder.Create(Folder);
+        PrivateFiles.CreateFolder(Folder);
         var last = ArchiveSegment.List(Folder).Where(p => p.ClusterId == id && p.Node == node).Select(p => (LogIndex?)p.Last).Max();
         if (last is null)
         {

@@ -4,6 +4,7 @@ using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Encryption;
+using DistDb.Node.Platform;
 using Microsoft.Data.Sqlite;
 
 namespace DistDb.Node.Archive;
@@ -11,7 +12,7 @@ namespace DistDb.Node.Archive;
 /// <summary>
 /// Restores a database to a point in time, from an earlier backup and the archived entries after it. Does not need a running node.
 /// </summary>
-public static class PointInTime
+internal static class PointInTime
 {
     private const int ProgressEntries = 1000;
 
@@ -143,7 +144,7 @@ public static class PointInTime
         try
         {
             var plan = ArchivePlan.Make(log, backup, target, cancellationToken);
-            PrivateFolder.Create(folder);
+            PrivateFiles.CreateFolder(folder);
             long entryCount;
             bool foreignKeys;
             var path = Path.Combine(folder, "database");

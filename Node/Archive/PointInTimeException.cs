@@ -3,4 +3,4 @@ namespace DistDb.Node.Archive;
 /// <summary>
 /// A database cannot be restored to a point in time. The message for the operator contains the reason and what to do. Nothing was written.
 /// </summary>
-public sealed class PointInTimeException(string message, Exception? inner = null) : Exception(message, inner);
+internal sealed class PointInTimeException(string message, Exception? inner = null) : Exception(message, inner);

@@ -9,7 +9,7 @@ namespace DistDb.Node.Archive;
 /// <param name="ForeignKeys">Whether the database enforces foreign keys.</param>
 /// <param name="IsOtherSqlite">Whether some entries were executed by a SQLite library that this process does not have. Effects that the
 /// cluster did not record may then differ.</param>
-public sealed record PointInTimeResult(
+internal sealed record PointInTimeResult(
     string Database,
     long Index,
     long TimeMs,
@@ -30,4 +30,4 @@ public sealed record PointInTimeResult(
 /// <param name="Index">The current entry.</param>
 /// <param name="From">The backup's entry.</param>
 /// <param name="To">The target entry.</param>
-public readonly record struct PointInTimeProgress(long Index, long From, long To);
+internal readonly record struct PointInTimeProgress(long Index, long From, long To);

@@ -4,7 +4,7 @@ using System.Text.RegularExpressions;
 namespace DistDb.Node.Archive;
 
 /// <summary>A point in time in a cluster's log.</summary>
-public readonly partial record struct PointInTimeTarget
+internal readonly partial record struct PointInTimeTarget
 {
     private PointInTimeTarget(long? index, long? timeMs)
     {

@@ -1,5 +1,5 @@
-using DistDb.Node.Database.Files;
 using DistDb.Node.Encryption;
+using DistDb.Node.Platform;
 
 namespace DistDb.Node.Backups;
 
@@ -21,7 +21,7 @@ internal sealed class BackupFolder(string path, BackupKeys? keys = null) : IBack
     /// <summary>Creates the folder, accessible to its user only, if it does not exist.</summary>
     public Task PrepareAsync(CancellationToken cancellationToken)
     {
-        PrivateFolder.Create(Name);
+        PrivateFiles.CreateFolder(Name);
         return Task.CompletedTask;
     }
 

@@ -6,7 +6,7 @@ namespace DistDb.Node.Backups;
 /// <param name="Target">The folder for the backups, or a location in an object store (<c>s3://bucket/prefix</c>).</param>
 /// <param name="Interval">The interval, from one second to one year.</param>
 /// <param name="KeptCount">The number of backups to keep, at least 1.</param>
-public sealed record BackupScheduleOptions(string Target, TimeSpan Interval, int KeptCount)
+internal sealed record BackupScheduleOptions(string Target, TimeSpan Interval, int KeptCount)
 {
     /// <summary>The age at which backups are deleted, except the newest; null for no limit. Default null.</summary>
     public TimeSpan? KeptAge { get; init; }

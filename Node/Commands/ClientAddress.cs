@@ -1,7 +1,7 @@
 namespace DistDb.Node.Commands;
 
 /// <summary>The IP address of a write's client, or what stands for it.</summary>
-public static class ClientAddress
+internal static class ClientAddress
 {
     /// <summary>
     /// Stands for the application that contains the node. It needs no token, and can change the schema on every node, because it does not

@@ -7,7 +7,7 @@ namespace DistDb.Node.Commands;
 /// stored in lower case, because they are used as file names and some file systems ignore case: <c>MyDb</c> is <c>mydb</c>. Equal names
 /// refer to the same database.
 /// </summary>
-public sealed record DatabaseName
+internal sealed record DatabaseName
 {
     /// <summary>
     /// Maximum length of a name, in characters. With any suffix it stays well below the limit of 255 bytes of common file systems.

@@ -1,7 +1,9 @@
+using DistDb.Data.Core;
+
 namespace DistDb.Node.Commands;
 
 /// <summary>Why a request failed. Each code has a stable name in the API and an HTTP status (see the Api folder).</summary>
-public enum FailureCode : byte
+internal enum FailureCode : byte
 {
     /// <summary>The request is invalid and had no effect.</summary>
     BadRequest = 1,
@@ -91,7 +93,7 @@ public enum FailureCode : byte
 /// <param name="Detail">A sentence or two for the user: what happened, and what to do.</param>
 /// <param name="SqliteCode">SQLite's extended result code, if SQLite reported the error.</param>
 /// <param name="StatementIndex">Position of the failing statement within a transaction, from 0; null for a single statement.</param>
-public sealed record Failure(FailureCode Code, string Detail, int? SqliteCode = null, int? StatementIndex = null)
+internal sealed record Failure(FailureCode Code, string Detail, int? SqliteCode = null, int? StatementIndex = null)
 {
     /// <summary>
     /// The size of the result in bytes, if the write was rolled back because its node had not reserved enough memory for the result. The

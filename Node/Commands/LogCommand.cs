@@ -1,12 +1,12 @@
 namespace DistDb.Node.Commands;
 
 /// <summary>The content of a log entry. An entry without data is Raft's own no-op.</summary>
-public abstract record LogCommand;
+internal abstract record LogCommand;
 
 /// <summary>The first command in a cluster's log. It sets the id that distinguishes its nodes from those of other clusters.</summary>
 /// <param name="ClusterId">Random; never changes.</param>
 /// <param name="Sqlite">The fingerprint of the SQLite library that executes the entries; null after a recovery, which keeps it.</param>
-public sealed record BootstrapCommand(Guid ClusterId, string? Sqlite) : LogCommand
+internal sealed record BootstrapCommand(Guid ClusterId, string? Sqlite) : LogCommand
 {
     /// <summary>Which nodes accept schema changes at first.</summary>
     public SchemaPolicy SchemaPolicy { get; init; }
@@ -17,7 +17,7 @@ public sealed record BootstrapCommand(Guid ClusterId, string? Sqlite) : LogComma
 /// writes.</param>
 /// <param name="Seed">The seed of <c>random()</c> and <c>randomblob()</c> in these writes.</param>
 /// <param name="Writes">Only writes that succeeded on the leader; at least one.</param>
-public sealed record WriteBatch(long TimeMs, ulong Seed, IReadOnlyList<LoggedWrite> Writes) : LogCommand
+internal sealed record WriteBatch(long TimeMs, ulong Seed, IReadOnlyList<LoggedWrite> Writes) : LogCommand
 {
     /// <summary>The settings of the query history; null if this batch is not recorded in it.</summary>
     public HistorySettings? History { get; init; }
@@ -33,7 +33,7 @@ public sealed record WriteBatch(long TimeMs, ulong Seed, IReadOnlyList<LoggedWri
 }
 
 /// <summary>A write in a batch, with its effect on the leader.</summary>
-public sealed record LoggedWrite(WriteCommand Command, WriteEffect Observation)
+internal sealed record LoggedWrite(WriteCommand Command, WriteEffect Observation)
 {
     /// <summary>
     /// A summary for the query history; null for an <see cref="Operation"/>, or if the batch is not recorded in the history.

@@ -1,3 +1,5 @@
+using DistDb.Data.Core;
+
 namespace DistDb.Node.Commands;
 
 /// <summary>
@@ -36,7 +38,7 @@ namespace DistDb.Node.Commands;
 /// value      kind: byte (SqlValueKind), then signed | 8 bytes | text | bytes
 /// </code>
 /// </summary>
-public static class LogCommandCodec
+internal static class LogCommandCodec
 {
     private const byte KindBootstrap = 1;
     private const byte KindWriteBatch = 2;

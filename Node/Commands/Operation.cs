@@ -3,7 +3,7 @@ namespace DistDb.Node.Commands;
 /// <summary>
 /// A write that SQL cannot express. It is replicated through the log like any other write, and every node executes it at the same position.
 /// </summary>
-public abstract record Operation
+internal abstract record Operation
 {
     /// <summary>The <see cref="ProtocolVersion"/> that all members must support before this operation may be in the log.</summary>
     public virtual int Protocol => ProtocolVersion.First;
@@ -11,19 +11,19 @@ public abstract record Operation
 
 /// <summary>Transfers the master role.</summary>
 /// <param name="Node">The new master, which accepts schema changes from this entry on.</param>
-public sealed record PromoteOperation(int Node) : Operation;
+internal sealed record PromoteOperation(int Node) : Operation;
 
 /// <summary>Changes which nodes accept schema changes.</summary>
 /// <param name="Policy">The new policy.</param>
-public sealed record SetSchemaPolicyOperation(SchemaPolicy Policy) : Operation;
+internal sealed record SetSchemaPolicyOperation(SchemaPolicy Policy) : Operation;
 
 /// <summary>Makes every node compute a digest of its data at this entry and send it to the others.</summary>
 /// <param name="Repairs">Whether a node that differs from the majority replaces its data.</param>
-public sealed record VerifyOperation(bool Repairs) : Operation;
+internal sealed record VerifyOperation(bool Repairs) : Operation;
 
 /// <summary>Records reads in the query history.</summary>
 /// <param name="Reads">The reads, in the order in which they completed.</param>
-public sealed record RecordReadsOperation(IReadOnlyList<RecordedRead> Reads) : Operation;
+internal sealed record RecordReadsOperation(IReadOnlyList<RecordedRead> Reads) : Operation;
 
 /// <summary>A read that a node has answered.</summary>
 /// <param name="TimeMs">The time by the node's own clock, in milliseconds since 1970 UTC.</param>
@@ -31,18 +31,18 @@ public sealed record RecordReadsOperation(IReadOnlyList<RecordedRead> Reads) : O
 /// <param name="Token">The name of the client's token, or null.</param>
 /// <param name="Database">The database.</param>
 /// <param name="Sql">The statement.</param>
-public sealed record RecordedRead(long TimeMs, string Client, string? Token, string Database, string Sql);
+internal sealed record RecordedRead(long TimeMs, string Client, string? Token, string Database, string Sql);
 
 /// <summary>Creates an empty database.</summary>
 /// <param name="Name">A <see cref="DatabaseName.Value"/>.</param>
 /// <param name="IfNotExists">Whether an existing database is accepted and left unchanged; otherwise it is a conflict.</param>
 /// <param name="ForeignKeys">Whether the database enforces foreign keys. Cannot be changed later.</param>
-public sealed record CreateDatabaseOperation(string Name, bool IfNotExists, bool ForeignKeys = true) : Operation;
+internal sealed record CreateDatabaseOperation(string Name, bool IfNotExists, bool ForeignKeys = true) : Operation;
 
 /// <summary>Deletes a database and its content.</summary>
 /// <param name="Name">A <see cref="DatabaseName.Value"/>.</param>
 /// <param name="IfExists">Whether a missing database is accepted; otherwise it is an error.</param>
-public sealed record DropDatabaseOperation(string Name, bool IfExists) : Operation;
+internal sealed record DropDatabaseOperation(string Name, bool IfExists) : Operation;
 
 /// <summary>
 /// Replaces a database's content by a SQLite file, or creates a database from it. The file was replicated through the log in parts, into a
@@ -53,7 +53,7 @@ public sealed record DropDatabaseOperation(string Name, bool IfExists) : Operati
 /// <param name="ByteCount">The size of the file, in bytes.</param>
 /// <param name="Replaces">Whether existing content may be overwritten; otherwise a database that is not empty is a conflict.</param>
 /// <param name="ForeignKeys">Whether the database enforces foreign keys, if it is new.</param>
-public sealed record LoadDatabaseOperation(string Name, string Staging, long ByteCount, bool Replaces, bool ForeignKeys) : Operation;
+internal sealed record LoadDatabaseOperation(string Name, string Staging, long ByteCount, bool Replaces, bool ForeignKeys) : Operation;
 
 /// <summary>
 /// Makes all nodes use another SQLite library from this entry on, and recompute the stored results of expressions in the databases. Must be
@@ -61,7 +61,7 @@ public sealed record LoadDatabaseOperation(string Name, string Staging, long Byt
 /// </summary>
 /// <param name="Fingerprint">The library's fingerprint.</param>
 /// <param name="Version">Its version, for messages.</param>
-public sealed record UseSqliteOperation(string Fingerprint, string Version) : Operation;
+internal sealed record UseSqliteOperation(string Fingerprint, string Version) : Operation;
 
 /// <summary>Creates a token for clients. Only its hash is stored; its owner alone knows the token.</summary>
 /// <param name="Name">Its name, of 1 to 64 characters.</param>
@@ -70,7 +70,7 @@ public sealed record UseSqliteOperation(string Fingerprint, string Version) : Op
 /// <param name="LifetimeMs">Milliseconds from this entry's time until it expires, at least 1; null for never.</param>
 /// <param name="Hash">SHA-256 of the token's UTF-8 bytes.</param>
 /// <param name="MustBeFirst">Whether it is a conflict if any token already exists.</param>
-public sealed record CreateTokenOperation(
+internal sealed record CreateTokenOperation(
     string Name,
     TokenRole Role,
     IReadOnlyList<string> Databases,
@@ -85,13 +85,13 @@ public sealed record CreateTokenOperation(
 
 /// <summary>Revokes a token.</summary>
 /// <param name="Name">Its name.</param>
-public sealed record RevokeTokenOperation(string Name) : Operation;
+internal sealed record RevokeTokenOperation(string Name) : Operation;
 
 /// <summary>Saves a query for all users of its database. Replaces the one with the same name.</summary>
 /// <param name="Query">The query.</param>
-public sealed record SaveQueryOperation(SavedQuery Query) : Operation;
+internal sealed record SaveQueryOperation(SavedQuery Query) : Operation;
 
 /// <summary>Deletes a saved query.</summary>
 /// <param name="Database">Its database.</param>
 /// <param name="Name">Its name.</param>
-public sealed record DeleteQueryOperation(string Database, string Name) : Operation;
+internal sealed record DeleteQueryOperation(string Database, string Name) : Operation;

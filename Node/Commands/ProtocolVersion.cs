@@ -4,7 +4,7 @@ namespace DistDb.Node.Commands;
 /// Versions of what nodes exchange: messages, log entries, and the effects of entries. A release supports its own version and that of the
 /// previous release, so nodes can be upgraded one at a time (ADR 31).
 /// </summary>
-public static class ProtocolVersion
+internal static class ProtocolVersion
 {
     /// <summary>The version of release 0.3. Lower numbers belong to builds that were never released.</summary>
     public const int First = 13;

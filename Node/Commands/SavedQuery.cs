@@ -4,4 +4,4 @@ namespace DistDb.Node.Commands;
 /// <param name="Database">The database, as a <see cref="DatabaseName.Value"/>.</param>
 /// <param name="Name">Its name, which is unique in the database.</param>
 /// <param name="Sql">One or more SQL statements.</param>
-public sealed record SavedQuery(string Database, string Name, string Sql);
+internal sealed record SavedQuery(string Database, string Name, string Sql);

@@ -1,7 +1,7 @@
 namespace DistDb.Node.Commands;
 
 /// <summary>Which nodes accept schema changes from their clients. The values are stored in the log and the databases.</summary>
-public enum SchemaPolicy
+internal enum SchemaPolicy
 {
     /// <summary>Only the master.</summary>
     Master = 0,
@@ -11,7 +11,7 @@ public enum SchemaPolicy
 }
 
 /// <summary>The rule for schema changes.</summary>
-public static class SchemaPolicies
+internal static class SchemaPolicies
 {
     /// <summary>Whether a client may change the schema.</summary>
     /// <param name="policy">The cluster's policy.</param>

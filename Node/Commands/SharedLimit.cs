@@ -5,7 +5,7 @@ namespace DistDb.Node.Commands;
 /// has to fit. Clients without a share, such as admins, may use all of it. Thread safe.
 /// </summary>
 /// <param name="max">The limit, in any unit.</param>
-public sealed class SharedLimit(long max)
+internal sealed class SharedLimit(long max)
 {
     /// <summary>Completes the name of a limit in an error.</summary>
     public const string OrShare = "or this token's share of it";

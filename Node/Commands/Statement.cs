@@ -1,9 +1,11 @@
+using DistDb.Data.Core;
+
 namespace DistDb.Node.Commands;
 
 /// <summary>A SQL statement from a client: its text and parameters.</summary>
 /// <param name="Sql">The text; not validated here, but by the database.</param>
 /// <param name="Parameters">The values to bind.</param>
-public sealed record Statement(string Sql, StatementParameters Parameters)
+internal sealed record Statement(string Sql, StatementParameters Parameters)
 {
     /// <summary>
     /// The counters before it; null to continue with those of the previous statement of its write. If no statement of a write has any,
@@ -15,7 +17,7 @@ public sealed record Statement(string Sql, StatementParameters Parameters)
 /// <summary>
 /// The values of a statement's parameters: by position for <c>?</c>, or by name for <c>:name</c>, <c>@name</c>, <c>$name</c>.
 /// </summary>
-public sealed class StatementParameters
+internal sealed class StatementParameters
 {
     private StatementParameters(IReadOnlyList<SqlValue>? positional, IReadOnlyDictionary<string, SqlValue>? named)
     {

@@ -1,10 +1,12 @@
+using DistDb.Data.Core;
+
 namespace DistDb.Node.Commands;
 
 /// <summary>The result of a statement.</summary>
 /// <param name="RowsAffected">Rows inserted, updated or deleted directly; 0 for a statement that only reads or changes the schema.</param>
 /// <param name="LastInsertId">The last rowid inserted so far by the write that contains the statement; 0 for none.</param>
 /// <param name="Rows">The returned rows, or null for a statement without columns.</param>
-public sealed record StatementResult(long RowsAffected, long LastInsertId, RowSet? Rows)
+internal sealed record StatementResult(long RowsAffected, long LastInsertId, RowSet? Rows)
 {
     /// <summary>The counters after the statement; null if it cannot change them.</summary>
     public SessionCounters? Counters { get; init; }
@@ -18,7 +20,7 @@ public sealed record StatementResult(long RowsAffected, long LastInsertId, RowSe
 /// <param name="Columns">Column names, in order; may contain duplicates.</param>
 /// <param name="Types">The declared type of each column in upper case, or the storage class of its first value if it has none.</param>
 /// <param name="Rows">The rows, each with one value per column.</param>
-public sealed record RowSet(IReadOnlyList<string> Columns, IReadOnlyList<string> Types, IReadOnlyList<SqlValue[]> Rows)
+internal sealed record RowSet(IReadOnlyList<string> Columns, IReadOnlyList<string> Types, IReadOnlyList<SqlValue[]> Rows)
 {
     /// <summary>
     /// The declared type of each column as in the schema, or null if it has none. Empty if not requested; not stored with an idempotency

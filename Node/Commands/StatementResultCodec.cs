@@ -1,3 +1,5 @@
+using DistDb.Data.Core;
+
 namespace DistDb.Node.Commands;
 
 /// <summary>
@@ -7,7 +9,7 @@ namespace DistDb.Node.Commands;
 /// row set  columns: count, count x (name: text, type: text), rows: count, count x (value per column)
 /// </code>
 /// </summary>
-public static class StatementResultCodec
+internal static class StatementResultCodec
 {
     public static void Write(WireWriter writer, IReadOnlyList<StatementResult> results)
     {

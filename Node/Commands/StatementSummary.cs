@@ -4,7 +4,7 @@ namespace DistDb.Node.Commands;
 /// <param name="Operation">For example <c>INSERT</c> or <c>CREATE TABLE</c>; <c>TRANSACTION</c> for statements with different
 /// operations.</param>
 /// <param name="Table">The table, view, index or trigger; null if there is none or more than one.</param>
-public sealed record StatementSummary(string Operation, string? Table)
+internal sealed record StatementSummary(string Operation, string? Table)
 {
     /// <summary>A statement that only reads.</summary>
     public static StatementSummary Select { get; } = new("SELECT", null);

@@ -1,7 +1,7 @@
 namespace DistDb.Node.Commands;
 
 /// <summary>A client's permissions. Each role includes the previous ones. The numbers are part of the log format.</summary>
-public enum TokenRole : byte
+internal enum TokenRole : byte
 {
     /// <summary>Permits reading rows and the cluster's status.</summary>
     Read = 1,

@@ -1,7 +1,7 @@
 namespace DistDb.Node.Commands;
 
 /// <summary>Names of roles, and the error for a client whose role is insufficient.</summary>
-public static class TokenRoles
+internal static class TokenRoles
 {
     /// <summary>All roles, lowest first.</summary>
     public static IReadOnlyList<TokenRole> All { get; } = [TokenRole.Read, TokenRole.Write, TokenRole.Schema, TokenRole.Admin];

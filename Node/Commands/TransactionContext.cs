@@ -9,7 +9,7 @@ namespace DistDb.Node.Commands;
 /// <param name="Transaction">The transaction's id. A commit on its way to the leader contains only this; the leader has the rest.</param>
 /// <param name="TimeMs">The value of <c>'now'</c>, in milliseconds since 1970 UTC.</param>
 /// <param name="Seed">The seed of <c>random()</c> and <c>randomblob()</c>, combined with a statement's position.</param>
-public sealed record TransactionContext(Guid Transaction, long TimeMs = 0, ulong Seed = 0)
+internal sealed record TransactionContext(Guid Transaction, long TimeMs = 0, ulong Seed = 0)
 {
     /// <summary>Represents a failed statement.</summary>
     public static Statement Failed { get; } = new("", StatementParameters.None);

@@ -1,9 +1,11 @@
+using DistDb.Data.Core;
+
 namespace DistDb.Node.Commands;
 
 /// <summary>The module and the arguments of a <c>CREATE VIRTUAL TABLE</c> statement.</summary>
 /// <param name="Module">In lower case.</param>
 /// <param name="Arguments">The text of each argument.</param>
-public sealed record VirtualTableDefinition(string Module, IReadOnlyList<string> Arguments)
+internal sealed record VirtualTableDefinition(string Module, IReadOnlyList<string> Arguments)
 {
     /// <summary>Whether it is a full-text index.</summary>
     public bool IsFullText => Module is "fts3" or "fts4" or "fts5";

@@ -7,7 +7,7 @@ namespace DistDb.Node.Commands;
 /// Reads the formats of <see cref="WireWriter"/>. Checks all bounds, so damaged or malicious input only causes an
 /// <see cref="InvalidDataException"/>.
 /// </summary>
-public ref struct WireReader(ReadOnlySpan<byte> bytes)
+internal ref struct WireReader(ReadOnlySpan<byte> bytes)
 {
     private ReadOnlySpan<byte> _rest = bytes;
 

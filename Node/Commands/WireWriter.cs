@@ -7,7 +7,7 @@ namespace DistDb.Node.Commands;
 /// Writes the binary formats of the log, the peer messages and the change log. Integers are varints of seven-bit groups, least significant
 /// first (signed ones in zigzag encoding); text and bytes have a length prefix. <see cref="WireReader"/> reads them.
 /// </summary>
-public sealed class WireWriter
+internal sealed class WireWriter
 {
     // Up to this size, the buffer doubles when it grows. Above it, the buffer grows by an eighth, because a large value is usually followed
     // by little data.

@@ -8,10 +8,10 @@ namespace DistDb.Node.Commands;
 /// <param name="Incarnation">A random number that the origin generates when its process starts, so that sequence numbers are never
 /// reused.</param>
 /// <param name="Sequence">Counts the origin's writes from 1.</param>
-public readonly record struct WriteId(int Node, ulong Incarnation, long Sequence);
+internal readonly record struct WriteId(int Node, ulong Incarnation, long Sequence);
 
 /// <summary>A client's write: a single statement, or a transaction of several statements, which is atomic.</summary>
-public sealed record WriteCommand
+internal sealed record WriteCommand
 {
     /// <summary>The write's origin and its number there.</summary>
     public WriteId Id { get; init; }
@@ -64,4 +64,4 @@ public sealed record WriteCommand
 /// <summary>The effect of a write on the leader. A replica with a different effect has diverged.</summary>
 /// <param name="RowsAffected">Rows inserted, updated or deleted by the write's statements, not by triggers.</param>
 /// <param name="LastInsertId">The last rowid inserted, 0 for none.</param>
-public readonly record struct WriteEffect(long RowsAffected, long LastInsertId);
+internal readonly record struct WriteEffect(long RowsAffected, long LastInsertId);

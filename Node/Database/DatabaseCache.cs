@@ -2,6 +2,7 @@ using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Platform;
 
 namespace DistDb.Node.Database;
 

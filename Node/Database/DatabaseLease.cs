@@ -3,7 +3,7 @@ using DistDb.Node.Database.Reads;
 namespace DistDb.Node.Database;
 
 /// <summary>Keeps a database open while it is read, unless it is dropped or replaced.</summary>
-public sealed class DatabaseLease : IDisposable
+internal sealed class DatabaseLease : IDisposable
 {
     private readonly ReplicaDatabase _database;
     private Action? _end;

@@ -1,6 +1,6 @@
 using System.ComponentModel.DataAnnotations;
 using DistDb.Node.Commands;
-using DistDb.Node.Database.Native;
+using DistDb.Node.Platform;
 
 namespace DistDb.Node.Database;
 
@@ -8,7 +8,7 @@ namespace DistDb.Node.Database;
 /// Settings of a node's databases. Nodes may have different settings, because none of them changes the result of a write. Limits that must
 /// be the same on all replicas are constants.
 /// </summary>
-public sealed record DatabaseOptions
+internal sealed record DatabaseOptions
 {
     /// <summary>
     /// How long an idempotency key is remembered, measured by the time of log entries. Not configurable, because all replicas must forget
@@ -125,7 +125,7 @@ public sealed record DatabaseOptions
     /// because backups and verifications read all of them at once. Default: three quarters of the process's limit; clients and other files
     /// need the rest.
     /// </summary>
-    public long FileHandlesMax { get; init; } = (LibC.FindHandlesMax() ?? 1024) / 4 * 3;
+    public long FileHandlesMax { get; init; } = (FileHandles.FindMax() ?? 1024) / 4 * 3;
 
     /// <summary>
     /// Databases are closed if SQLite uses more memory than this for anything but cached pages, which have their own limit

@@ -16,7 +16,7 @@ namespace DistDb.Node.Database;
 /// file. The query history is committed even later (<see cref="HistoryBuffer"/>); its readers wait for that.</para>
 /// <para>One thread writes. Other threads may use only members that are marked as thread safe.</para>
 /// </summary>
-public sealed class DatabaseSet : IDisposable
+internal sealed class DatabaseSet : IDisposable
 {
     private static readonly string _mainName = DatabaseName.Main.Value;
     private static readonly string _historyName = DatabaseName.HistoryQuery.Value;

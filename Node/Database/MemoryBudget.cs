@@ -7,7 +7,7 @@ namespace DistDb.Node.Database;
 /// <see cref="MemoryReservation"/> and is rejected if it would exceed the limit, so that the others can finish. Thread safe.
 /// </summary>
 /// <param name="bytesMax">The limit in bytes.</param>
-public sealed class MemoryBudget(long bytesMax)
+internal sealed class MemoryBudget(long bytesMax)
 {
     /// <summary>The limit in bytes.</summary>
     public long BytesMax { get; } = bytesMax;

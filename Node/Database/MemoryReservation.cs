@@ -1,7 +1,7 @@
 namespace DistDb.Node.Database;
 
 /// <summary>A request's part of a <see cref="MemoryBudget"/>, released when it is disposed. Not thread safe.</summary>
-public sealed class MemoryReservation : IDisposable
+internal sealed class MemoryReservation : IDisposable
 {
     private readonly MemoryBudget _budget;
     private readonly string? _share;

@@ -8,7 +8,7 @@ namespace DistDb.Node.Database;
 /// SQLite extensions that all connections to a node's databases load. They can change the result of writes, so all nodes need the same
 /// files. Immutable.
 /// </summary>
-public sealed class SqliteExtensions
+internal sealed class SqliteExtensions
 {
     private const int Deterministic = 0x800;
 

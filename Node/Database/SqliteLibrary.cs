@@ -5,6 +5,7 @@ using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using System.Text;
 using DistDb.Node.Database.Native;
+using DistDb.Node.Platform;
 using Microsoft.Data.Sqlite;
 using SQLitePCL;
 
@@ -14,7 +15,7 @@ namespace DistDb.Node.Database;
 /// A SQLite library in this process. The result of a write can depend on its version, so all replicas use the same (docs/adr/0024). A
 /// release with a newer SQLite must also <see cref="Load"/> that of the previous release.
 /// </summary>
-public sealed unsafe class SqliteLibrary
+internal sealed unsafe class SqliteLibrary
 {
     /// <summary>The name that SQLitePCLRaw's provider requests.</summary>
     private const string BundledName = "e_sqlite3";

@@ -1,8 +1,8 @@
 using System.Diagnostics;
 using System.Runtime.CompilerServices;
 using DistDb.Node.Commands;
-using DistDb.Node.Database.Native;
 using DistDb.Node.Database.Statements;
+using DistDb.Node.Platform;
 
 namespace DistDb.Node.Database;
 

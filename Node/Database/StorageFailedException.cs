@@ -10,7 +10,7 @@ namespace DistDb.Node.Database;
 /// <param name="sqliteCode">SQLite's extended result code.</param>
 /// <param name="reason">SQLite's own message; null if the message above contains it.</param>
 /// <param name="isDamage">Whether the file is known to be damaged, regardless of the code.</param>
-public sealed class StorageFailedException(string message, int sqliteCode, string? reason = null, bool isDamage = false)
+internal sealed class StorageFailedException(string message, int sqliteCode, string? reason = null, bool isDamage = false)
     : Exception(message)
 {
     /// <summary>SQLite's extended result code.</summary>

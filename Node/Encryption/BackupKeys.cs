@@ -6,7 +6,7 @@ namespace DistDb.Node.Encryption;
 /// The keys for backups and the archived log. The first encrypts, and all decrypt, so that older files stay readable after a new key was
 /// added. Immutable.
 /// </summary>
-public sealed class BackupKeys
+internal sealed class BackupKeys
 {
     /// <summary>Keys are random and have AES-256's size, so they need no slow derivation as passwords do.</summary>
     private const int KeyBytes = 32;

@@ -5,7 +5,7 @@ namespace DistDb.Node.ObjectStorage;
 /// <summary>A folder in an S3 bucket, written as <c>s3://bucket/prefix</c>.</summary>
 /// <param name="Bucket">The bucket.</param>
 /// <param name="Prefix">The common start of all keys, without a slash at either end; empty for the whole bucket.</param>
-public sealed partial record ObjectLocation(string Bucket, string Prefix)
+internal sealed partial record ObjectLocation(string Bucket, string Prefix)
 {
     private const string Scheme = "s3://";
 

@@ -4,7 +4,7 @@ namespace DistDb.Node.ObjectStorage;
 /// <param name="message">The location and the reason, for the operator.</param>
 /// <param name="isTransient">Whether the same request may succeed later.</param>
 /// <param name="inner">The cause.</param>
-public sealed class ObjectStoreException(string message, bool isTransient = false, Exception? inner = null) : IOException(message, inner)
+internal sealed class ObjectStoreException(string message, bool isTransient = false, Exception? inner = null) : IOException(message, inner)
 {
     /// <summary>Whether the same request may succeed later.</summary>
     public bool IsTransient { get; } = isTransient;

@@ -1,7 +1,7 @@
 namespace DistDb.Node.Raft;
 
 /// <summary>The kind of a log entry.</summary>
-public enum EntryKind : byte
+internal enum EntryKind : byte
 {
     /// <summary>A command of the application, opaque to the core.</summary>
     Command = 0,
@@ -20,4 +20,4 @@ public enum EntryKind : byte
 /// <param name="Term">The term of the leader that created it.</param>
 /// <param name="Kind">The kind of <paramref name="Data"/>.</param>
 /// <param name="Data">The content; must not be modified.</param>
-public sealed record Entry(LogIndex Index, Term Term, EntryKind Kind, ReadOnlyMemory<byte> Data);
+internal sealed record Entry(LogIndex Index, Term Term, EntryKind Kind, ReadOnlyMemory<byte> Data);

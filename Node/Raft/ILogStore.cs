@@ -4,7 +4,7 @@ namespace DistDb.Node.Raft;
 /// Read access to the entries on disk for the core. The owner writes them (see <see cref="Ready"/>) before it calls
 /// <see cref="RaftNode.Advance"/>; the core never writes.
 /// </summary>
-public interface ILogStore
+internal interface ILogStore
 {
     /// <summary>
     /// The position before the first entry on disk: zero if the log is complete, otherwise the last compacted entry, whose effects are in a

@@ -18,4 +18,4 @@ internal static class Invariant
 /// <summary>
 /// Something happened that the algorithm rules out: a bug, or storage that lost data it had confirmed. The node must stop.
 /// </summary>
-public sealed class InvariantViolationException(string rule) : Exception("Broken invariant: " + rule);
+internal sealed class InvariantViolationException(string rule) : Exception("Broken invariant: " + rule);

@@ -1,7 +1,7 @@
 namespace DistDb.Node.Raft;
 
 /// <summary>A position in the log. The first entry has index 1; 0 is the position before it, at which all logs match.</summary>
-public readonly record struct LogIndex(long Value) : IComparable<LogIndex>
+internal readonly record struct LogIndex(long Value) : IComparable<LogIndex>
 {
     public static LogIndex Zero => default;
 

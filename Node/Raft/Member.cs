@@ -7,4 +7,4 @@ namespace DistDb.Node.Raft;
 /// <param name="LogId">The id of its log: a random number created with the log file; 0 until the node has connected. A node that returns
 /// with another log has lost its earlier votes and confirmations, so it must not be treated as the same voter.</param>
 /// <param name="Address">Its URL, such as <c>http://127.0.0.1:8081</c>; opaque to the core.</param>
-public sealed record Member(NodeId Id, bool IsVoter, ulong LogId, string Address);
+internal sealed record Member(NodeId Id, bool IsVoter, ulong LogId, string Address);

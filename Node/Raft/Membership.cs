@@ -4,7 +4,7 @@ namespace DistDb.Node.Raft;
 /// The members of the cluster. Immutable. Changed by configuration entries in the log, each of which contains the complete membership
 /// (thesis §4.1). A node uses the newest one in its log, committed or not.
 /// </summary>
-public sealed class Membership : IEquatable<Membership>
+internal sealed class Membership : IEquatable<Membership>
 {
     private readonly SortedDictionary<NodeId, Member> _members = [];
     private readonly SortedDictionary<NodeId, ulong> _removed = [];

@@ -11,7 +11,7 @@ namespace DistDb.Node.Raft;
 /// removed   id: 4 bytes, log id: 8 bytes
 /// </code>
 /// </summary>
-public static class MembershipCodec
+internal static class MembershipCodec
 {
     public static byte[] Encode(Membership membership)
     {

@@ -4,24 +4,24 @@ namespace DistDb.Node.Raft;
 /// <param name="From">The sender.</param>
 /// <param name="To">The receiver.</param>
 /// <param name="Term">The sender's term; in a pre-vote and its grant, the term of the possible election.</param>
-public abstract record Message(NodeId From, NodeId To, Term Term);
+internal abstract record Message(NodeId From, NodeId To, Term Term);
 
 /// <summary>A response that makes a promise about the sender's log. It is binding for that log only.</summary>
 /// <param name="LogId">The id of the sender's log, see <see cref="Member.LogId"/>.</param>
-public abstract record Answer(NodeId From, NodeId To, Term Term, ulong LogId) : Message(From, To, Term);
+internal abstract record Answer(NodeId From, NodeId To, Term Term, ulong LogId) : Message(From, To, Term);
 
 /// <summary>A candidate requests a vote (Raft §5.2).</summary>
 /// <param name="LastLogIndex">The index of the candidate's last entry.</param>
 /// <param name="LastLogTerm">The term of that entry.</param>
 /// <param name="IsTransfer">Whether the leader requested this election. If so, voters need not wait for the leader's timeout (thesis
 /// §3.10).</param>
-public sealed record RequestVote(NodeId From, NodeId To, Term Term, LogIndex LastLogIndex, Term LastLogTerm, bool IsTransfer)
+internal sealed record RequestVote(NodeId From, NodeId To, Term Term, LogIndex LastLogIndex, Term LastLogTerm, bool IsTransfer)
     : Message(From, To, Term);
 
 /// <summary>The response to <see cref="RequestVote"/>.</summary>
 /// <param name="CommitIndex">The last entry that the voter knows to be committed. A candidate without it must not become leader.</param>
 /// <param name="CommitTerm">The term of that entry.</param>
-public sealed record RequestVoteResponse(
+internal sealed record RequestVoteResponse(
     NodeId From,
     NodeId To,
     Term Term,
@@ -32,12 +32,12 @@ public sealed record RequestVoteResponse(
 ) : Answer(From, To, Term, LogId);
 
 /// <summary>Checks whether a vote would be granted, without changing any term or vote (thesis §9.6).</summary>
-public sealed record PreVote(NodeId From, NodeId To, Term Term, LogIndex LastLogIndex, Term LastLogTerm) : Message(From, To, Term);
+internal sealed record PreVote(NodeId From, NodeId To, Term Term, LogIndex LastLogIndex, Term LastLogTerm) : Message(From, To, Term);
 
 /// <summary>The response to <see cref="PreVote"/>. A grant contains the requested term, a rejection the voter's own.</summary>
 /// <param name="CommitIndex">As in <see cref="RequestVoteResponse"/>.</param>
 /// <param name="CommitTerm">As in <see cref="RequestVoteResponse"/>.</param>
-public sealed record PreVoteResponse(NodeId From, NodeId To, Term Term, ulong LogId, bool Granted, LogIndex CommitIndex, Term CommitTerm)
+internal sealed record PreVoteResponse(NodeId From, NodeId To, Term Term, ulong LogId, bool Granted, LogIndex CommitIndex, Term CommitTerm)
     : Answer(From, To, Term, LogId);
 
 /// <summary>Entries from the leader. Without entries, it is a heartbeat or reports a new commit index (Raft §5.3).</summary>
@@ -48,7 +48,7 @@ public sealed record PreVoteResponse(NodeId From, NodeId To, Term Term, ulong Lo
 /// <param name="ReadRound">The leader's newest read round, returned in the response; 0 before the first.</param>
 /// <param name="WantsAnswer">False if the message only reports a new commit index. The follower then responds only if its log does not
 /// match. With the writes of a single client, this applies to every second message.</param>
-public sealed record AppendEntries(
+internal sealed record AppendEntries(
     NodeId From,
     NodeId To,
     Term Term,
@@ -62,7 +62,7 @@ public sealed record AppendEntries(
 
 /// <summary>The follower's log matches the leader's up to <paramref name="MatchIndex"/>, and these entries are on its disk.</summary>
 /// <param name="MayVote">Whether the response counts for majorities, see <see cref="RaftNode.MayVote"/>.</param>
-public sealed record AppendEntriesAccepted(
+internal sealed record AppendEntriesAccepted(
     NodeId From,
     NodeId To,
     Term Term,
@@ -84,7 +84,7 @@ public sealed record AppendEntriesAccepted(
 /// <param name="HintIndex">The last position at which the logs may match.</param>
 /// <param name="HintTerm">The follower's term at that position.</param>
 /// <param name="MayVote">As in <see cref="AppendEntriesAccepted"/>.</param>
-public sealed record AppendEntriesRejected(
+internal sealed record AppendEntriesRejected(
     NodeId From,
     NodeId To,
     Term Term,
@@ -103,25 +103,31 @@ public sealed record AppendEntriesRejected(
 /// <param name="BaseIndex">The snapshot must include at least this entry, so that the leader's entries can follow.</param>
 /// <param name="BaseTerm">The term of that entry in the leader's log.</param>
 /// <param name="ReadRound">As in <see cref="AppendEntries"/>.</param>
-public sealed record InstallSnapshot(NodeId From, NodeId To, Term Term, LogIndex BaseIndex, Term BaseTerm, long ReadRound)
+internal sealed record InstallSnapshot(NodeId From, NodeId To, Term Term, LogIndex BaseIndex, Term BaseTerm, long ReadRound)
     : Message(From, To, Term);
 
 /// <summary>A follower requests an index for a linearizable local read (thesis §6.4).</summary>
 /// <param name="Context">The follower's id for the request, returned in the response.</param>
-public sealed record ReadIndexRequest(NodeId From, NodeId To, Term Term, long Context) : Message(From, To, Term);
+internal sealed record ReadIndexRequest(NodeId From, NodeId To, Term Term, long Context) : Message(From, To, Term);
 
 /// <summary>The response to <see cref="ReadIndexRequest"/>. A node that has applied <paramref name="Index"/> may answer the read.</summary>
-public sealed record ReadIndexResponse(NodeId From, NodeId To, Term Term, long Context, LogIndex Index) : Message(From, To, Term);
+internal sealed record ReadIndexResponse(NodeId From, NodeId To, Term Term, long Context, LogIndex Index) : Message(From, To, Term);
 
 /// <summary>The leader requests that a follower start an election immediately (thesis §3.10).</summary>
-public sealed record TimeoutNow(NodeId From, NodeId To, Term Term) : Message(From, To, Term);
+internal sealed record TimeoutNow(NodeId From, NodeId To, Term Term) : Message(From, To, Term);
 
 /// <summary>A learner requests the committed entries after <paramref name="CommitIndex"/>. The response comes when there are any.</summary>
-public sealed record Fetch(NodeId From, NodeId To, Term Term, LogIndex CommitIndex) : Message(From, To, Term);
+internal sealed record Fetch(NodeId From, NodeId To, Term Term, LogIndex CommitIndex) : Message(From, To, Term);
 
 /// <summary>The response to <see cref="Fetch"/>.</summary>
 /// <param name="PrevLogIndex">The position before the first of <paramref name="Entries"/>.</param>
 /// <param name="PrevLogTerm">The term at that position in the sender's log.</param>
 /// <param name="Entries">Committed entries, in order, without gaps.</param>
-public sealed record FetchResponse(NodeId From, NodeId To, Term Term, LogIndex PrevLogIndex, Term PrevLogTerm, IReadOnlyList<Entry> Entries)
-    : Message(From, To, Term);
+internal sealed record FetchResponse(
+    NodeId From,
+    NodeId To,
+    Term Term,
+    LogIndex PrevLogIndex,
+    Term PrevLogTerm,
+    IReadOnlyList<Entry> Entries
+) : Message(From, To, Term);

@@ -1,7 +1,7 @@
 namespace DistDb.Node.Raft;
 
 /// <summary>A node's number in its cluster, from 0. Never reused for another node.</summary>
-public readonly record struct NodeId(int Value) : IComparable<NodeId>
+internal readonly record struct NodeId(int Value) : IComparable<NodeId>
 {
     public int CompareTo(NodeId other) => Value.CompareTo(other.Value);
 

@@ -6,7 +6,7 @@ namespace DistDb.Node.Raft;
 /// that majority may commit other entries than the remaining nodes have. No node discards a committed entry, so the two logs cannot be
 /// merged: the cluster continues with its majority, and a node that conflicts with it stops (ADR 8).
 /// </summary>
-public sealed partial class RaftNode
+internal sealed partial class RaftNode
 {
     /// <summary>
     /// Set if the cluster has committed another entry than this node. The owner must then stop the node, which ignores all further
@@ -69,4 +69,4 @@ public sealed partial class RaftNode
 /// <summary>The cluster and this node have committed different entries at the same index.</summary>
 /// <param name="Leader">The leader whose log contains the other entry.</param>
 /// <param name="Index">The index of the entry.</param>
-public sealed record LogConflict(NodeId Leader, LogIndex Index);
+internal sealed record LogConflict(NodeId Leader, LogIndex Index);

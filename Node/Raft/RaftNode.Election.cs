@@ -1,7 +1,7 @@
 namespace DistDb.Node.Raft;
 
 /// <summary>Leader election (Raft §5.2, §5.4.1; thesis §3.10, §9.6).</summary>
-public sealed partial class RaftNode
+internal sealed partial class RaftNode
 {
     // The responses to the current pre-vote or vote, by node.
     private readonly Dictionary<NodeId, bool> _votes = [];

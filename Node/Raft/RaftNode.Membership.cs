@@ -10,7 +10,7 @@ namespace DistDb.Node.Raft;
 /// loss. The receiver accepts only responses from the log that the configuration names (<see cref="Answer.LogId"/>), because responses from
 /// the lost log may still be in flight.</para>
 /// </summary>
-public sealed partial class RaftNode
+internal sealed partial class RaftNode
 {
     /// <summary>The current membership: the newest configuration in the log, or the initial one.</summary>
     public Membership Membership { get; private set; }

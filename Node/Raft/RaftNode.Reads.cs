@@ -4,7 +4,7 @@ namespace DistDb.Node.Raft;
 /// Linearizable reads without log entries (thesis §6.4). The leader records its commit index and lets a majority confirm that it is still
 /// the leader. Any node that has applied that index may then read. One round of heartbeats confirms all earlier reads.
 /// </summary>
-public sealed partial class RaftNode
+internal sealed partial class RaftNode
 {
     // Reads that wait for their round's majority, oldest first.
     private readonly Queue<PendingRead> _pendingReads = new();

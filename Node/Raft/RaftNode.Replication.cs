@@ -1,7 +1,7 @@
 namespace DistDb.Node.Raft;
 
 /// <summary>Log replication (Raft §5.3, §5.4.2).</summary>
-public sealed partial class RaftNode
+internal sealed partial class RaftNode
 {
     private readonly SortedDictionary<NodeId, Progress> _progress = [];
     private NodeId? _transferTarget;

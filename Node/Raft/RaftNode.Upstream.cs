@@ -5,7 +5,7 @@ namespace DistDb.Node.Raft;
 /// from any node, its upstream. The leader then sends it only heartbeats. They show whether entries are missing: if the upstream does not
 /// deliver them within an election timeout, the leader does.
 /// </summary>
-public sealed partial class RaftNode
+internal sealed partial class RaftNode
 {
     // The latest request of each node that fetches from this one.
     private readonly SortedDictionary<NodeId, PendingFetch> _fetches = [];

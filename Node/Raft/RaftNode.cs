@@ -11,7 +11,7 @@ namespace DistDb.Node.Raft;
 /// (<see cref="Ready.Refusals"/>), and a log that conflicts with the cluster's is detected before it does harm
 /// (<see cref="Conflict"/>).</para>
 /// </summary>
-public sealed partial class RaftNode
+internal sealed partial class RaftNode
 {
     // Far higher than any number of elections can reach, and far below an overflow.
     private const long TermMax = 1L << 62;

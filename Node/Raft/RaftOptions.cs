@@ -1,7 +1,7 @@
 namespace DistDb.Node.Raft;
 
 /// <summary>Limits and timeouts of the core. Times are in ticks, whose length the owner defines.</summary>
-public sealed record RaftOptions
+internal sealed record RaftOptions
 {
     /// <summary>The longest interval between a leader's messages to a follower. Default 5 (50 ms with ticks of 10 ms).</summary>
     public int HeartbeatTicks { get; init; } = 5;

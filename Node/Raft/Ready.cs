@@ -12,7 +12,7 @@ namespace DistDb.Node.Raft;
 /// that were written earlier need not wait for the other steps.</item>
 /// </list>
 /// </summary>
-public sealed record Ready
+internal sealed record Ready
 {
     /// <summary>The state to write, or null if it has not changed.</summary>
     public required HardState? HardState { get; init; }
@@ -46,9 +46,9 @@ public sealed record Ready
 /// <summary>A message that was ignored because no correct node sends it.</summary>
 /// <param name="Peer">The sender.</param>
 /// <param name="Reason">The defect, as a clause.</param>
-public sealed record Refusal(NodeId Peer, string Reason);
+internal sealed record Refusal(NodeId Peer, string Reason);
 
 /// <summary>A confirmed read.</summary>
 /// <param name="Context">The value passed to <see cref="RaftNode.RequestRead"/>.</param>
 /// <param name="Index">The index that must be applied before reading.</param>
-public readonly record struct ReadState(long Context, LogIndex Index);
+internal readonly record struct ReadState(long Context, LogIndex Index);

@@ -1,7 +1,7 @@
 namespace DistDb.Node.Raft;
 
 /// <summary>A node's role in its current term.</summary>
-public enum Role
+internal enum Role
 {
     Follower,
 

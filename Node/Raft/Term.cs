@@ -1,7 +1,7 @@
 namespace DistDb.Node.Raft;
 
 /// <summary>Raft's logical time. Each term has at most one leader (Raft §5.1). 0 before the first election.</summary>
-public readonly record struct Term(long Value) : IComparable<Term>
+internal readonly record struct Term(long Value) : IComparable<Term>
 {
     public static Term Zero => default;
 

@@ -13,7 +13,7 @@ namespace DistDb.Node.Recovery;
 /// its log. The new cluster has another id, so it rejects the old cluster's other nodes; they can join again as new nodes. Writes that they
 /// had acknowledged and that this node did not receive are lost, so only the operator may decide to do this.
 /// </summary>
-public static class ClusterRecovery
+internal static class ClusterRecovery
 {
     /// <summary>Reads a stopped node's files. Changes nothing that a start of the node would not change.</summary>
     /// <exception cref="NodeLockedException">The node is running.</exception>

@@ -1,5 +1,6 @@
 using System.Globalization;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Platform;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Storage;
 
@@ -13,7 +14,7 @@ namespace DistDb.Node.Recovery;
 /// quarantine/unfinished    the name of that folder, while files are being moved to it
 /// </code>
 /// </summary>
-public static class Quarantine
+internal static class Quarantine
 {
     /// <summary>
     /// Whether an earlier call was interrupted. Some files are then still in their old place, and the node must not be started before

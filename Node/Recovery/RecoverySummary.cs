@@ -3,7 +3,7 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Recovery;
 
 /// <summary>The state of a stopped node, on which the operator decides whether the cluster should continue from it.</summary>
-public sealed record RecoverySummary
+internal sealed record RecoverySummary
 {
     public required NodeId Node { get; init; }
 

@@ -3,7 +3,7 @@ using System.Reflection;
 namespace DistDb.Node.Replication;
 
 /// <summary>The version of this program.</summary>
-public static class BuildVersion
+internal static class BuildVersion
 {
     private static readonly string[] _parts = typeof(BuildVersion)
         .Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!

@@ -19,7 +19,7 @@ namespace DistDb.Node.Replication;
 /// One node of the cluster, as its clients and operators use it: replicated writes, reads with a chosen consistency, transactions, and
 /// changes of the cluster. <see cref="Replica"/> does the replication.
 /// </summary>
-public sealed class ClusterNode : BackgroundService
+internal sealed class ClusterNode : BackgroundService
 {
     private readonly ReplicationOptions _options;
     private readonly IPeerTransport _transport;

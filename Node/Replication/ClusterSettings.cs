@@ -4,7 +4,7 @@ namespace DistDb.Node.Replication;
 
 /// <summary>The cluster settings from the command line. What the log contains takes precedence.</summary>
 /// <param name="Addresses">The known URLs of the nodes of a new cluster; always includes this node.</param>
-public sealed record ClusterSettings(IReadOnlyDictionary<NodeId, Uri> Addresses)
+internal sealed record ClusterSettings(IReadOnlyDictionary<NodeId, Uri> Addresses)
 {
     /// <summary>The nodes of a new cluster, including those whose address must be discovered.</summary>
     public IReadOnlyList<NodeId> Nodes { get; init; } = [.. Addresses.Keys.Order()];

@@ -2,7 +2,7 @@ namespace DistDb.Node.Replication;
 
 /// <summary>A point in time by which something must be done, on the machine's monotonic clock.</summary>
 /// <param name="TickMs">In milliseconds of <see cref="Environment.TickCount64"/>.</param>
-public readonly record struct Deadline(long TickMs)
+internal readonly record struct Deadline(long TickMs)
 {
     public static Deadline After(TimeSpan time) => new(Environment.TickCount64 + (long)time.TotalMilliseconds);
 

@@ -10,7 +10,7 @@ namespace DistDb.Node.Replication;
 /// queries.</param>
 /// <param name="WriteP99Ms">99th percentile of the duration of client writes in the last full second, in milliseconds; null if there were
 /// none.</param>
-public readonly record struct NodeCounters(
+internal readonly record struct NodeCounters(
     long LogSyncs,
     long Writes,
     long Batches,

@@ -5,4 +5,4 @@ namespace DistDb.Node.Replication;
 /// <summary>A peer's state as this node sees it.</summary>
 /// <param name="Link">The connections with it.</param>
 /// <param name="Report">Its last response of <c>GET /status</c> as UTF-8 JSON; null if there is none yet.</param>
-public sealed record PeerView(LinkState Link, ReadOnlyMemory<byte>? Report);
+internal sealed record PeerView(LinkState Link, ReadOnlyMemory<byte>? Report);

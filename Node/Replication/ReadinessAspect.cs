@@ -1,7 +1,7 @@
 namespace DistDb.Node.Replication;
 
 /// <summary>A condition for a node to be ready; see <see cref="ClusterNode.ProblemWith"/>.</summary>
-public enum ReadinessAspect
+internal enum ReadinessAspect
 {
     /// <summary>A leader is known.</summary>
     Leader,

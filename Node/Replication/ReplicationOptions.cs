@@ -7,7 +7,7 @@ using DistDb.Node.Storage;
 namespace DistDb.Node.Replication;
 
 /// <summary>Times and limits of replication.</summary>
-public sealed record ReplicationOptions
+internal sealed record ReplicationOptions
 {
     public RaftOptions Raft { get; init; } = new();
 

@@ -5,4 +5,4 @@ namespace DistDb.Node.Replication;
 /// <param name="LogFileBytes">Log files.</param>
 /// <param name="WalBytes">SQLite's write-ahead logs.</param>
 /// <param name="OpenDatabases">Number of open databases.</param>
-public readonly record struct StorageView(long LogEntryBytes, long LogFileBytes, long WalBytes, int OpenDatabases);
+internal readonly record struct StorageView(long LogEntryBytes, long LogFileBytes, long WalBytes, int OpenDatabases);

@@ -1,7 +1,6 @@
-using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using System.Text;
-using DistDb.Node.Database.Files;
+using DistDb.Node.Platform;
 
 namespace DistDb.Node.Storage;
 
@@ -9,7 +8,7 @@ namespace DistDb.Node.Storage;
 /// The shared secret with which the cluster's nodes authenticate each other. It comes from the environment or a file. Without either,
 /// <c>&lt;data&gt;/cluster.secret</c> is used, which is created by the first node that starts in that folder.
 /// </summary>
-public static partial class ClusterSecret
+internal static class ClusterSecret
 {
     /// <summary>Minimum length, in characters. A shorter secret could be guessed by brute force.</summary>
     private const int LengthMin = 16;
@@ -66,7 +65,7 @@ public static partial class ClusterSecret
 
                 // This fails if another node was faster; its secret is then used. File.Move could replace that secret, even without
                 // "overwrite", so it is only for file systems without hard links.
-                if (CreateHardLink(draft, path) != 0 && !File.Exists(path))
+                if (LibC.CreateHardLink(draft, path) != 0 && !File.Exists(path))
                 {
                     File.Move(draft, path);
                 }
@@ -84,17 +83,8 @@ public static partial class ClusterSecret
 
     private static void WritePrivate(string path, string content)
     {
-        var options = new FileStreamOptions { Mode = FileMode.Create, Access = FileAccess.Write };
-        if (!OperatingSystem.IsWindows())
-        {
-            options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-        }
-
-        using var file = new FileStream(path, options);
+        using var file = PrivateFiles.OpenWrite(path);
         file.Write(Encoding.ASCII.GetBytes(content));
         FileSync.Sync(file);
     }
-
-    [LibraryImport("libc", EntryPoint = "link", StringMarshalling = StringMarshalling.Utf8)]
-    private static partial int CreateHardLink(string existing, string path);
 }

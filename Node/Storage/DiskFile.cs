@@ -1,4 +1,4 @@
-using DistDb.Node.Database.Files;
+using DistDb.Node.Platform;
 using Microsoft.Win32.SafeHandles;
 
 namespace DistDb.Node.Storage;

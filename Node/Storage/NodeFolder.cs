@@ -1,3 +1,4 @@
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 
 namespace DistDb.Node.Storage;
@@ -6,7 +7,7 @@ namespace DistDb.Node.Storage;
 /// The paths of a node's files: <c>&lt;data&gt;/node-&lt;id&gt;/</c> with <c>raft.db</c>, <c>databases/&lt;name&gt;.db</c>,
 /// <c>snapshots/</c>, <c>node.lock</c>, and, while the node is stopped, <c>files-at-rest</c>.
 /// </summary>
-public sealed class NodeFolder
+internal sealed class NodeFolder
 {
     private const string RaftLogName = "raft.db";
 
@@ -27,12 +28,8 @@ public sealed class NodeFolder
     /// <exception cref="UnauthorizedAccessException">A folder cannot be created.</exception>
     public void Create()
     {
-        if (!OperatingSystem.IsWindows() && !Directory.Exists(Path))
-        {
-            // Other users cannot open any of the files, whatever permissions these have.
-            Directory.CreateDirectory(Path, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
-        }
-
+        // Other users cannot open any of the files, whatever permissions these have.
+        PrivateFiles.CreateFolder(Path);
         Directory.CreateDirectory(DatabasesPath);
         Directory.CreateDirectory(SnapshotPath);
     }

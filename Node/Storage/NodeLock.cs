@@ -7,7 +7,7 @@ namespace DistDb.Node.Storage;
 /// Prevents two processes from using the same data folder. Keeps <c>node.lock</c> open with an exclusive lock, which the operating system
 /// releases when the process ends, even after a crash. The file contains the process id, for information.
 /// </summary>
-public sealed class NodeLock : IDisposable
+internal sealed class NodeLock : IDisposable
 {
     // The error codes if another process has locked the file: EWOULDBLOCK on Linux and macOS, a sharing violation on Windows.
     private static readonly int[] _inUse = [11, 35, unchecked((int)0x80070020)];
@@ -52,4 +52,4 @@ public sealed class NodeLock : IDisposable
 }
 
 /// <summary>A data folder is already in use.</summary>
-public sealed class NodeLockedException(string message, Exception inner) : Exception(message, inner);
+internal sealed class NodeLockedException(string message, Exception inner) : Exception(message, inner);

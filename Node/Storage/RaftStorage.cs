@@ -1,5 +1,5 @@
 using System.Diagnostics;
-using DistDb.Node.Database.Files;
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 
 namespace DistDb.Node.Storage;
@@ -10,7 +10,7 @@ namespace DistDb.Node.Storage;
 /// file is opened, and an entry's again whenever it is read from disk.
 /// <para>Only one thread at a time (the Raft loop) may write. Committed entries can be read on any thread.</para>
 /// </summary>
-public sealed class RaftStorage : ILogStore, IDisposable
+internal sealed class RaftStorage : ILogStore, IDisposable
 {
     // Guards the contents and the cache. The writing thread can read them without it.
     private readonly Lock _lock = new();

@@ -4,4 +4,4 @@ namespace DistDb.Node.Storage;
 /// The Raft log cannot be read or written, and the node stops. The message for the operator contains the file, what was preserved, and what
 /// to do.
 /// </summary>
-public sealed class RaftStorageException(string message, Exception? inner = null) : Exception(message, inner);
+internal sealed class RaftStorageException(string message, Exception? inner = null) : Exception(message, inner);

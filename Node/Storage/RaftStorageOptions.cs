@@ -3,7 +3,7 @@ using DistDb.Node.Telemetry;
 namespace DistDb.Node.Storage;
 
 /// <summary>Settings of <see cref="RaftStorage"/>.</summary>
-public sealed record RaftStorageOptions
+internal sealed record RaftStorageOptions
 {
     /// <summary>
     /// Size of the newest entries' data to keep in memory, in bytes. Default 8 MiB: one second of heavy load, so that the disk is read only

@@ -1,7 +1,7 @@
 namespace DistDb.Node.Telemetry;
 
 /// <summary>The format of a node's log output.</summary>
-public enum LogFormat
+internal enum LogFormat
 {
     /// <summary>Lines of text.</summary>
     Text,

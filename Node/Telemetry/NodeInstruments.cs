@@ -8,7 +8,7 @@ namespace DistDb.Node.Telemetry;
 /// same <see cref="Meter"/>, defined elsewhere. Without a listener, recording only checks a flag. Names follow OpenTelemetry, with a
 /// separate unit; <see cref="MetricStore"/> converts them for Prometheus. Thread safe.
 /// </summary>
-public sealed class NodeInstruments : IDisposable
+internal sealed class NodeInstruments : IDisposable
 {
     /// <summary>The name of the meter.</summary>
     public const string MeterName = "DistDb";

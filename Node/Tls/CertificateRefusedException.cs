@@ -3,4 +3,4 @@ using System.Security.Authentication;
 namespace DistDb.Node.Tls;
 
 /// <summary>The server's certificate was rejected. The message is a clause with the reason and the certificate.</summary>
-public sealed class CertificateRefusedException(string reason) : AuthenticationException(reason);
+internal sealed class CertificateRefusedException(string reason) : AuthenticationException(reason);

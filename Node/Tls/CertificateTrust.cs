@@ -1,5 +1,6 @@
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
+using DistDb.Data.Core;
 
 namespace DistDb.Node.Tls;
 
@@ -7,7 +8,7 @@ namespace DistDb.Node.Tls;
 /// The trusted root certificates: either only those in a file, or those of the operating system. Used to check a certificate's chain,
 /// validity period and host name. Thread safe.
 /// </summary>
-public sealed class CertificateTrust
+internal sealed class CertificateTrust
 {
     private readonly X509Certificate2Collection? _roots;
     private readonly string? _source;

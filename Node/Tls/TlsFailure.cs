@@ -3,7 +3,7 @@ using System.Security.Authentication;
 namespace DistDb.Node.Tls;
 
 /// <summary>Explains why a connection failed if one side used http and the other TLS, or if a certificate was rejected.</summary>
-public static class TlsFailure
+internal static class TlsFailure
 {
     /// <summary>
     /// The <c>Upgrade</c> header that a TLS port returns to a plain HTTP request, together with problem details (RFC 9110, 7.8).

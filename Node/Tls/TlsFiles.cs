@@ -4,7 +4,7 @@ namespace DistDb.Node.Tls;
 /// <param name="Certificate">This process's certificate, followed by the intermediate certificates.</param>
 /// <param name="Key">The certificate's private key, without a passphrase.</param>
 /// <param name="Ca">The only root certificates to trust for other nodes; null for those of the operating system.</param>
-public sealed record TlsFiles(string? Certificate, string? Key, string? Ca)
+internal sealed record TlsFiles(string? Certificate, string? Key, string? Ca)
 {
     public static TlsFiles None { get; } = new(null, null, null);
 

@@ -1,6 +1,7 @@
 using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using DistDb.Data.Core;
 
 namespace DistDb.Node.Tls;
 
@@ -8,7 +9,7 @@ namespace DistDb.Node.Tls;
 /// A node's certificate with its key, and the root certificates that it trusts, all read at the same time. Can only be created by loading,
 /// which checks that they match. Immutable.
 /// </summary>
-public sealed class TlsMaterial
+internal sealed class TlsMaterial
 {
     private TlsMaterial(
         TlsFiles files,

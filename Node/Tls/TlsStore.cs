@@ -5,7 +5,7 @@ namespace DistDb.Node.Tls;
 /// because a certificate and its key are rarely replaced at the same time. Invalid files are ignored. Changes apply to new connections;
 /// existing ones are not affected.
 /// </summary>
-public sealed partial class TlsStore : BackgroundService
+internal sealed partial class TlsStore : BackgroundService
 {
     private static readonly TimeSpan _lookEvery = TimeSpan.FromSeconds(1);
 

@@ -3,7 +3,7 @@ namespace DistDb.Node.Transport;
 /// <summary>The acceptor's decision at the end of the handshake, after the dialer has identified itself.</summary>
 /// <param name="Kind">The decision.</param>
 /// <param name="Reason">The reason for the dialer's operator, as a clause; empty if the dialer was accepted.</param>
-public sealed record AdmissionResult(PeerVerdictKind Kind, string Reason)
+internal sealed record AdmissionResult(PeerVerdictKind Kind, string Reason)
 {
     public static AdmissionResult Welcome { get; } = new(PeerVerdictKind.Welcome, "");
 
@@ -13,7 +13,7 @@ public sealed record AdmissionResult(PeerVerdictKind Kind, string Reason)
 }
 
 /// <summary>The kinds of <see cref="AdmissionResult"/>, with their values on the wire.</summary>
-public enum PeerVerdictKind : byte
+internal enum PeerVerdictKind : byte
 {
     /// <summary>The connection is accepted.</summary>
     Welcome = 0,

@@ -6,7 +6,7 @@ namespace DistDb.Node.Transport;
 /// Delivers messages between nodes. Implemented by <see cref="PeerTransport"/>, and by simulated networks in tests. Messages may be lost,
 /// and arrive in order within a connection. The sender of every delivered message is authenticated.
 /// </summary>
-public interface IPeerTransport
+internal interface IPeerTransport
 {
     /// <summary>
     /// Connected nodes that are not peers, because they or this node are joining. On a member, these are the nodes that want to join; on a

@@ -6,7 +6,7 @@ namespace DistDb.Node.Transport;
 /// <param name="LastContact">When the peer's last message arrived; null if never.</param>
 /// <param name="Identity">What the process at the peer's address reported about itself during the handshake; null if not connected. An
 /// incoming connection with the peer's id may come from another process; this one is the member that the cluster has recorded.</param>
-public sealed record LinkState(bool IsConnected, string? Problem, DateTimeOffset? LastContact, PeerIdentity? Identity)
+internal sealed record LinkState(bool IsConnected, string? Problem, DateTimeOffset? LastContact, PeerIdentity? Identity)
 {
     /// <summary>More than two missed status reports.</summary>
     private static readonly TimeSpan _silenceMax = TimeSpan.FromSeconds(1);

@@ -4,16 +4,16 @@ namespace DistDb.Node.Transport;
 
 /// <summary>A requested change of the cluster's membership. The leader applies it through the log, or rejects it with a reason.</summary>
 /// <param name="Node">The node to change.</param>
-public abstract record MembershipChange(NodeId Node);
+internal abstract record MembershipChange(NodeId Node);
 
 /// <summary>Adds a node, or adds it again with a new log. It starts as a learner.</summary>
 /// <param name="LogId">The id of its log.</param>
 /// <param name="Address">Its URL.</param>
-public sealed record JoinChange(NodeId Node, ulong LogId, string Address) : MembershipChange(Node);
+internal sealed record JoinChange(NodeId Node, ulong LogId, string Address) : MembershipChange(Node);
 
 /// <summary>Removes a node permanently.</summary>
-public sealed record RemoveChange(NodeId Node) : MembershipChange(Node);
+internal sealed record RemoveChange(NodeId Node) : MembershipChange(Node);
 
 /// <summary>Changes a node's address.</summary>
 /// <param name="Address">The new URL.</param>
-public sealed record AddressChange(NodeId Node, string Address) : MembershipChange(Node);
+internal sealed record AddressChange(NodeId Node, string Address) : MembershipChange(Node);

@@ -20,7 +20,7 @@ namespace DistDb.Node.Transport;
 /// </code>
 /// </summary>
 /// <param name="secrets">The cluster secrets. The dialer uses the first, and the acceptor the one that the dialer has proved.</param>
-public sealed class PeerHandshake(params IReadOnlyList<byte[]> secrets)
+internal sealed class PeerHandshake(params IReadOnlyList<byte[]> secrets)
 {
     /// <summary>The reason for rejecting a node with a different secret.</summary>
     internal const string OtherSecret = "the peer has a different cluster secret; use the same secret on all nodes";
@@ -218,4 +218,4 @@ public sealed class PeerHandshake(params IReadOnlyList<byte[]> secrets)
 }
 
 /// <summary>A connection was rejected, by this node or the other. The message is a clause with the reason.</summary>
-public sealed class PeerRefusedException(string reason) : Exception(reason);
+internal sealed class PeerRefusedException(string reason) : Exception(reason);

@@ -6,7 +6,7 @@ namespace DistDb.Node.Transport;
 /// What a node reports about itself in the handshake, after the other node has proved that it knows the cluster secret. Both nodes check
 /// it.
 /// </summary>
-public sealed record PeerIdentity
+internal sealed record PeerIdentity
 {
     public required int Node { get; init; }
 

@@ -5,14 +5,14 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Transport;
 
 /// <summary>A message between two connected nodes.</summary>
-public abstract record PeerMessage
+internal abstract record PeerMessage
 {
     /// <summary>The <see cref="ProtocolVersion"/> that added it. Older nodes do not get it.</summary>
     public virtual int Protocol => ProtocolVersion.First;
 }
 
 /// <summary>A message of the Raft algorithm.</summary>
-public sealed record RaftPeerMessage(Message Message) : PeerMessage;
+internal sealed record RaftPeerMessage(Message Message) : PeerMessage;
 
 /// <summary>A client's write, sent from the node that received it to the leader. Repeated until the outcome is known.</summary>
 /// <param name="Term">The term of the intended leader; no other leader may accept it.</param>
@@ -21,7 +21,7 @@ public sealed record RaftPeerMessage(Message Message) : PeerMessage;
 /// <param name="ResultBytesMax">The memory that the origin has reserved for result rows, in bytes.</param>
 /// <param name="Command">The write.</param>
 /// <param name="Trace">Its W3C trace context; default for none.</param>
-public sealed record ForwardedWrite(
+internal sealed record ForwardedWrite(
     Term Term,
     long OldestPending,
     int RemainingMs,
@@ -44,24 +44,24 @@ public sealed record ForwardedWrite(
 /// <param name="Id">The write.</param>
 /// <param name="Term">The leader's term.</param>
 /// <param name="Failure">The error for the client.</param>
-public sealed record WriteRefused(WriteId Id, Term Term, Failure Failure) : PeerMessage;
+internal sealed record WriteRefused(WriteId Id, Term Term, Failure Failure) : PeerMessage;
 
 /// <summary>The leader's response to a write whose idempotency key belongs to an earlier write that was applied.</summary>
 /// <param name="Id">The write.</param>
 /// <param name="Term">The leader's term.</param>
 /// <param name="Index">The log index of the earlier write.</param>
 /// <param name="Results">The results of the earlier write.</param>
-public sealed record WriteRemembered(WriteId Id, Term Term, LogIndex Index, IReadOnlyList<StatementResult> Results) : PeerMessage;
+internal sealed record WriteRemembered(WriteId Id, Term Term, LogIndex Index, IReadOnlyList<StatementResult> Results) : PeerMessage;
 
 /// <summary>A node's periodic status report to its peers. Also shows that the node is alive.</summary>
 /// <param name="ClockMs">Its clock, in milliseconds since 1970.</param>
 /// <param name="IsTrusted">Whether its data has been verified against the other replicas since its start, so that it may execute
 /// writes.</param>
 /// <param name="Status">Its response of <c>GET /status</c> as UTF-8 JSON.</param>
-public sealed record NodeReport(long ClockMs, bool IsTrusted, ReadOnlyMemory<byte> Status) : PeerMessage;
+internal sealed record NodeReport(long ClockMs, bool IsTrusted, ReadOnlyMemory<byte> Status) : PeerMessage;
 
 /// <summary>Requests a snapshot that includes at least the given index, because the sender cannot continue its log.</summary>
-public sealed record SnapshotRequest(LogIndex MinIndex) : PeerMessage;
+internal sealed record SnapshotRequest(LogIndex MinIndex) : PeerMessage;
 
 /// <summary>Offers a snapshot, which can be fetched for a limited time.</summary>
 /// <param name="Id">Its id on the sender.</param>
@@ -70,7 +70,7 @@ public sealed record SnapshotRequest(LogIndex MinIndex) : PeerMessage;
 /// <param name="CreatedIn">The sender's term when the snapshot was created; see <see cref="RaftNode.SnapshotInstalled"/>.</param>
 /// <param name="Parts">Its parts, in order.</param>
 /// <param name="Sha256">The hash of all parts together, in order.</param>
-public sealed record SnapshotOffer(
+internal sealed record SnapshotOffer(
     ulong Id,
     LogIndex Index,
     Term Term,
@@ -86,41 +86,41 @@ public sealed record SnapshotOffer(
 /// <summary>A database in a snapshot.</summary>
 /// <param name="Name">The database's name.</param>
 /// <param name="ByteCount">The size of its file, in bytes.</param>
-public readonly record struct SnapshotPart(string Name, long ByteCount);
+internal readonly record struct SnapshotPart(string Name, long ByteCount);
 
 /// <summary>
 /// Requests a part of a snapshot, starting at an offset. The receiver limits the number of pending requests, and so controls the transfer
 /// rate.
 /// </summary>
-public sealed record SnapshotChunkRequest(ulong Id, long Offset) : PeerMessage;
+internal sealed record SnapshotChunkRequest(ulong Id, long Offset) : PeerMessage;
 
 /// <summary>A part of a snapshot; empty if the sender no longer has the snapshot.</summary>
-public sealed record SnapshotChunk(ulong Id, long Offset, ReadOnlyMemory<byte> Bytes) : PeerMessage;
+internal sealed record SnapshotChunk(ulong Id, long Offset, ReadOnlyMemory<byte> Bytes) : PeerMessage;
 
 /// <summary>The digests of a node's databases at the entry of a verification.</summary>
 /// <param name="Index">The entry.</param>
 /// <param name="WantsAnswer">Whether the sender still needs the receiver's report.</param>
 /// <param name="Digests">One for each database, in the encoding of the database layer.</param>
-public sealed record VerifyReport(LogIndex Index, bool WantsAnswer, ReadOnlyMemory<byte> Digests) : PeerMessage;
+internal sealed record VerifyReport(LogIndex Index, bool WantsAnswer, ReadOnlyMemory<byte> Digests) : PeerMessage;
 
 /// <summary>Requests the rows of a table at the entry of a verification.</summary>
 /// <param name="Index">The entry.</param>
 /// <param name="Database">The database.</param>
 /// <param name="Table">The table.</param>
 /// <param name="Buckets">The numbers of the requested parts.</param>
-public sealed record VerifyKeysRequest(LogIndex Index, string Database, string Table, ReadOnlyMemory<byte> Buckets) : PeerMessage;
+internal sealed record VerifyKeysRequest(LogIndex Index, string Database, string Table, ReadOnlyMemory<byte> Buckets) : PeerMessage;
 
 /// <summary>The response to <see cref="VerifyKeysRequest"/>.</summary>
 /// <param name="Index">The entry.</param>
 /// <param name="Database">The database.</param>
 /// <param name="Table">The table.</param>
 /// <param name="Keys">The rows, in the encoding of the database layer.</param>
-public sealed record VerifyKeys(LogIndex Index, string Database, string Table, ReadOnlyMemory<byte> Keys) : PeerMessage;
+internal sealed record VerifyKeys(LogIndex Index, string Database, string Table, ReadOnlyMemory<byte> Keys) : PeerMessage;
 
 /// <summary>The differences between the replicas at the entry of a verification, found by one node for all.</summary>
 /// <param name="Index">The entry.</param>
 /// <param name="Differences">The differences, in the encoding of the replication layer.</param>
-public sealed record VerifyFindings(LogIndex Index, ReadOnlyMemory<byte> Differences) : PeerMessage;
+internal sealed record VerifyFindings(LogIndex Index, ReadOnlyMemory<byte> Differences) : PeerMessage;
 
 /// <summary>
 /// The effect of a log entry on a node. Sent to all other nodes while any of them has found a different effect than the recorded one.
@@ -129,17 +129,17 @@ public sealed record VerifyFindings(LogIndex Index, ReadOnlyMemory<byte> Differe
 /// <param name="Observation">0 if the effect was the one that the leader recorded; otherwise a digest of the actual effect.</param>
 /// <param name="IsQuestion">Whether the sender does not know yet which effect is right and needs the votes of all nodes. Repeated until it
 /// does.</param>
-public sealed record ReplayVote(LogIndex Index, ulong Observation, bool IsQuestion) : PeerMessage;
+internal sealed record ReplayVote(LogIndex Index, ulong Observation, bool IsQuestion) : PeerMessage;
 
 /// <summary>Requests a membership change from the leader. Repeated until the change is in the log or rejected.</summary>
 /// <param name="Number">The sender's id for the request, returned in a rejection.</param>
 /// <param name="Change">The requested change.</param>
-public sealed record MembershipRequest(long Number, MembershipChange Change) : PeerMessage;
+internal sealed record MembershipRequest(long Number, MembershipChange Change) : PeerMessage;
 
 /// <summary>The leader's rejection of a membership change.</summary>
 /// <param name="Number">The id of the request.</param>
 /// <param name="Failure">The reason.</param>
-public sealed record MembershipRefused(long Number, Failure Failure) : PeerMessage;
+internal sealed record MembershipRefused(long Number, Failure Failure) : PeerMessage;
 
 /// <summary>A step of an interactive transaction, sent from the client's node to the leader. Repeated until it is answered.</summary>
 /// <param name="Term">The term of the intended leader; no other leader may accept it.</param>
@@ -149,7 +149,7 @@ public sealed record MembershipRefused(long Number, Failure Failure) : PeerMessa
 /// <param name="Start">The transaction's properties, in its first request; otherwise null.</param>
 /// <param name="Statement">The statement to execute. Null in a first request that only waits for the transaction's turn, and for a
 /// rollback.</param>
-public sealed record TransactionRequest(
+internal sealed record TransactionRequest(
     Term Term,
     Guid Transaction,
     int Number,
@@ -170,7 +170,7 @@ public sealed record TransactionRequest(
 /// <param name="WithoutForeignKeys">Whether the transaction runs without enforcing foreign keys.</param>
 /// <param name="BasisIndex">The log index of the state that the transaction has already read, so the database must not have changed since;
 /// null if it has read nothing.</param>
-public sealed record TransactionStart(
+internal sealed record TransactionStart(
     string Database,
     TokenRole Role,
     string? Client,
@@ -186,5 +186,5 @@ public sealed record TransactionStart(
 /// <param name="IsOver">Whether the transaction has ended without a commit.</param>
 /// <param name="Result">The statement's result; null if there was no statement, or it failed.</param>
 /// <param name="Failure">The statement's error, or null.</param>
-public sealed record TransactionReply(Term Term, Guid Transaction, int Number, bool IsOver, StatementResult? Result, Failure? Failure)
+internal sealed record TransactionReply(Term Term, Guid Transaction, int Number, bool IsOver, StatementResult? Result, Failure? Failure)
     : PeerMessage;

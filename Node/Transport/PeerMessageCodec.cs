@@ -47,7 +47,7 @@ namespace DistDb.Node.Transport;
 /// </code>
 /// A released kind never changes. A new kind needs a new <see cref="ProtocolVersion"/> in <see cref="PeerMessage.Protocol"/>.
 /// </summary>
-public static class PeerMessageCodec
+internal static class PeerMessageCodec
 {
     /// <summary>The size of an encoded W3C trace context, in bytes.</summary>
     private const int TraceBytes = 25;

@@ -11,7 +11,7 @@ namespace DistDb.Node.Transport;
 /// <see cref="SharedPort"/>). Delivers only messages from authenticated connections. A thread for each incoming connection reads from it,
 /// because this wakes only one thread for each message. Asynchronous reads wake two.
 /// </summary>
-public sealed partial class PeerTransport : BackgroundService, IPeerTransport
+internal sealed partial class PeerTransport : BackgroundService, IPeerTransport
 {
     private readonly ILogger _logger;
     private readonly PeerTransportOptions _options;

@@ -6,7 +6,7 @@ using DistDb.Node.Tls;
 namespace DistDb.Node.Transport;
 
 /// <summary>Timeouts and limits for the connections between nodes. The peers are set by <see cref="IPeerTransport.SetPeers"/>.</summary>
-public sealed record PeerTransportOptions
+internal sealed record PeerTransportOptions
 {
     /// <summary>This node.</summary>
     public required NodeId Self { get; init; }

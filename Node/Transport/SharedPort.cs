@@ -14,7 +14,7 @@ namespace DistDb.Node.Transport;
 /// <param name="acceptPeer">Receives the sockets of connections from other nodes. Must not block.</param>
 /// <param name="memory">The web server's memory for responses.</param>
 /// <param name="logger">Logs the connections of clients.</param>
-public sealed class SharedPort(Action<Socket> acceptPeer, IMemoryPoolFactory<byte> memory, ILogger<SharedPort> logger)
+internal sealed class SharedPort(Action<Socket> acceptPeer, IMemoryPoolFactory<byte> memory, ILogger<SharedPort> logger)
     : IConnectionListenerFactory
 {
     /// <summary>Maximum number of connections that wait to be accepted. The web server's default.</summary>

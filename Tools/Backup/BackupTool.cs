@@ -1,12 +1,13 @@
 using System.CommandLine;
 using System.Text.Json;
-using DistDb.Node.CommandLine;
 using DistDb.Node.Encryption;
+using DistDb.Tools.Client;
+using DistDb.Tools.NodeCommands;
 
 namespace DistDb.Tools.Backup;
 
 /// <summary><c>distdb backup</c>: saves a backup of one or all databases to a file, from any node.</summary>
-public static class BackupTool
+internal static class BackupTool
 {
     /// <summary>
     /// Request timeout. Long, because a node copies the databases before it sends the first byte, and loads an uploaded file before it

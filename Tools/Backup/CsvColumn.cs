@@ -1,6 +1,5 @@
 using System.Globalization;
-using DistDb.Node.Api;
-using DistDb.Node.Commands;
+using DistDb.Data.Core;
 
 namespace DistDb.Tools.Backup;
 

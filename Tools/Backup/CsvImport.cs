@@ -1,5 +1,6 @@
 using System.Globalization;
-using DistDb.Node.Commands;
+using DistDb.Data.Core;
+using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Backup;
 

@@ -1,12 +1,12 @@
 using System.CommandLine;
-using DistDb.Node.CommandLine;
 using DistDb.Node.Encryption;
-using DistDb.Node.Storage;
+using DistDb.Node.Platform;
+using DistDb.Tools.NodeCommands;
 
 namespace DistDb.Tools.Backup;
 
 /// <summary><c>distdb decrypt</c>: decrypts a backup or a file of the archived log, without a cluster.</summary>
-public static class DecryptTool
+internal static class DecryptTool
 {
     /// <summary>Creates the command.</summary>
     public static Command Create()

@@ -1,9 +1,10 @@
 using System.Globalization;
 using System.Security.Cryptography;
-using DistDb.Node.Api;
+using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Backups;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Encryption;
+using DistDb.Node.Platform;
 using Microsoft.Data.Sqlite;
 
 namespace DistDb.Tools.Backup;
@@ -170,19 +171,7 @@ internal sealed class Download(string target, bool mayOverwrite, bool isArchive,
     {
         try
         {
-            var options = new FileStreamOptions
-            {
-                Mode = FileMode.Create,
-                Access = FileAccess.Write,
-                Options = FileOptions.Asynchronous,
-            };
-            if (!OperatingSystem.IsWindows())
-            {
-                // The file contains all user data.
-                options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-            }
-
-            return new(path, options);
+            return PrivateFiles.OpenWrite(path, options: FileOptions.Asynchronous);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

@@ -4,11 +4,13 @@ using System.Globalization;
 using System.Text.Json;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Encryption;
+using DistDb.Tools.Client;
+using DistDb.Tools.ShowAll;
 
 namespace DistDb.Tools.Backup;
 
 /// <summary><c>distdb import</c>: imports a SQLite file, an SQL script or a CSV file, all or nothing.</summary>
-public static class ImportTool
+internal static class ImportTool
 {
     public static Command Create()
     {

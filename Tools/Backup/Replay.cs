@@ -3,7 +3,8 @@ using System.Globalization;
 using DistDb.Node.Archive;
 using DistDb.Node.Database;
 using DistDb.Node.Encryption;
-using DistDb.Node.Storage;
+using DistDb.Node.Platform;
+using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Backup;
 

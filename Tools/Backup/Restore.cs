@@ -4,6 +4,7 @@ using DistDb.Node.Backups;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Encryption;
+using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Backup;
 

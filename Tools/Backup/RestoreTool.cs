@@ -1,12 +1,13 @@
 using System.CommandLine;
-using DistDb.Node.CommandLine;
+using DistDb.Tools.Client;
+using DistDb.Tools.NodeCommands;
 
 namespace DistDb.Tools.Backup;
 
 /// <summary>
 /// <c>distdb restore</c>: restores a backup to all nodes, optionally rolled forward to a later point with an archive of the log.
 /// </summary>
-public static class RestoreTool
+internal static class RestoreTool
 {
     public static Command Create()
     {

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Globalization;
 using DistDb.Node.Api;
+using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Backup;
 

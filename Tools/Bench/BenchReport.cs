@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text.Json;
+using DistDb.Tools.Client;
 using Spectre.Console;
 
 namespace DistDb.Tools.Bench;

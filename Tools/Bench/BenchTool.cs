@@ -1,13 +1,14 @@
 using System.CommandLine;
 using System.Diagnostics;
 using System.Globalization;
-using DistDb.Node.Api;
+using DistDb.Node.Api.Status;
+using DistDb.Tools.Client;
 using Spectre.Console;
 
 namespace DistDb.Tools.Bench;
 
 /// <summary><c>distdb bench</c>: measures throughput and latency of a cluster under load.</summary>
-public static class BenchTool
+internal static class BenchTool
 {
     private static readonly string[] _throughs = ["all", "leader", "follower"];
 

@@ -2,8 +2,8 @@ using System.Buffers;
 using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
-using DistDb.Node.Api;
-using DistDb.Node.Commands;
+using DistDb.Data.Core;
+using DistDb.Node.Api.Query;
 
 namespace DistDb.Tools.Shell;
 

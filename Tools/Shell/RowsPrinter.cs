@@ -1,4 +1,5 @@
-using DistDb.Node.Commands;
+using DistDb.Data.Core;
+using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Shell;
 

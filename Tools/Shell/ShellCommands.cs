@@ -1,7 +1,8 @@
 using System.Globalization;
-using DistDb.Node.Commands;
+using DistDb.Data.Core;
 using DistDb.Node.Database.Statements;
 using DistDb.Tools.Backup;
+using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Shell;
 

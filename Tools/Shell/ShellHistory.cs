@@ -1,4 +1,5 @@
 using System.Text;
+using DistDb.Node.Platform;
 
 namespace DistDb.Tools.Shell;
 
@@ -113,21 +114,7 @@ internal sealed class ShellHistory
         File.Move(draft, _path!, overwrite: true);
     }
 
-    private static FileStream Open(string path, FileMode mode)
-    {
-        var options = new FileStreamOptions
-        {
-            Mode = mode,
-            Access = FileAccess.Write,
-            Share = FileShare.ReadWrite,
-        };
-        if (!OperatingSystem.IsWindows())
-        {
-            options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-        }
-
-        return new(path, options);
-    }
+    private static FileStream Open(string path, FileMode mode) => PrivateFiles.OpenWrite(path, mode, FileShare.ReadWrite);
 
     private static string Encode(string text) =>
         text.Replace("\\", "\\\\", StringComparison.Ordinal).Replace("\n", "\\n", StringComparison.Ordinal);

@@ -1,8 +1,9 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Security.Cryptography;
-using DistDb.Node.Commands;
+using DistDb.Data.Core;
 using DistDb.Node.Database.Statements;
+using DistDb.Tools.Client;
 using Spectre.Console;
 
 namespace DistDb.Tools.Shell;

@@ -1,9 +1,10 @@
 using System.CommandLine;
+using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Shell;
 
 /// <summary><c>distdb shell</c>: runs SQL from a prompt, a pipe or the option <c>-c</c>.</summary>
-public static class ShellTool
+internal static class ShellTool
 {
     public static Command Create()
     {

@@ -1,5 +1,5 @@
-using DistDb.Node.Api;
-using DistDb.Node.Commands;
+using DistDb.Data.Core;
+using DistDb.Node.Api.Admin;
 
 namespace DistDb.Tools.Shell;
 

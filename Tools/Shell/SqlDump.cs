@@ -1,6 +1,8 @@
 using System.Globalization;
 using System.Text;
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
+using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Shell;
 

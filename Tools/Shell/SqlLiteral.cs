@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text;
 using System.Text.Unicode;
-using DistDb.Node.Commands;
+using DistDb.Data.Core;
 
 namespace DistDb.Tools.Shell;
 

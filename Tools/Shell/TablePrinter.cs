@@ -1,4 +1,4 @@
-using DistDb.Node.Commands;
+using DistDb.Data.Core;
 using Spectre.Console;
 
 namespace DistDb.Tools.Shell;

@@ -1,6 +1,6 @@
 using System.Diagnostics;
-using DistDb.Tools;
 using DistDb.Tools.Bench;
+using DistDb.Tools.Client;
 
 namespace DistDb.Bench.Compare;
 

@@ -1,7 +1,7 @@
 using DistDb.Bench.Compare;
-using DistDb.Node.Commands;
-using DistDb.Tools;
+using DistDb.Data.Core;
 using DistDb.Tools.Bench;
+using DistDb.Tools.Client;
 
 namespace DistDb.Bench.Growth;
 

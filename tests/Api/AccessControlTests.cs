@@ -1,4 +1,4 @@
-using DistDb.Node.Api;
+using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
 using Microsoft.AspNetCore.Http;

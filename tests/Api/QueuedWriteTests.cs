@@ -1,5 +1,5 @@
 using System.Text;
-using DistDb.Node.Api;
+using DistDb.Node.Api.Query;
 using DistDb.Node.Replication.Writes;
 using DistDb.Tests.Support;
 

@@ -1,7 +1,7 @@
 using System.Net.Http.Headers;
 using System.Text.Json;
 using DistDb.Node;
-using DistDb.Node.Api;
+using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
 using DistDb.Tests.Support;
 using Microsoft.AspNetCore.Routing;
@@ -70,8 +70,8 @@ public sealed class RouteAccessTests(GuardedCluster guarded) : IClassFixture<Gua
     /// Commands with the role that they require, which may be higher than the route's. With a lower role, they are rejected and have no
     /// effect.
     /// </summary>
-    public static TheoryData<string, TokenRole> Commands =>
-        new()
+    public static IEnumerable<object[]> Commands =>
+        new TheoryData<string, TokenRole>
         {
             { """{"command":"query","query":"SELECT * FROM t"}""", TokenRole.Read },
             { """{"command":"search","table":"t"}""", TokenRole.Read },
@@ -156,7 +156,7 @@ public sealed class RouteAccessTests(GuardedCluster guarded) : IClassFixture<Gua
 
     [Theory]
     [MemberData(nameof(Commands))]
-    public async Task Commands_reject_clients_without_the_required_role(string body, TokenRole needed)
+    internal async Task Commands_reject_clients_without_the_required_role(string body, TokenRole needed)
     {
         foreach (var (client, token, role) in guarded.Clients)
         {

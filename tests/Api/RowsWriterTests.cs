@@ -1,7 +1,8 @@
 using System.Buffers;
 using System.Text;
 using System.Text.Json;
-using DistDb.Node.Api;
+using DistDb.Data.Core;
+using DistDb.Node.Api.Query;
 using DistDb.Node.Commands;
 
 namespace DistDb.Tests.Api;

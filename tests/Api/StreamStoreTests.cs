@@ -1,4 +1,5 @@
 using DistDb.Node.Api.Hrana;
+using DistDb.Node.Api.Sessions;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Writes;

@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using DistDb.Node;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Architecture;
@@ -31,20 +32,31 @@ public sealed partial class LayeringTests
     private static readonly Dictionary<string, string[]> MayUse = new()
     {
         // Settings, and the wiring of the parts.
-        ["Node"] = [.. Parts, "Master"],
-        ["Node/CommandLine"] = Parts,
+        ["Node"] = [.. Parts, "Node/Platform", "Master"],
+        ["Tools/NodeCommands"] = [.. Parts, "Node/Platform", "Master", "Tools"],
+        ["Node/Platform"] = [],
         ["Node/Raft"] = [],
         ["Node/Commands"] = [],
 
         // From Database only the helpers for files.
-        ["Node/Storage"] = ["Node/Raft", "Node/Database", "Node/Telemetry"],
+        ["Node/Storage"] = ["Node/Platform", "Node/Raft", "Node/Database", "Node/Telemetry"],
         ["Node/Telemetry"] = [],
         ["Node/Tls"] = [],
         ["Node/Transport"] = ["Node/Raft", "Node/Commands", "Node/Telemetry", "Node/Tls"],
-        ["Node/Database"] = ["Node/Commands"],
-        ["Node/Archive"] = ["Node/Raft", "Node/Commands", "Node/Storage", "Node/Database", "Node/Encryption", "Node/ObjectStorage"],
+        ["Node/Database"] = ["Node/Platform", "Node/Commands"],
+        ["Node/Archive"] =
+        [
+            "Node/Platform",
+            "Node/Raft",
+            "Node/Commands",
+            "Node/Storage",
+            "Node/Database",
+            "Node/Encryption",
+            "Node/ObjectStorage",
+        ],
         ["Node/Replication"] =
         [
+            "Node/Platform",
             "Node/Raft",
             "Node/Commands",
             "Node/Storage",
@@ -54,13 +66,23 @@ public sealed partial class LayeringTests
             "Node/Telemetry",
         ],
         ["Node/Recovery"] = ["Node/Raft", "Node/Commands", "Node/Storage", "Node/Database", "Node/Replication"],
-        ["Node/Backups"] = ["Node/Archive", "Node/Commands", "Node/Database", "Node/Encryption", "Node/ObjectStorage", "Node/Replication"],
+        ["Node/Backups"] =
+        [
+            "Node/Platform",
+            "Node/Archive",
+            "Node/Commands",
+            "Node/Database",
+            "Node/Encryption",
+            "Node/ObjectStorage",
+            "Node/Replication",
+        ],
         ["Node/Encryption"] = [],
         ["Node/ObjectStorage"] = [],
         // From Raft only NodeId, LogIndex and Role, which become plain numbers on the wire.
         ["Node/Api"] =
         [
             "Master",
+            "Node/Platform",
             "Node/Replication",
             "Node/Backups",
             "Node/Database",
@@ -69,13 +91,13 @@ public sealed partial class LayeringTests
             "Node/Telemetry",
             "Node/Tls",
         ],
-        ["Master"] = ["Node/Replication", "Node/Commands"],
-        // From CommandLine only shared options and their headings, from Storage only the cluster secret's file, from Archive the parts that
+        ["Master"] = ["Node/Replication", "Node/Backups", "Node/Commands", "Node/Database", "Node/Encryption", "Node/ObjectStorage"],
+        // From Storage only the cluster secret's file, from Archive the parts that
         // work without a node, from Database the functions that open separate files, from Backups only the readers.
         ["Tools"] =
         [
             "Node/Api",
-            "Node/CommandLine",
+            "Node/Platform",
             "Node/Commands",
             "Node/Storage",
             "Node/Tls",
@@ -143,6 +165,18 @@ public sealed partial class LayeringTests
 
         breaches.Should().BeEmpty("arrows between folders are decided in one place");
     }
+
+    [Fact]
+    public void Only_Platform_depends_on_the_operating_system() =>
+        SourceFiles()
+            .Where(file => file.Folder != "Node/Platform" && PlatformCalls().IsMatch(File.ReadAllText(file.Path)))
+            .Select(file => Path.GetRelativePath(Root, file.Path))
+            .Should()
+            .BeEmpty();
+
+    [Fact]
+    public void Types_of_the_node_are_internal() =>
+        typeof(NodeHost).Assembly.GetExportedTypes().Should().BeEmpty("applications use the node through DistDb.Hosting");
 
     [Fact]
     public void Exceptions_are_needed()
@@ -228,13 +262,16 @@ public sealed partial class LayeringTests
         let folder = string.Join('/', parts[..^1])
         select (
             path,
-            top != "Node" ? top
+            top != "Node" ? (MayUse.ContainsKey(folder) ? folder : top)
             : IsLayered(LayerOf(folder)) ? folder
             : LayerOf(folder)
         );
 
     /// <summary>Whether the subfolders of a folder have their own rules.</summary>
     private static bool IsLayered(string folder) => MayUseBeside.Keys.Any(k => LayerOf(k) == folder);
+
+    [GeneratedRegex(@"\[(Library|Dll)Import|OperatingSystem\.Is|""/proc/")]
+    private static partial Regex PlatformCalls();
 
     [GeneratedRegex(@"//[^\n]*|/\*.*?\*/", RegexOptions.Singleline)]
     private static partial Regex Comments();

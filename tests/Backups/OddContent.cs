@@ -1,5 +1,5 @@
 using System.Text.Json;
-using DistDb.Node.Commands;
+using DistDb.Data.Core;
 using DistDb.Node.Database.Files;
 using DistDb.Tests.Support;
 using Microsoft.Data.Sqlite;

@@ -1,7 +1,7 @@
 using System.CommandLine;
 using DistDb.Node;
-using DistDb.Node.CommandLine;
 using DistDb.Tests.Support;
+using DistDb.Tools.NodeCommands;
 
 namespace DistDb.Tests.Cluster;
 

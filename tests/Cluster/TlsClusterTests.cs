@@ -6,7 +6,7 @@ using System.Security.Cryptography.X509Certificates;
 using System.Text.Json;
 using Dapper;
 using DistDb.Data;
-using DistDb.Node.Tls;
+using DistDb.Data.Core;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Cluster;

@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Net.Http.Headers;
 using System.Text.Json;
-using DistDb.Node.Api;
+using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Storage;
 using DistDb.Tests.Support;
 

@@ -55,7 +55,7 @@ public sealed class DatabaseNameTests
     [InlineData("History_Query", FailureCode.Forbidden, FailureCode.Forbidden, FailureCode.Forbidden)]
     [InlineData("_DistDb", FailureCode.Forbidden, FailureCode.Forbidden, FailureCode.Forbidden)]
     [InlineData("_distdb_state", FailureCode.Forbidden, FailureCode.Forbidden, FailureCode.Forbidden)]
-    public void Reserved_database_names_cannot_be_created_or_dropped(
+    internal void Reserved_database_names_cannot_be_created_or_dropped(
         string text,
         FailureCode? create,
         FailureCode? createIfNotExists,

@@ -188,7 +188,7 @@ public sealed class SessionCounterTests(SharedCluster shared) : IClassFixture<Sh
         (await StepAsync("INSERT INTO log VALUES (6, 0)")).IsOk.Should().BeTrue();
         (await StepAsync(Look)).Text.Should().Contain("[[3,1]]");
 
-        Task<Answer> StepAsync(string query) =>
+        Task<Support.Answer> StepAsync(string query) =>
             node.PostAsync($"/transactions/{begun.Json.GetProperty("id")}", $$"""{"statements":[{"query":"{{query}}"}]}""");
     }
 

@@ -1,4 +1,5 @@
 using System.Globalization;
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Changes;
 using DistDb.Node.Database.Writes;

@@ -1,11 +1,12 @@
 using System.Globalization;
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Comparison;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Database.Native;
 using DistDb.Node.Database.Reads;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Platform;
 using DistDb.Tests.Support;
 using Microsoft.Data.Sqlite;
 
@@ -498,7 +499,8 @@ public sealed partial class DatabaseSetTests : IDisposable
     public void File_handle_limit_matches_the_limit_of_the_process()
     {
         var line = File.ReadLines("/proc/self/limits").Single(line => line.StartsWith("Max open files", StringComparison.Ordinal));
-        LibC.FindHandlesMax()
+        FileHandles
+            .FindMax()
             .Should()
             .Be(long.Parse(line[26..].Split(' ', StringSplitOptions.RemoveEmptyEntries)[0], CultureInfo.InvariantCulture));
     }

@@ -1,4 +1,5 @@
 using System.Data.Common;
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Reads;

@@ -1,4 +1,3 @@
-using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
 using DistDb.Tests.Support;
 using Xunit.Abstractions;

@@ -12,8 +12,8 @@ public sealed class TokenTests : IDisposable
     public void Dispose() => _db.Dispose();
 
     /// <summary>Statements that look like another type, with the role that they require.</summary>
-    public static TheoryData<string, TokenRole> Statements =>
-        new()
+    public static IEnumerable<object[]> Statements =>
+        new TheoryData<string, TokenRole>
         {
             { "INSERT INTO t (a) VALUES (7)", TokenRole.Write },
             { "INSERT INTO t (a) VALUES (7) RETURNING a", TokenRole.Write },
@@ -39,7 +39,7 @@ public sealed class TokenTests : IDisposable
 
     [Theory]
     [MemberData(nameof(Statements))]
-    public void Statements_require_the_role_for_their_effect(string sql, TokenRole needed)
+    internal void Statements_require_the_role_for_their_effect(string sql, TokenRole needed)
     {
         _db.Do(
             "CREATE TABLE t (a, b)",
@@ -133,7 +133,7 @@ public sealed class TokenTests : IDisposable
     [InlineData(TokenRole.Read, null)]
     [InlineData(TokenRole.Schema, null)]
     [InlineData(TokenRole.Admin, 1000L)]
-    public void First_token_must_be_an_admin_without_expiry(TokenRole role, long? lifetimeMs)
+    internal void First_token_must_be_an_admin_without_expiry(TokenRole role, long? lifetimeMs)
     {
         Fail(Create("first", role, [], lifetimeMs)).Code.Should().Be(FailureCode.Conflict);
         _db.Writer.Tokens.All.Should().BeEmpty();

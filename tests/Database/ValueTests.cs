@@ -1,3 +1,4 @@
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Reads;
@@ -10,8 +11,8 @@ public sealed class ValueTests : IDisposable
 {
     private readonly TestDatabase _database = new();
 
-    public static TheoryData<string, SqlValue> Values =>
-        new()
+    public static IEnumerable<object[]> Values =>
+        new TheoryData<string, SqlValue>
         {
             { "null", SqlValue.Null },
             { "integer", SqlValue.From(long.MaxValue) },
@@ -36,7 +37,7 @@ public sealed class ValueTests : IDisposable
 
     [Theory]
     [MemberData(nameof(Values))]
-    public void Values_are_read_back_unchanged(string storageClass, SqlValue value)
+    internal void Values_are_read_back_unchanged(string storageClass, SqlValue value)
     {
         _database.Do("CREATE TABLE t(a)");
         _database.Execute("INSERT INTO t VALUES (?)", value).Should().BeOfType<WriteOutcome.Succeeded>();

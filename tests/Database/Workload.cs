@@ -1,4 +1,5 @@
 using System.Globalization;
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using static DistDb.Tests.Database.TestDatabase;
 

@@ -131,7 +131,7 @@ public sealed class CommitFailureTests
 
     private sealed record Commit(string Path, string Body)
     {
-        public Task<Answer> SendToAsync(TestNode node) => node.PostAsync(Path, Body);
+        public Task<Support.Answer> SendToAsync(TestNode node) => node.PostAsync(Path, Body);
     }
 
     private sealed class Network() : DelegatingHandler(new SocketsHttpHandler { UseProxy = false })

@@ -101,7 +101,11 @@ public sealed class EmbeddedNodeTests : IDisposable
             });
         });
         await app.StartAsync();
-        NodeHost.WarnAboutAccess(settings, app.Services.GetRequiredService<DistDb.Node.Api.AccessControl>().Mode, _log.CreateLogger(""));
+        NodeHost.WarnAboutAccess(
+            settings,
+            app.Services.GetRequiredService<DistDb.Node.Api.Pipeline.AccessControl>().Mode,
+            _log.CreateLogger("")
+        );
         LoggedEvents().Should().Contain(UnencryptedEvent).And.NotContain(OpenEvent);
         var (secret, token) = (Path.Combine(_folder.FullName, "secret"), Path.Combine(_folder.FullName, "token"));
         await using var waiter = TestCluster.CreateEmpty();

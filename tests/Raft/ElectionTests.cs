@@ -29,7 +29,7 @@ public sealed class ElectionTests
     [InlineData(Role.Follower)]
     [InlineData(Role.Candidate)]
     [InlineData(Role.Leader)]
-    public void A_node_adopts_a_higher_term_and_becomes_a_follower(Role role)
+    internal void A_node_adopts_a_higher_term_and_becomes_a_follower(Role role)
     {
         var node = InRole(role);
 
@@ -101,7 +101,7 @@ public sealed class ElectionTests
     [InlineData(Role.Candidate, false)]
     [InlineData(Role.Candidate, true)]
     [InlineData(Role.Leader, false)]
-    public void Ticks_before_the_due_tick_have_no_effect(Role role, bool isHesitant)
+    internal void Ticks_before_the_due_tick_have_no_effect(Role role, bool isHesitant)
     {
         for (var seed = 1; seed <= 20; seed++)
         {

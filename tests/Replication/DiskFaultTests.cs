@@ -192,7 +192,7 @@ public sealed class DiskFaultTests
     [InlineData(SqliteErrors.NotADatabase, FailureCode.SqlError)]
     [InlineData(SqliteErrors.ReadOnly, FailureCode.SqlError)]
     [InlineData(SqliteErrors.CannotOpen, FailureCode.SqlError)]
-    public async Task Errors_without_evidence_fail_only_their_write(int code, FailureCode expected)
+    internal async Task Errors_without_evidence_fail_only_their_write(int code, FailureCode expected)
     {
         await using var cluster = await StartWithUnreadTableAsync();
         using (DiskFault.Arm(cluster.FolderOf(0).DatabasePath("main"), FaultyCall.Read, code))

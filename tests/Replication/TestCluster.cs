@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Comparison;

@@ -58,7 +58,7 @@ public sealed class TokenTests
     [InlineData(TransactionMode.ReadOnly, "revoked")]
     [InlineData(TransactionMode.Immediate, "expired")]
     [InlineData(TransactionMode.ReadOnly, "expired")]
-    public async Task Transactions_end_when_their_token_is_revoked_or_expires(TransactionMode mode, string reason)
+    internal async Task Transactions_end_when_their_token_is_revoked_or_expires(TransactionMode mode, string reason)
     {
         var clock = new Clock();
         await using var cluster = await TestCluster.StartAsync(_ =>

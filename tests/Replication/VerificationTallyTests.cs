@@ -23,7 +23,7 @@ public sealed class VerificationTallyTests
     [InlineData("aabb", VerificationOutcome.NoMajority, "UUUU")]
     [InlineData("ab", VerificationOutcome.NoMajority, "UU")]
     [InlineData("a", VerificationOutcome.Equal, "H")]
-    public void Replicas_are_compared_with_the_majority_of_all_voters(string contents, VerificationOutcome outcome, string verdicts)
+    internal void Replicas_are_compared_with_the_majority_of_all_voters(string contents, VerificationOutcome outcome, string verdicts)
     {
         var judge = Judge(contents, Membership.OfVoters(Ids(contents)));
         judge.Outcome.Should().Be(outcome);

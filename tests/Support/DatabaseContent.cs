@@ -1,5 +1,5 @@
 using System.Globalization;
-using DistDb.Node.Commands;
+using DistDb.Data.Core;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
 using Microsoft.Data.Sqlite;

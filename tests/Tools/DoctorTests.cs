@@ -1,5 +1,5 @@
-using DistDb.Node.Api;
-using DistDb.Tools;
+using DistDb.Node.Api.Status;
+using DistDb.Tools.Admin;
 
 namespace DistDb.Tests.Tools;
 

@@ -1,4 +1,5 @@
 using DistDb.Tools;
+using DistDb.Tools.Client;
 
 namespace DistDb.Tests.Tools;
 

@@ -1,7 +1,9 @@
 using System.Globalization;
 using System.Text.Json;
+using DistDb.Data.Core;
 using DistDb.Node.Api;
-using DistDb.Node.Commands;
+using DistDb.Node.Api.Admin;
+using DistDb.Node.Api.Status;
 using DistDb.Node.Database.Files;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;

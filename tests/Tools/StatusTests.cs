@@ -1,5 +1,6 @@
-using DistDb.Node.Api;
+using DistDb.Node.Api.Status;
 using DistDb.Tools;
+using DistDb.Tools.Admin;
 
 namespace DistDb.Tests.Tools;
 

@@ -140,7 +140,7 @@ public sealed class PeerHandshakeTests
     [InlineData(PeerVerdictKind.Welcome, "")]
     [InlineData(PeerVerdictKind.Refused, "a reason")]
     [InlineData(PeerVerdictKind.Removed, "another reason")]
-    public void Admission_results_are_transmitted_unchanged(PeerVerdictKind kind, string reason)
+    internal void Admission_results_are_transmitted_unchanged(PeerVerdictKind kind, string reason)
     {
         var (dialer, acceptor) = Introduced();
         dialer.ReadVerdict(acceptor.CreateVerdict(new(kind, reason))).Should().Be(new AdmissionResult(kind, reason));

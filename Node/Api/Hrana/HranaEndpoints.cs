@@ -1,6 +1,9 @@
 using System.Buffers;
 using System.Diagnostics;
 using System.Text.Json;
+using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Api.Query;
+using DistDb.Node.Api.Sessions;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Writes;

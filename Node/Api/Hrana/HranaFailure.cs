@@ -1,4 +1,6 @@
 using System.Text.Json;
+using DistDb.Data.Core;
+using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
 
 namespace DistDb.Node.Api.Hrana;

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text.Json;
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Statements;
 

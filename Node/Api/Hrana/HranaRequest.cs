@@ -1,3 +1,4 @@
+using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Database;
 
 namespace DistDb.Node.Api.Hrana;

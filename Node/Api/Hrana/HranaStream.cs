@@ -1,4 +1,7 @@
+using DistDb.Data.Core;
 using DistDb.Master;
+using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Api.Sessions;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Reads;
 using DistDb.Node.Database.Statements;

@@ -1,3 +1,5 @@
+using DistDb.Data.Core;
+using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
 
 namespace DistDb.Node.Api.Structured;

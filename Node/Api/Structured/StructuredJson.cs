@@ -1,5 +1,6 @@
 using System.Text.Json;
-using DistDb.Node.Commands;
+using DistDb.Data.Core;
+using DistDb.Node.Api.Pipeline;
 
 namespace DistDb.Node.Api.Structured;
 

@@ -1,4 +1,7 @@
 using System.Text;
+using DistDb.Data.Core;
+using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Api.Query;
 using DistDb.Node.Commands;
 
 namespace DistDb.Node.Api.Structured;

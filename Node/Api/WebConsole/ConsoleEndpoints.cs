@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Replication;
 using Microsoft.AspNetCore.Http.HttpResults;
 using Microsoft.AspNetCore.StaticFiles;

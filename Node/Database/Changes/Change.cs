@@ -1,3 +1,4 @@
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Statements;
 
@@ -8,7 +9,7 @@ namespace DistDb.Node.Database.Changes;
 /// <param name="WriteId">The idempotency key of that write, or null.</param>
 /// <param name="Operation">The kind of change.</param>
 /// <param name="Table">The row's table; null for a schema change.</param>
-public sealed record Change(int Write, string? WriteId, string Operation, string? Table)
+internal sealed record Change(int Write, string? WriteId, string Operation, string? Table)
 {
     public const string Insert = "insert";
     public const string Update = "update";

@@ -1,3 +1,4 @@
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 
 namespace DistDb.Node.Database.Changes;
@@ -21,7 +22,7 @@ namespace DistDb.Node.Database.Changes;
 /// <param name="Number">The number of the piece within the entry, from 0.</param>
 /// <param name="TimeMs">The entry's time, in milliseconds since 1970 UTC.</param>
 /// <param name="Bytes">The piece in the format above.</param>
-public sealed record ChangeBatch(ChangePosition Position, int Number, long TimeMs, ReadOnlyMemory<byte> Bytes)
+internal sealed record ChangeBatch(ChangePosition Position, int Number, long TimeMs, ReadOnlyMemory<byte> Bytes)
 {
     internal const byte Layout = 1;
 

@@ -5,7 +5,7 @@ namespace DistDb.Node.Database.Changes;
 /// <summary>A position in a database's changes: after an entry, or after a piece of one.</summary>
 /// <param name="Index">The entry.</param>
 /// <param name="Piece">The last piece read, from 0; null for the whole entry.</param>
-public readonly record struct ChangePosition(long Index, int? Piece = null)
+internal readonly record struct ChangePosition(long Index, int? Piece = null)
 {
     /// <summary>Bits of the piece number in the stored key.</summary>
     internal const int PieceBits = 20;

@@ -4,4 +4,4 @@ namespace DistDb.Node.Database.Changes;
 /// <param name="Pieces">The changes in order, up to the requested size.</param>
 /// <param name="GoneUpTo">If some of the requested changes were deleted: the entry from which the rest is complete. Otherwise null.</param>
 /// <param name="IsOff">Whether the database keeps no changes, as of the last write.</param>
-public sealed record ChangeReading(IReadOnlyList<ChangeBatch> Pieces, long? GoneUpTo, bool IsOff);
+internal sealed record ChangeReading(IReadOnlyList<ChangeBatch> Pieces, long? GoneUpTo, bool IsOff);

@@ -10,7 +10,7 @@ namespace DistDb.Node.Database.Comparison;
 /// key list  count, count x (label: text, hash: 16 bytes), end: byte
 /// </code>
 /// </summary>
-public static class ContentCodec
+internal static class ContentCodec
 {
     public static byte[] Encode(IReadOnlyList<DatabaseDigest> digests)
     {

@@ -8,7 +8,7 @@ namespace DistDb.Node.Database.Comparison;
 /// <param name="timeMs">Its time, in milliseconds since 1970 UTC.</param>
 /// <param name="databases">Sorted by name.</param>
 /// <param name="disposed">Called when the snapshot is disposed.</param>
-public sealed class ContentSnapshot(long index, long timeMs, IReadOnlyList<DatabaseSnapshot> databases, Action<ContentSnapshot> disposed)
+internal sealed class ContentSnapshot(long index, long timeMs, IReadOnlyList<DatabaseSnapshot> databases, Action<ContentSnapshot> disposed)
     : IDisposable
 {
     /// <summary>The entry's time, in milliseconds since 1970 UTC.</summary>

@@ -4,7 +4,7 @@ namespace DistDb.Node.Database.Comparison;
 /// <param name="Database">Its name.</param>
 /// <param name="Damage">The problems found by SQLite's integrity check, or null.</param>
 /// <param name="Tables">Sorted by name.</param>
-public sealed record DatabaseDigest(string Database, string? Damage, IReadOnlyList<TableDigest> Tables)
+internal sealed record DatabaseDigest(string Database, string? Damage, IReadOnlyList<TableDigest> Tables)
 {
     /// <summary>Whether an expression in the schema has ended the integrity check early. Not sent to other nodes.</summary>
     public bool IsCheckIncomplete { get; init; }

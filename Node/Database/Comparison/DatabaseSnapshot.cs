@@ -10,7 +10,7 @@ namespace DistDb.Node.Database.Comparison;
 /// A read snapshot of a database file at one log entry, while the writer continues. The writing thread opens it between two entries; then
 /// any one thread at a time can use it. While it is open, SQLite cannot reset its write-ahead log.
 /// </summary>
-public sealed class DatabaseSnapshot : IDisposable
+internal sealed class DatabaseSnapshot : IDisposable
 {
     /// <summary>The name of the schema in the list of tables.</summary>
     public const string SchemaName = "sqlite_schema";

@@ -3,10 +3,10 @@ namespace DistDb.Node.Database.Comparison;
 /// <summary>A row of a table, for a comparison.</summary>
 /// <param name="Label">Its key as text, such as <c>id = 7</c>.</param>
 /// <param name="Hash">Hash of the whole row.</param>
-public readonly record struct RowKey(string Label, UInt128 Hash);
+internal readonly record struct RowKey(string Label, UInt128 Hash);
 
 /// <summary>Why a list of rows ends.</summary>
-public enum ListEnd : byte
+internal enum ListEnd : byte
 {
     /// <summary>All rows are listed.</summary>
     Complete = 0,
@@ -19,4 +19,4 @@ public enum ListEnd : byte
 }
 
 /// <summary>Rows of a table, sorted by key.</summary>
-public sealed record RowKeyList(IReadOnlyList<RowKey> Keys, ListEnd End);
+internal sealed record RowKeyList(IReadOnlyList<RowKey> Keys, ListEnd End);

@@ -6,7 +6,7 @@ namespace DistDb.Node.Database.Comparison;
 /// <param name="Hash">The sum of all rows' hashes.</param>
 /// <param name="Buckets">The sums of the rows' hashes in each of <see cref="BucketCount"/> buckets, shortened to 64 bits, so that differing
 /// rows can be found without listing the whole table. Sorted by number, without empty buckets. Null if not all rows could be read.</param>
-public sealed record TableDigest(string Name, long RowCount, UInt128 Hash, IReadOnlyList<DigestBucket>? Buckets)
+internal sealed record TableDigest(string Name, long RowCount, UInt128 Hash, IReadOnlyList<DigestBucket>? Buckets)
 {
     /// <summary>
     /// Rows are distributed into this many buckets by the hash of their key. Not configurable, because it must be the same on all replicas.
@@ -53,4 +53,4 @@ public sealed record TableDigest(string Name, long RowCount, UInt128 Hash, IRead
 /// <summary>The digest of one bucket.</summary>
 /// <param name="Number">Its number.</param>
 /// <param name="Sum">The sum of its rows' hashes, shortened to 64 bits.</param>
-public readonly record struct DigestBucket(byte Number, ulong Sum);
+internal readonly record struct DigestBucket(byte Number, ulong Sum);

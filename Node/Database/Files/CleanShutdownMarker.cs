@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using DistDb.Node.Platform;
 using Microsoft.Data.Sqlite;
 
 namespace DistDb.Node.Database.Files;

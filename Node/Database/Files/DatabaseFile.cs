@@ -1,14 +1,16 @@
 using System.Globalization;
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Native;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Platform;
 using Microsoft.Data.Sqlite;
 
 namespace DistDb.Node.Database.Files;
 
 /// <summary>Operations on closed database files and their folders: copy, inspect and replace.</summary>
-public static class DatabaseFile
+internal static class DatabaseFile
 {
     /// <summary>The extension of database files.</summary>
     public const string Extension = ".db";

@@ -1,4 +1,5 @@
 using System.Globalization;
+using DistDb.Node.Platform;
 
 namespace DistDb.Node.Database.Files;
 

@@ -1,4 +1,4 @@
-using DistDb.Node.Commands;
+using DistDb.Data.Core;
 using DistDb.Node.Database.Native;
 using Microsoft.Data.Sqlite;
 using SQLitePCL;

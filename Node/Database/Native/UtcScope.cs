@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using DistDb.Node.Platform;
 
 namespace DistDb.Node.Database.Native;
 

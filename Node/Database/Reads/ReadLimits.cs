@@ -1,7 +1,7 @@
 namespace DistDb.Node.Database.Reads;
 
 /// <summary>The limits of a query. In addition, each row is limited by <see cref="DatabaseOptions.ResultBytesMax"/>.</summary>
-public sealed record ReadLimits
+internal sealed record ReadLimits
 {
     /// <summary>Limits only the time.</summary>
     public ReadLimits(TimeSpan time) => Time = time;

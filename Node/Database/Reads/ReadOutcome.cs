@@ -3,7 +3,7 @@ using DistDb.Node.Commands;
 namespace DistDb.Node.Database.Reads;
 
 /// <summary>The result of a client's query.</summary>
-public abstract record ReadOutcome
+internal abstract record ReadOutcome
 {
     /// <summary>All rows of a query.</summary>
     public sealed record RowsRead(RowSet Rows) : ReadOutcome;

@@ -10,7 +10,7 @@ namespace DistDb.Node.Database.Reads;
 /// Read-only connections to one database file, for queries that run concurrently with the writer. Each query sees the content as of one
 /// commit. Thread safe. Connections are opened when first needed, and kept.
 /// </summary>
-public sealed class ReadPool : IDisposable
+internal sealed class ReadPool : IDisposable
 {
     private readonly string _path;
     private readonly DatabaseOptions _options;

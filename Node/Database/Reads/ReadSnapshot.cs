@@ -7,7 +7,7 @@ namespace DistDb.Node.Database.Reads;
 /// A read transaction: everything is read as of one commit. It has its own connection and prevents SQLite from resetting the write-ahead
 /// log, so it must be short. Not thread safe, except for <see cref="Dispose"/> and <see cref="Close"/>, which cancel a running query.
 /// </summary>
-public sealed class ReadSnapshot : IDisposable
+internal sealed class ReadSnapshot : IDisposable
 {
     private readonly Lock _lock = new();
     private readonly CancellationTokenSource _ending = new();

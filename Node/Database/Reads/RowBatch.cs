@@ -1,3 +1,4 @@
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 
 namespace DistDb.Node.Database.Reads;
@@ -6,4 +7,4 @@ namespace DistDb.Node.Database.Reads;
 /// <param name="Rows">The rows; may be empty.</param>
 /// <param name="IsLast">Whether these are the last rows.</param>
 /// <param name="Failure">Why the query ended early; null if it did not.</param>
-public readonly record struct RowBatch(IReadOnlyList<SqlValue[]> Rows, bool IsLast, Failure? Failure = null);
+internal readonly record struct RowBatch(IReadOnlyList<SqlValue[]> Rows, bool IsLast, Failure? Failure = null);

@@ -7,7 +7,7 @@ namespace DistDb.Node.Database.Reads;
 /// The remaining rows of a query, read on demand and as of one commit. It uses one of the pool's connections and prevents SQLite from
 /// resetting the write-ahead log. So dispose it soon, and immediately when <see cref="Stopped"/> is cancelled. Not thread safe.
 /// </summary>
-public sealed class RowCursor : IDisposable
+internal sealed class RowCursor : IDisposable
 {
     /// <summary>Bytes of rows in a batch: large enough that the overhead per batch does not matter.</summary>
     private const int BatchBytes = 64 * 1024;

@@ -1,5 +1,5 @@
 using System.Runtime.InteropServices;
-using DistDb.Node.Commands;
+using DistDb.Data.Core;
 using DistDb.Node.Database.Native;
 
 namespace DistDb.Node.Database.Statements;

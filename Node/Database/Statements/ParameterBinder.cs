@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Text;
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Native;
 

@@ -1,4 +1,5 @@
 using System.Collections.Frozen;
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 
 namespace DistDb.Node.Database.Statements;

@@ -1,5 +1,5 @@
 using System.Text;
-using DistDb.Node.Commands;
+using DistDb.Data.Core;
 
 namespace DistDb.Node.Database.Statements;
 

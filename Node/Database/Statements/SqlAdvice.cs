@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 
 namespace DistDb.Node.Database.Statements;

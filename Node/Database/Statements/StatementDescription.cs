@@ -1,3 +1,4 @@
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 
 namespace DistDb.Node.Database.Statements;
@@ -7,7 +8,7 @@ namespace DistDb.Node.Database.Statements;
 /// <param name="Columns">Name and declared type, if it has one.</param>
 /// <param name="IsExplain">Whether it is an <c>EXPLAIN</c>.</param>
 /// <param name="IsReadOnly">Whether it only reads.</param>
-public sealed record StatementDescription(
+internal sealed record StatementDescription(
     IReadOnlyList<string?> Parameters,
     IReadOnlyList<(string Name, string? Declared)> Columns,
     bool IsExplain,

@@ -1,10 +1,11 @@
 using System.Collections.Frozen;
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 
 namespace DistDb.Node.Database.Statements;
 
 /// <summary>The kinds of transaction control statements.</summary>
-public enum TransactionVerb
+internal enum TransactionVerb
 {
     Begin,
     Commit,
@@ -15,7 +16,7 @@ public enum TransactionVerb
 }
 
 /// <summary>When a transaction takes the write lock.</summary>
-public enum TransactionMode
+internal enum TransactionMode
 {
     /// <summary>At its first write.</summary>
     Deferred,
@@ -34,7 +35,7 @@ public enum TransactionMode
 /// <param name="Verb">The kind of statement.</param>
 /// <param name="Mode">For <c>BEGIN</c>; includes libSQL's <c>BEGIN READONLY</c>.</param>
 /// <param name="Name">The savepoint's name.</param>
-public sealed record TransactionControl(TransactionVerb Verb, TransactionMode Mode = TransactionMode.Deferred, string Name = "")
+internal sealed record TransactionControl(TransactionVerb Verb, TransactionMode Mode = TransactionMode.Deferred, string Name = "")
 {
     private static readonly string[] _firstWords = ["BEGIN", "COMMIT", "END", "ROLLBACK", "SAVEPOINT", "RELEASE"];
 

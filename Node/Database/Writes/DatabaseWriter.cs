@@ -14,7 +14,7 @@ namespace DistDb.Node.Database.Writes;
 /// transaction may be present then (<see cref="InteractiveSession"/>).</para>
 /// <para>Its parts have no locks of their own, so only the writer may use them.</para>
 /// </summary>
-public sealed class DatabaseWriter : IDisposable
+internal sealed class DatabaseWriter : IDisposable
 {
     /// <summary>The last time that SQLite's date functions support: the end of the year 9999.</summary>
     internal const long TimeMsMax = 253_402_300_799_999;

@@ -6,4 +6,4 @@ namespace DistDb.Node.Database.Writes;
 /// <param name="Seed">The seed for <c>random()</c> and <c>randomblob()</c>.</param>
 /// <param name="ChangesBytesMax">Maximum bytes of changes that each database keeps, 0 for none; null if the entry's changes are not kept
 /// and the limit does not change.</param>
-public readonly record struct EntryContext(long Index, long TimeMs, ulong Seed, long? ChangesBytesMax = null);
+internal readonly record struct EntryContext(long Index, long TimeMs, ulong Seed, long? ChangesBytesMax = null);

@@ -21,7 +21,7 @@ internal sealed class EntryTransaction(EntryContext context, DatabaseCache datab
     /// <summary>What statements use from the entry.</summary>
     public EntryContext Context { get; private set; } = context;
 
-    /// <summary>The entry's operation, which is its only write; null if it has none, or if <c>main</c> already includes it.</summary>
+    /// <summary>The entry's operation, which is its last write; null if it has none, or if <c>main</c> already includes it.</summary>
     public WriteCommand? OperationCommand { get; private set; }
 
     /// <summary>The database that the entry creates, if any. Valid until the list of databases contains it.</summary>

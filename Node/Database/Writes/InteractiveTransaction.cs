@@ -10,7 +10,7 @@ namespace DistDb.Node.Database.Writes;
 /// </summary>
 /// <param name="context">Its time and random seed.</param>
 /// <param name="withoutForeignKeys">Whether foreign keys are not enforced.</param>
-public sealed class InteractiveTransaction(TransactionContext context, bool withoutForeignKeys)
+internal sealed class InteractiveTransaction(TransactionContext context, bool withoutForeignKeys)
 {
     private readonly List<Statement> _statements = [];
 
@@ -56,4 +56,4 @@ public sealed class InteractiveTransaction(TransactionContext context, bool with
 /// <param name="Result">Its result if it succeeded.</param>
 /// <param name="Failure">The error if it failed.</param>
 /// <param name="IsOver">Whether SQLite has rolled back the whole transaction with it.</param>
-public readonly record struct StepOutcome(StatementResult? Result, Failure? Failure, bool IsOver = false);
+internal readonly record struct StepOutcome(StatementResult? Result, Failure? Failure, bool IsOver = false);

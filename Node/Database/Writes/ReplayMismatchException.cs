@@ -10,7 +10,7 @@ namespace DistDb.Node.Database.Writes;
 /// <param name="entry">The log entry; it was not committed here.</param>
 /// <param name="ordinal">The write's position in the entry, from 0.</param>
 /// <param name="observation">The <see cref="EffectDigest"/> of the effect on this node; never 0.</param>
-public sealed class ReplayMismatchException(string message, long entry, int ordinal, ulong observation) : Exception(message)
+internal sealed class ReplayMismatchException(string message, long entry, int ordinal, ulong observation) : Exception(message)
 {
     /// <summary>
     /// If SQLite rejected the commit of a database: the error for clients whose writes to it are in the entry. Null if the write itself

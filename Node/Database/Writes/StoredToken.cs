@@ -9,7 +9,7 @@ namespace DistDb.Node.Database.Writes;
 /// <param name="CreatedMs">The time of the log entry that created it, in milliseconds since 1970 UTC.</param>
 /// <param name="ExpiresMs">When it expires, by the clock of the node that checks it; null for never.</param>
 /// <param name="Hash">Its SHA-256.</param>
-public sealed record StoredToken(
+internal sealed record StoredToken(
     string Name,
     TokenRole Role,
     IReadOnlyList<string> Databases,

@@ -4,7 +4,7 @@ using DistDb.Node.Commands;
 namespace DistDb.Node.Database.Writes;
 
 /// <summary>All tokens as of one log entry. Immutable.</summary>
-public sealed class TokenSet
+internal sealed class TokenSet
 {
     private readonly Dictionary<Guid, List<StoredToken>> _byHash;
 

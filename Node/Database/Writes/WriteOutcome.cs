@@ -3,7 +3,7 @@ using DistDb.Node.Commands;
 namespace DistDb.Node.Database.Writes;
 
 /// <summary>The result of a client's write on the leader.</summary>
-public abstract record WriteOutcome
+internal abstract record WriteOutcome
 {
     /// <summary>
     /// The write was executed in the open transaction. It becomes part of the log entry, and is permanent once the entry is committed.

@@ -6,7 +6,7 @@ namespace DistDb.Node.Database.Writes;
 /// <param name="MayChangeSchema">Whether it may change the schema, because it comes from the master.</param>
 /// <param name="Role">The client's role.</param>
 /// <param name="ResultBytesMax">Bytes of memory reserved for its result rows.</param>
-public readonly record struct WriteRights(bool MayChangeSchema, TokenRole Role = TokenRole.Admin, long ResultBytesMax = long.MaxValue)
+internal readonly record struct WriteRights(bool MayChangeSchema, TokenRole Role = TokenRole.Admin, long ResultBytesMax = long.MaxValue)
 {
     /// <summary>
     /// For a commit of an interactive transaction: the effect that its client has seen. If the effect is different now, the commit fails.

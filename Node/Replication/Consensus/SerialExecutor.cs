@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Runtime.ExceptionServices;
+using DistDb.Node.Platform;
 
 namespace DistDb.Node.Replication.Consensus;
 

@@ -1,5 +1,6 @@
 using System.Globalization;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Storage;
 

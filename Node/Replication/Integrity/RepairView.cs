@@ -5,4 +5,4 @@ namespace DistDb.Node.Replication.Integrity;
 /// <param name="Since">When it began.</param>
 /// <param name="Step">The current step, as a sentence.</param>
 /// <param name="QuarantineFolder">The folder of the damaged files; null while they have not been moved.</param>
-public sealed record RepairView(string Reason, DateTimeOffset Since, string Step, string? QuarantineFolder);
+internal sealed record RepairView(string Reason, DateTimeOffset Since, string Step, string? QuarantineFolder);

@@ -10,7 +10,7 @@ namespace DistDb.Node.Replication.Integrity;
 /// <param name="Outcome">The overall result.</param>
 /// <param name="Nodes">All members of the cluster, by id.</param>
 /// <param name="Differences">Tables that differ; at most <see cref="DifferencesMax"/>.</param>
-public sealed record VerificationResult(
+internal sealed record VerificationResult(
     LogIndex Index,
     DateTimeOffset At,
     TimeSpan Duration,
@@ -38,7 +38,7 @@ public sealed record VerificationResult(
 }
 
 /// <summary>The overall result of a verification.</summary>
-public enum VerificationOutcome
+internal enum VerificationOutcome
 {
     /// <summary>All nodes have the same content.</summary>
     Equal,
@@ -57,10 +57,10 @@ public enum VerificationOutcome
 /// <param name="Node">The node.</param>
 /// <param name="Health">Its state.</param>
 /// <param name="Damage">What SQLite found wrong with its files, or null.</param>
-public sealed record NodeVerdict(NodeId Node, NodeHealth Health, string? Damage);
+internal sealed record NodeVerdict(NodeId Node, NodeHealth Health, string? Damage);
 
 /// <summary>The state of a node's content.</summary>
-public enum NodeHealth
+internal enum NodeHealth
 {
     /// <summary>The same as on the majority.</summary>
     Healthy,
@@ -84,10 +84,16 @@ public enum NodeHealth
 /// <param name="Nodes">Nodes that differ from the majority, or from the first node if there is no majority.</param>
 /// <param name="Keys">The first differing rows, such as <c>id = 7</c>; empty if they were not determined.</param>
 /// <param name="Detail">How the table differs.</param>
-public sealed record TableDifference(string Database, string Table, IReadOnlyList<NodeId> Nodes, IReadOnlyList<string> Keys, string Detail);
+internal sealed record TableDifference(
+    string Database,
+    string Table,
+    IReadOnlyList<NodeId> Nodes,
+    IReadOnlyList<string> Keys,
+    string Detail
+);
 
 /// <summary>The outcome of a request to verify.</summary>
-public abstract record VerifyAnswer
+internal abstract record VerifyAnswer
 {
     /// <summary>The verification finished.</summary>
     public sealed record Done(VerificationResult Result) : VerifyAnswer;

@@ -4,7 +4,7 @@ using DistDb.Node.Database.Changes;
 namespace DistDb.Node.Replication.Reads;
 
 /// <summary>The result of a request for a database's changes.</summary>
-public abstract record ChangesResult
+internal abstract record ChangesResult
 {
     private ChangesResult() { }
 

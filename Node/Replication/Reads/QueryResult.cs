@@ -4,7 +4,7 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Replication.Reads;
 
 /// <summary>The result of a client's query.</summary>
-public abstract record QueryResult
+internal abstract record QueryResult
 {
     /// <summary>The complete result.</summary>
     /// <param name="Index">The rows include the effects of this entry, and may include later ones.</param>

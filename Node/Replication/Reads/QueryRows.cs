@@ -8,7 +8,7 @@ namespace DistDb.Node.Replication.Reads;
 /// The remaining rows of a query, while this node's content is trusted. Dispose it soon, and immediately when <see cref="Stopped"/> is
 /// cancelled.
 /// </summary>
-public sealed class QueryRows : IDisposable
+internal sealed class QueryRows : IDisposable
 {
     private readonly RowCursor _rows;
     private readonly DatabaseLease _lease;

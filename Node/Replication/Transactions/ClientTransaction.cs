@@ -14,7 +14,7 @@ namespace DistDb.Node.Replication.Transactions;
 /// leader (<see cref="TransactionManager"/>), and this class forwards the statements. Not thread safe, except for <see cref="Lose"/>,
 /// <see cref="Dispose"/> and the deadlines.
 /// </summary>
-public sealed class ClientTransaction : IDisposable
+internal sealed class ClientTransaction : IDisposable
 {
     private readonly ClientTransactions _owner;
     private readonly TransactionClient _desk;

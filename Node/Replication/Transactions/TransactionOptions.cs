@@ -6,7 +6,7 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Replication.Transactions;
 
 /// <summary>Options of an interactive transaction.</summary>
-public sealed record TransactionOptions
+internal sealed record TransactionOptions
 {
     /// <summary>The database.</summary>
     public string Database { get; init; } = "main";

@@ -7,7 +7,7 @@ namespace DistDb.Node.Replication.Writes;
 /// <param name="PendingBytesMax">Their maximum size.</param>
 /// <param name="LeaderWrites">At the leader, writes of all clients that wait to be executed.</param>
 /// <param name="LeaderBytes">Their approximate size.</param>
-public readonly record struct QueueView(
+internal readonly record struct QueueView(
     int PendingWrites,
     int PendingWritesMax,
     long PendingBytes,

@@ -4,7 +4,7 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>The result of a client's write.</summary>
-public abstract record WriteResult
+internal abstract record WriteResult
 {
     /// <summary>The write is committed, and applied on this node.</summary>
     /// <param name="Index">Its log index.</param>

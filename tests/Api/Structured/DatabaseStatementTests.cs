@@ -118,7 +118,7 @@ public sealed class DatabaseStatementTests
     [InlineData("CREATE DATABASE IF NOT EXISTS _DistDb_x", FailureCode.Forbidden, "reserved")]
     [InlineData("DROP DATABASE Main", FailureCode.Forbidden, "cannot be dropped")]
     [InlineData("DROP DATABASE IF EXISTS history_query", FailureCode.Forbidden, "reserved")]
-    public void Malformed_database_statements_are_rejected(string sql, FailureCode code, string named)
+    internal void Malformed_database_statements_are_rejected(string sql, FailureCode code, string named)
     {
         var refusal = StructuredDatabase.Refusal(Sql(sql));
         refusal.Code.Should().Be(code);
@@ -152,7 +152,7 @@ public sealed class DatabaseStatementTests
         "transaction[1]"
     )]
     [InlineData("""{"command":"exec","transaction":[{"query":"DROP DATABASE"}]}""", FailureCode.BadRequest, "missing")]
-    public void Invalid_database_commands_are_rejected(string body, FailureCode code, string named)
+    internal void Invalid_database_commands_are_rejected(string body, FailureCode code, string named)
     {
         var refusal = StructuredDatabase.Refusal(body);
         refusal.Code.Should().Be(code);

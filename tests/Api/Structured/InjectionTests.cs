@@ -1,5 +1,7 @@
 using System.Text;
-using DistDb.Node.Api;
+using DistDb.Data.Core;
+using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Api.Query;
 using DistDb.Node.Api.Structured;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;

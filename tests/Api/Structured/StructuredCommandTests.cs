@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text.Json;
-using DistDb.Node.Api;
+using DistDb.Node.Api.Query;
 using DistDb.Node.Api.Structured;
 using DistDb.Node.Commands;
 

@@ -1,6 +1,8 @@
 using System.Text;
 using System.Text.Json;
-using DistDb.Node.Api;
+using DistDb.Data.Core;
+using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Api.Query;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Reads;
 using DistDb.Node.Database.Writes;

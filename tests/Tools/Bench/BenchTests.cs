@@ -1,6 +1,7 @@
 using System.Text.Json;
 using DistDb.Tools;
 using DistDb.Tools.Bench;
+using DistDb.Tools.Client;
 
 namespace DistDb.Tests.Tools.Bench;
 

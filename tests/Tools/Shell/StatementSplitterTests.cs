@@ -1,4 +1,4 @@
-using DistDb.Node.Commands;
+using DistDb.Data.Core;
 using DistDb.Tools.Shell;
 
 namespace DistDb.Tests.Tools.Shell;

@@ -1,0 +1,80 @@
+using System.Globalization;
+using System.Text.Json;
+
+namespace DistDb.Data.Core;
+
+/// <summary>
+/// Converts SQL values to JSON and back, in nodes and tools, without loss: integers exactly, reals always with a fraction or an exponent
+/// (so that 1.0 stays a real), blobs as <c>{"base64": "..."}</c>.
+/// </summary>
+internal static class SqlValueJson
+{
+    // The longest double has 24 characters, and ".0" needs two more.
+    private const int RealCharsMax = 32;
+
+    public static void Write(Utf8JsonWriter json, SqlValue value)
+    {
+        switch (value.Kind)
+        {
+            case SqlValueKind.Null:
+                json.WriteNullValue();
+                break;
+            case SqlValueKind.Integer:
+                json.WriteNumberValue(value.Integer);
+                break;
+            case SqlValueKind.Real:
+                Span<char> text = stackalloc char[RealCharsMax];
+                json.WriteRawValue(FormatReal(value.Real, text));
+                break;
+            case SqlValueKind.Text:
+                json.WriteStringValue(value.Text);
+                break;
+            case SqlValueKind.Blob:
+                json.WriteStartObject();
+                json.WriteBase64String("base64"u8, value.Blob);
+                json.WriteEndObject();
+                break;
+            default:
+                throw new ArgumentOutOfRangeException(nameof(value), value.Kind, null);
+        }
+    }
+
+    /// <summary>
+    /// Reads a number. With a fraction or an exponent it is a real, even if its value is whole. A real that is too large becomes infinite.
+    /// </summary>
+    /// <exception cref="FormatException">It is not a number.</exception>
+    /// <exception cref="OverflowException">It is an integer of more than 64 bits.</exception>
+    public static SqlValue ReadNumber(ReadOnlySpan<byte> json) =>
+        json.IndexOfAny((byte)'.', (byte)'e', (byte)'E') < 0
+            ? SqlValue.From(long.Parse(json, CultureInfo.InvariantCulture))
+            : SqlValue.From(double.Parse(json, CultureInfo.InvariantCulture));
+
+    /// <summary>
+    /// Writes a real so that reading it returns the same value. JSON has no infinity, so it is written as a number that is too large for a
+    /// double.
+    /// </summary>
+    public static string RealText(double value) => new(FormatReal(value, stackalloc char[RealCharsMax]));
+
+    private static ReadOnlySpan<char> FormatReal(double value, Span<char> text)
+    {
+        if (double.IsInfinity(value))
+        {
+            return value > 0 ? "9e999" : "-9e999";
+        }
+
+        value.TryFormat(text, out var length, "R", CultureInfo.InvariantCulture);
+        if (double.IsPow2(Math.Abs(value)) && double.Parse(text[..length], CultureInfo.InvariantCulture) != value)
+        {
+            // .NET prints too few digits for some of these (findings/dotnet-double-text-does-not-round-trip.sh).
+            value.TryFormat(text, out length, "G17", CultureInfo.InvariantCulture);
+        }
+
+        if (text[..length].IndexOfAny('.', 'E') < 0)
+        {
+            ".0".CopyTo(text[length..]);
+            length += 2;
+        }
+
+        return text[..length];
+    }
+}

@@ -1,0 +1,191 @@
+using DistDb.Node.Archive;
+using DistDb.Node.Backups;
+using DistDb.Node.Commands;
+using DistDb.Node.Database.Files;
+using DistDb.Node.Encryption;
+using DistDb.Node.Replication;
+
+namespace DistDb.Master;
+
+/// <summary>
+/// Restores a backup into a new cluster (docs/adr/0028). Runs on every node until the cluster has its data, but only the master acts. A
+/// failure is logged, and the restore starts again from the beginning.
+/// </summary>
+/// <param name="options">The backup and the point in time.</param>
+/// <param name="archive">The node's log archive, which also contains the old cluster's log; null for none.</param>
+/// <param name="node">This node.</param>
+/// <param name="logger">Logs the progress and failures.</param>
+internal sealed partial class ClusterRestore(
+    ClusterRestoreOptions options,
+    LogArchiveOptions? archive,
+    ClusterNode node,
+    ILogger<ClusterRestore> logger
+) : BackgroundService
+{
+    private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>The delay between attempts doubles up to this limit, because each one may download the whole backup.</summary>
+    private static readonly TimeSpan _retryIntervalMax = TimeSpan.FromMinutes(5);
+
+    private readonly ILogger _logger = logger;
+
+    private PointInTimeTarget Target => options.Target ?? PointInTimeTarget.Last;
+
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    {
+        var retryInterval = TimeSpan.FromSeconds(1);
+        try
+        {
+            while (node.AwaitsRestore)
+            {
+                // Check again: a node that has just caught up may have learned that the cluster is not new.
+                var isDue = node.IsUpToDate && node.Master == node.Id && node.AwaitsRestore;
+                if (isDue && await TryRestoreAsync(stoppingToken).ConfigureAwait(false) is { } reason && node.AwaitsRestore)
+                {
+                    LogFailed(options.Source, reason.TrimEnd('.'), retryInterval);
+                    await Task.Delay(retryInterval, stoppingToken).ConfigureAwait(false);
+                    retryInterval = retryInterval * 2 < _retryIntervalMax ? retryInterval * 2 : _retryIntervalMax;
+                }
+
+                await Task.Delay(_pollInterval, stoppingToken).ConfigureAwait(false);
+            }
+
+            LogNotNew();
+        }
+        catch (OperationCanceledException) when (stoppingToken.IsCancellationRequested)
+        {
+            // The node is stopping.
+        }
+    }
+
+    /// <summary>Returns the reason for a failure, or null.</summary>
+    private async Task<string?> TryRestoreAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            var folder = Directory.CreateDirectory(Path.Combine(node.Transfers.Folder, Guid.NewGuid().ToString("n")));
+            try
+            {
+                return await RestoreAsync(folder.FullName, cancellationToken).ConfigureAwait(false);
+            }
+            finally
+            {
+                folder.Delete(recursive: true);
+            }
+        }
+        catch (Exception e) when (e is not OperationCanceledException || !cancellationToken.IsCancellationRequested)
+        {
+            // The files come from outside, and the libraries that read them can throw anything.
+            return e.Message;
+        }
+    }
+
+    private async Task<string?> RestoreAsync(string folder, CancellationToken cancellationToken)
+    {
+        var source = await BackupSource.FindAsync(options.Source, Target, folder, cancellationToken).ConfigureAwait(false);
+        if (Target.Index is not null && source.Location != options.Source)
+        {
+            return "The backups may belong to several clusters, so the entry in --at is ambiguous. "
+                + $"Use a time, or name a file, such as {source.Location}.";
+        }
+
+        LogRestoring(source.Location);
+        var (download, decrypted) = (Path.Combine(folder, "backup.tar"), Path.Combine(folder, "decrypted.tar"));
+        try
+        {
+            var tar = await source.FetchAsync(download, null, cancellationToken).ConfigureAwait(false);
+            tar = EncryptedFile.Decrypt(tar, decrypted, options.Keys, cancellationToken);
+            if (tar != download)
+            {
+                File.Delete(download);
+            }
+
+            await ArchiveReader.ExtractAsync(tar, folder, _ => true, cancellationToken).ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is InvalidDataException or IOException)
+        {
+            return source.DescribeFailure(e.Message);
+        }
+
+        File.Delete(download);
+        File.Delete(decrypted);
+        await RollForwardAsync(folder, cancellationToken).ConfigureAwait(false);
+
+        var backups = Directory.GetFiles(folder, "*.db").Order(StringComparer.Ordinal).Select(Describe).ToList();
+        foreach (var (name, _, _, _, foreignKeys, _) in backups)
+        {
+            List<string> warnings = [];
+            if (
+                ImportedFile.Prepare(DatabaseFile.PathIn(folder, name), foreignKeys, node.Extensions, warnings, cancellationToken) is
+                { } refusal
+            )
+            {
+                return source.DescribeFailure($"Database \"{name}\": {refusal.Detail}");
+            }
+
+            warnings.ForEach(warning => LogWarning(name, warning));
+        }
+
+        if (await node.Transfers.LoadClusterAsync(backups, folder, cancellationToken).ConfigureAwait(false) is { } failure)
+        {
+            return failure.Detail;
+        }
+
+        var point = PointInTime.Describe(backups[0].Index, backups[0].TimeMs);
+        LogRestored(backups.Count, point);
+        return null;
+    }
+
+    private async Task RollForwardAsync(string folder, CancellationToken cancellationToken)
+    {
+        var main = Describe(DatabaseFile.PathIn(folder, DatabaseName.Main.Value));
+        if (archive is null || Target.Index == main.Index)
+        {
+            return;
+        }
+
+        using var files = new ArchiveFiles(archive);
+        if (await files.ListAsync(main.ClusterId ?? Guid.Empty, cancellationToken).ConfigureAwait(false) is [])
+        {
+            throw new PointInTimeException(
+                $"The archive {archive.Target} has no log of the backup's cluster. Correct --archive; or, to restore only the backup, "
+                    + $"name its file and add --at {main.Index}."
+            );
+        }
+
+        PointInTime.RollForward(
+            folder,
+            only: null,
+            [archive.Target],
+            Target,
+            node.Extensions,
+            options.Keys,
+            progress: null,
+            cancellationToken
+        );
+    }
+
+    private static BackupDescription Describe(string path) =>
+        BackupFile.Describe(path) is { } backup && backup.Database == Path.GetFileNameWithoutExtension(path)
+            ? backup
+            : throw new InvalidDataException($"{Path.GetFileName(path)} is missing in the backup, or was not written by DistDb.");
+
+    [LoggerMessage(EventId = 810, Level = LogLevel.Information, Message = "Restoring {Backup} into the new cluster.")]
+    private partial void LogRestoring(string backup);
+
+    [LoggerMessage(EventId = 811, Level = LogLevel.Information, Message = "Restored {Count} databases as of {Point}.")]
+    private partial void LogRestored(int count, string point);
+
+    [LoggerMessage(
+        EventId = 812,
+        Level = LogLevel.Error,
+        Message = "The restore from {Source} failed: {Reason}. The cluster is not ready. Retrying in {RetryInterval}."
+    )]
+    private partial void LogFailed(string source, string reason, TimeSpan retryInterval);
+
+    [LoggerMessage(EventId = 813, Level = LogLevel.Information, Message = "The cluster has started; --restore-from has no further effect.")]
+    private partial void LogNotNew();
+
+    [LoggerMessage(EventId = 814, Level = LogLevel.Warning, Message = "Check the restored database {Database}. {Warning}")]
+    private partial void LogWarning(string database, string warning);
+}

@@ -1,0 +1,323 @@
+using System.Diagnostics;
+using DistDb.Master;
+using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Api.Query;
+using DistDb.Node.Backups;
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Database.Files;
+using DistDb.Node.Raft;
+using DistDb.Node.Replication;
+using DistDb.Node.Replication.Writes;
+using Microsoft.AspNetCore.Http.Features;
+using Microsoft.Net.Http.Headers;
+
+namespace DistDb.Node.Api.Admin;
+
+/// <summary>
+/// <c>GET /backup/{database}</c> returns a database as a SQLite file, and <c>GET /backup</c> all databases as a tar archive, both as of one
+/// log entry and from any node. <c>POST /restore/{database}</c> replaces a database on all nodes with a SQLite file; only the master
+/// accepts it.
+/// </summary>
+internal static class BackupEndpoints
+{
+    private const string SqliteType = "application/vnd.sqlite3";
+    private const string TarType = "application/x-tar";
+
+    private const string WalWarning =
+        "The file is in WAL mode. If a file that ends in -wal is next to it, the newest rows are missing; 'distdb import' reads both.";
+
+    /// <summary>Bytes to read from a request before the disk space is checked again.</summary>
+    private const int PieceBytes = 1 << 20;
+
+    public static void Map(IEndpointRouteBuilder routes)
+    {
+        routes.MapGet("/backup", GetAllAsync).Needs(TokenRole.Admin, IsLocal);
+        routes.MapGet("/backup/{database}", GetAsync).Needs(TokenRole.Admin, IsLocal);
+        routes.MapPost("/restore/{database}", RestoreAsync).Needs(TokenRole.Admin);
+    }
+
+    private static Task<IResult> GetAsync(string database, HttpContext context, ClusterNode node, TransferGate gate) =>
+        TransferAsync(context, node, gate, async folder =>
+        {
+            var (name, isStrong) = (ReadName(database), IsStrong(context.Request));
+            var (made, failure) = await node
+                .Transfers.BackUpAsync(name.Value, isStrong, folder, context.RequestAborted)
+                .ConfigureAwait(false);
+            if (failure is not null || made.Count == 0)
+            {
+                return Problem.ToResult(failure ?? DatabaseSet.NoSuchDatabase(name.Value));
+            }
+
+            var path = DatabaseFile.PathIn(folder, name.Value);
+            Describe(context.Response, node, SqliteType, BackupName.OfDatabase(made[0]), made[0].Index);
+            context.Response.ContentLength = new FileInfo(path).Length;
+
+            // RFC 9530. The client can check that the file is complete.
+            context.Response.Headers[AnswerHeaders.Digest] =
+                $"sha-256=:{Convert.ToBase64String(await DatabaseTransfers.HashAsync(path, context.RequestAborted).ConfigureAwait(false))}:";
+            await context.Response.SendFileAsync(path, context.RequestAborted).ConfigureAwait(false);
+            return Results.Empty;
+        });
+
+    private static Task<IResult> GetAllAsync(HttpContext context, ClusterNode node, TransferGate gate) =>
+        TransferAsync(context, node, gate, async folder =>
+        {
+            var (archive, failure) = await BackupArchive
+                .CollectAsync(node, IsStrong(context.Request), folder, context.RequestAborted)
+                .ConfigureAwait(false);
+            if (archive is null)
+            {
+                return Problem.ToResult(failure!);
+            }
+
+            Describe(context.Response, node, TarType, BackupName.Of(archive.Databases[0]).ToString(), archive.Index);
+            await archive.WriteToAsync(context.Response.Body, context.RequestAborted).ConfigureAwait(false);
+            return Results.Empty;
+        });
+
+    private static Task<IResult> RestoreAsync(
+        string database,
+        HttpContext context,
+        ClusterNode node,
+        SchemaGate schema,
+        TransferGate gate
+    ) => TransferAsync(context, node, gate, async folder =>
+        {
+            var started = Stopwatch.GetTimestamp();
+            var name = ReadName(database);
+            var (replaces, wanted) = (ReadFlag(context.Request, "replace") ?? false, ReadFlag(context.Request, "foreign_keys"));
+            if (name.RefusalToReplace() is { } reserved)
+            {
+                return Problem.ToResult(reserved);
+            }
+
+            if (!schema.IsMaster)
+            {
+                return Problem.ToResult(schema.Refusal(), [new("master", schema.MasterAddress)]);
+            }
+
+            if (node.Transfers.RefusalToRestore() is { } notYet)
+            {
+                return Problem.ToResult(notYet);
+            }
+
+            var path = Path.Combine(folder, "file.db");
+            if (await ReceiveAsync(context, path).ConfigureAwait(false) is { } unfit)
+            {
+                return Problem.ToResult(unfit);
+            }
+
+            List<string> warnings = DatabaseFile.IsInWalMode(path) ? [WalWarning] : [];
+            var backup = BackupFile.Describe(path);
+            var foreignKeys = wanted ?? backup?.ForeignKeys ?? true;
+            var hasForeignKeys = node.Databases.Contains(name.Value) ? node.HasForeignKeys(name.Value) : foreignKeys;
+            if (backup is not null && hasForeignKeys != foreignKeys)
+            {
+                warnings.Add(
+                    $"The database \"{name}\" still {(hasForeignKeys ? "enforces" : "ignores")} foreign keys. To get the backup's setting, "
+                        + "restore it as a new database."
+                );
+            }
+
+            if (
+                await Task.Run(
+                        () => ImportedFile.Prepare(path, hasForeignKeys, node.Extensions, warnings, context.RequestAborted),
+                        context.RequestAborted
+                    )
+                    .ConfigureAwait(false) is
+                { } refusal
+            )
+            {
+                return Problem.ToResult(refusal);
+            }
+
+            var access = ClientAccess.Of(context);
+            var bytes = new FileInfo(path).Length;
+            switch (
+                await node
+                    .Transfers.LoadAsync(
+                        path,
+                        name.Value,
+                        replaces,
+                        foreignKeys,
+                        QueryEndpoint.ClientOf(context),
+                        access.TokenName,
+                        context.RequestAborted
+                    )
+                    .ConfigureAwait(false)
+            )
+            {
+                case WriteResult.Done { Index: var index }:
+                    AnswerHeaders.Set(context.Response, index, node.Id);
+                    return Results.Json(
+                        new RestoreAnswer(
+                            name.Value,
+                            bytes,
+                            index.Value,
+                            node.Id.Value,
+                            Stopwatch.GetElapsedTime(started).TotalMilliseconds,
+                            warnings
+                        ),
+                        ApiJsonContext.Default.RestoreAnswer
+                    );
+                case WriteResult.NotDone { Failure: { Code: FailureCode.NotMaster } }:
+                    return Problem.ToResult(schema.Refusal(), [new("master", schema.MasterAddress)]);
+                case WriteResult.NotDone { Failure: { Code: FailureCode.OutcomeUnknown } failure }:
+                    return Problem.ToResult(
+                        failure with
+                        {
+                            Detail =
+                                $"The cluster did not confirm in time that the database \"{name}\" was replaced. It "
+                                + "contains either the old data or the complete file; check it, and send the file "
+                                + "again if necessary.",
+                        }
+                    );
+                case WriteResult.NotDone { Failure: var failure }:
+                    return Problem.ToResult(failure);
+                case var result:
+                    throw new UnreachableException(result.GetType().Name);
+            }
+        });
+
+    /// <summary>Runs a handler with its own temporary folder. Only a few run at the same time.</summary>
+    private static Task<IResult> TransferAsync(
+        HttpContext context,
+        ClusterNode node,
+        TransferGate gate,
+        Func<string, Task<IResult>> handle
+    ) => ClusterEndpoints.GuardAsync(context, async () =>
+        {
+            if (!gate.TryEnter(context))
+            {
+                return Problem.ToResult(gate.Refusal);
+            }
+
+            var folder = Path.Combine(node.Transfers.Folder, Guid.NewGuid().ToString("n"));
+            try
+            {
+                Directory.CreateDirectory(folder);
+                return await handle(folder).ConfigureAwait(false);
+            }
+            catch (Exception e)
+                when (e is StorageFailedException or (IOException and not BadHttpRequestException)
+                    && !context.Response.HasStarted
+                    && !context.RequestAborted.IsCancellationRequested
+                )
+            {
+                // The error concerns the copy, not the database. Its message is logged but not returned, because it contains paths of this
+                // node.
+                node.Transfers.ReportFailure(e);
+                return Problem.ToResult(
+                    new(
+                        FailureCode.Overloaded,
+                        "This node could not write a copy to its disk, which may be full; see the node's log. "
+                            + "Nothing was changed; free disk space, or use another node."
+                    )
+                );
+            }
+            finally
+            {
+                gate.Leave(context);
+                if (Directory.Exists(folder))
+                {
+                    Directory.Delete(folder, recursive: true);
+                }
+            }
+        });
+
+    /// <summary>Writes a request's body to a file. Returns the error, or null.</summary>
+    private static async Task<Failure?> ReceiveAsync(HttpContext context, string path)
+    {
+        // The general limit is for requests that are held in memory.
+        context.Features.GetRequiredFeature<IHttpMaxRequestBodySizeFeature>().MaxRequestBodySize = null;
+        var file = new FileStream(
+            path,
+            new FileStreamOptions
+            {
+                Mode = FileMode.CreateNew,
+                Access = FileAccess.Write,
+                Options = FileOptions.Asynchronous,
+            }
+        );
+        await using var _ = file.ConfigureAwait(false);
+
+        // Checked before each piece, because a chunked body has no known length and the disk may fill up in the meantime.
+        var piece = new byte[PieceBytes];
+        long arrived = 0;
+        int count;
+        do
+        {
+            var known = Math.Max(context.Request.ContentLength ?? 0, arrived);
+            if (DiskProbe.DescribeMissingSpace(Path.GetDirectoryName(path)!, known, arrived) is { } lacking)
+            {
+                return new(FailureCode.TooLarge, $"This node's disk {lacking}");
+            }
+
+            count = await context
+                .Request.Body.ReadAtLeastAsync(piece, piece.Length, throwOnEndOfStream: false, context.RequestAborted)
+                .ConfigureAwait(false);
+            await file.WriteAsync(piece.AsMemory(0, count), context.RequestAborted).ConfigureAwait(false);
+            arrived += count;
+        } while (count == piece.Length);
+
+        return null;
+    }
+
+    private static DatabaseName ReadName(string text) =>
+        DatabaseName.TryParse(text, out var name) && !name.IsInternal
+            ? name
+            : throw new RequestRejectedException(
+                FailureCode.BadRequest,
+                $"\"{text}\" is not a valid database name: {DatabaseName.Rule}. Nothing was done."
+            );
+
+    /// <summary>Returns null if the request does not contain the flag.</summary>
+    private static bool? ReadFlag(HttpRequest request, string name) =>
+        request.Query[name].ToString() switch
+        {
+            _ when !request.Query.ContainsKey(name) => null,
+            "" or "true" or "1" => true,
+            "false" or "0" => false,
+            var text => throw new RequestRejectedException(
+                FailureCode.BadRequest,
+                $"\"{name}\" must be true or false, not \"{text}\". Nothing was done."
+            ),
+        };
+
+    private static bool IsLocal(HttpRequest request) => request.Query["consistency"] == "local";
+
+    private static bool IsStrong(HttpRequest request) =>
+        request.Query["consistency"].ToString() switch
+        {
+            "" or "strong" => true,
+            "local" => false,
+            var text => throw new RequestRejectedException(
+                FailureCode.BadRequest,
+                $"Unknown consistency \"{text}\"; use \"local\" or \"strong\". Nothing was done."
+            ),
+        };
+
+    private static void Describe(HttpResponse response, ClusterNode node, string type, string fileName, long index)
+    {
+        response.ContentType = type;
+        response.Headers.ContentDisposition = new ContentDispositionHeaderValue("attachment") { FileName = fileName }.ToString();
+        AnswerHeaders.Set(response, new LogIndex(index), node.Id);
+    }
+}
+
+/// <summary>The response of <c>POST /restore/{database}</c>.</summary>
+/// <param name="Database">The database.</param>
+/// <param name="Bytes">Size of its file on all nodes.</param>
+/// <param name="Index">The log index of the change.</param>
+/// <param name="Node">The node that responds.</param>
+/// <param name="ElapsedMs">The duration of the request in milliseconds.</param>
+/// <param name="Warnings">Objects that need attention, such as views that do not compile.</param>
+internal sealed record RestoreAnswer(
+    string Database,
+    long Bytes,
+    long Index,
+    int Node,
+    double ElapsedMs,
+    IReadOnlyList<string>? Warnings = null
+);

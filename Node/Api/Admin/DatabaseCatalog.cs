@@ -1,0 +1,146 @@
+using DistDb.Data.Core;
+using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Database.Reads;
+using DistDb.Node.Database.Statements;
+using DistDb.Node.Replication;
+using DistDb.Node.Replication.Reads;
+
+namespace DistDb.Node.Api.Admin;
+
+/// <summary>
+/// Lists databases, tables and columns. Rows are not counted, because SQLite would read the whole table for that. Databases are read one
+/// after the other, so that few files are open at the same time. Concurrent changes may or may not be included.
+/// </summary>
+internal sealed class DatabaseCatalog(ClusterNode node)
+{
+    private const string TablesSql = $"""
+        SELECT name, type FROM pragma_table_list
+        WHERE schema = 'main' AND name NOT IN ({StoredTables.Shadows}) AND name NOT LIKE 'sqlite\_%' ESCAPE '\'
+            AND substr(name, 1, 8) <> '{InternalSchema.Prefix}' COLLATE NOCASE
+        ORDER BY name
+        """;
+
+    // "hidden" is 1 for the arguments of virtual tables, and 2 or 3 for generated columns.
+    private const string ColumnsSql = """
+        SELECT name, upper(type), "notnull", pk <> 0, dflt_value, hidden <> 0 FROM pragma_table_xinfo(?) WHERE hidden <> 1 ORDER BY cid
+        """;
+
+    // Unlike the size of the file, this includes the pages that are still in SQLite's write-ahead log.
+    private const string BytesSql = "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size";
+
+    /// <param name="access">The client's permissions; only its databases are listed.</param>
+    /// <param name="memory">The memory reservation for the rows.</param>
+    /// <param name="cancellationToken">Cancels the request.</param>
+    /// <exception cref="RequestRejectedException">A database cannot be read now, or the request timed out.</exception>
+    public async Task<DatabasesAnswer> ReadAsync(ClientAccess access, MemoryReservation memory, CancellationToken cancellationToken)
+    {
+        var deadline = Deadline.After(node.RequestTimeout);
+        var index = node.AppliedIndex;
+        List<DatabaseAnswer> databases = [];
+        var names = node.Databases.Where(access.MayUse).ToList();
+        var share = deadline;
+        foreach (var name in names)
+        {
+            // The schema of one database must not use up the time of the others, or hide them.
+            share = name == names[^1] ? deadline : Deadline.After(deadline.Remaining / 2);
+            long? bytes = null;
+            try
+            {
+                bytes = await ReadBytesAsync(name).ConfigureAwait(false);
+                if (bytes is not null && await ReadTablesAsync(name).ConfigureAwait(false) is { } tables)
+                {
+                    databases.Add(new(name, bytes.Value, node.HasForeignKeys(name), node.FaultOf(name), tables));
+                }
+            }
+            catch (RequestRejectedException e)
+                when (bytes is not null && e.Failure.Code is FailureCode.Timeout or FailureCode.TooLarge or FailureCode.SqlError)
+            {
+                databases.Add(new(name, bytes.Value, node.HasForeignKeys(name), $"Its tables cannot be listed: {e.Failure.Detail}", []));
+            }
+        }
+
+        return new(databases, index.Value, node.Id.Value);
+
+        // Returns null if the database was dropped in the meantime.
+        async Task<List<TableAnswer>?> ReadTablesAsync(string database)
+        {
+            List<TableAnswer> tables = [];
+            var (rows, failure) = await QueryAsync(database, new(TablesSql, StatementParameters.None)).ConfigureAwait(false);
+            foreach (var row in rows)
+            {
+                var table = await ReadTableAsync(database, row[0], row[1].Text).ConfigureAwait(false);
+                if (table is not null)
+                {
+                    tables.Add(table);
+                }
+            }
+
+            return failure?.Code switch
+            {
+                null => tables,
+                FailureCode.NoSuchDatabase => null,
+                _ => throw new RequestRejectedException(failure),
+            };
+        }
+
+        // Returns null if the database was dropped in the meantime.
+        async Task<long?> ReadBytesAsync(string database)
+        {
+            var (rows, failure) = await QueryAsync(database, new(BytesSql, StatementParameters.None)).ConfigureAwait(false);
+            return failure?.Code switch
+            {
+                null => rows[0][0].Integer,
+                FailureCode.NoSuchDatabase => null,
+                _ => throw new RequestRejectedException(failure),
+            };
+        }
+
+        // Returns null if the table was dropped in the meantime. Tables are described one by one, because one that SQLite cannot use would
+        // make a common query fail.
+        async Task<TableAnswer?> ReadTableAsync(string database, SqlValue name, string kind)
+        {
+            var (rows, failure) = await QueryAsync(database, new(ColumnsSql, StatementParameters.FromPositional([name])))
+                .ConfigureAwait(false);
+            return failure?.Code switch
+            {
+                null when rows.Count == 0 => null,
+                null => new(name.Text, kind, [.. rows.Select(ToColumn)], Problem: null),
+                FailureCode.NoSuchDatabase => null,
+                FailureCode.SqlError or FailureCode.Forbidden => new(name.Text, kind, [], failure.Detail),
+                _ => throw new RequestRejectedException(failure),
+            };
+        }
+
+        async Task<(IReadOnlyList<SqlValue[]> Rows, Failure? Failure)> QueryAsync(string database, Statement statement)
+        {
+            if (share.HasPassed)
+            {
+                throw new RequestRejectedException(
+                    FailureCode.Timeout,
+                    "Listing the databases exceeded the time limit of this node (--timeout)."
+                );
+            }
+
+            // With a row limit, all rows are buffered.
+            var limits = new ReadLimits(share.Remaining) { RowsMax = long.MaxValue, Memory = memory };
+            return await node.QueryAsync(database, statement, default, limits, cancellationToken).ConfigureAwait(false) switch
+            {
+                QueryResult.Done { Rows: var all } => (all.Rows, null),
+                QueryResult.NotDone { Failure: var failure } => ([], failure),
+                var result => throw new System.Diagnostics.UnreachableException(result.GetType().Name),
+            };
+        }
+    }
+
+    private static ColumnAnswer ToColumn(SqlValue[] row) =>
+        new(
+            row[0].Text,
+            row[1].Text,
+            NotNull: row[2].Integer != 0,
+            PrimaryKey: row[3].Integer != 0,
+            Default: row[4].Kind == SqlValueKind.Null ? null : row[4].Text,
+            Generated: row[5].Integer != 0
+        );
+}

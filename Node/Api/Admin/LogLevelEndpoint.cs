@@ -1,0 +1,60 @@
+using System.Text.Json.Serialization;
+using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Commands;
+using DistDb.Node.Replication;
+using DistDb.Node.Telemetry;
+
+namespace DistDb.Node.Api.Admin;
+
+/// <summary>
+/// <c>GET /log-level</c> returns and <c>PUT /log-level</c> changes this node's log level, until it is changed again or the node stops.
+/// </summary>
+internal static partial class LogLevelEndpoint
+{
+    public static void Map(IEndpointRouteBuilder routes)
+    {
+        routes.MapGet("/log-level", (LogLevels levels, ClusterNode node) => Answer(levels, node)).Needs(TokenRole.Read);
+        routes.MapPut("/log-level", ChangeAsync).Needs(TokenRole.Admin);
+    }
+
+    private static Task<IResult> ChangeAsync(HttpContext context, LogLevels levels, ClusterNode node, ILoggerFactory loggers) =>
+        ClusterEndpoints.GuardAsync(context, async () =>
+        {
+            var request = await JsonBody
+                .ReadAsync(context, ApiJsonContext.Default.LogLevelRequest, """{"level": "debug"}""")
+                .ConfigureAwait(false);
+            var level = LogLevels.Find(request.Level)
+                ?? throw new RequestRejectedException(
+                    FailureCode.BadRequest,
+                    $"\"{request.Level}\" is not a valid log level. Use one of {string.Join(", ", LogLevels.Names)}. Nothing was changed."
+                );
+            var (before, logger) = (levels.Minimum, loggers.CreateLogger(typeof(LogLevelEndpoint).FullName!));
+            var (from, to, client) = (LogLevels.NameOf(before), LogLevels.NameOf(level), ClientAccess.Of(context).TokenName ?? "none");
+
+            // Log the change with the lower of both levels, so that the message is written in any case.
+            levels.Minimum = level < before ? level : before;
+            LogChanged(logger, from, to, client);
+            levels.Minimum = level;
+            return Answer(levels, node);
+        });
+
+    private static IResult Answer(LogLevels levels, ClusterNode node) =>
+        Results.Json(new LogLevelAnswer(LogLevels.NameOf(levels.Minimum), node.Id.Value), ApiJsonContext.Default.LogLevelAnswer);
+
+    [LoggerMessage(
+        EventId = 603,
+        Level = LogLevel.Information,
+        Message = "Log level changed from {Before} to {After}; client token: {By}."
+    )]
+    private static partial void LogChanged(ILogger logger, string before, string after, string by);
+}
+
+/// <summary>The body of <c>PUT /log-level</c>.</summary>
+/// <param name="Level">The minimum level of messages to log.</param>
+[JsonUnmappedMemberHandling(JsonUnmappedMemberHandling.Disallow)]
+internal sealed record LogLevelRequest([property: JsonRequired] string Level);
+
+/// <summary>The response of <c>/log-level</c>.</summary>
+/// <param name="Level">The minimum level of logged messages.</param>
+/// <param name="Node">The node that responds.</param>
+internal sealed record LogLevelAnswer(string Level, int Node);

@@ -1,0 +1,43 @@
+using System.Text.Json.Serialization;
+
+namespace DistDb.Node.Api.Admin;
+
+/// <summary>The body of <c>POST /tokens</c>.</summary>
+/// <param name="Name">The token's name: 1 to 64 letters, digits, <c>_</c>, <c>-</c>, <c>.</c> and <c>@</c>, beginning with a letter or
+/// digit.</param>
+/// <param name="Role"><c>read</c>, <c>write</c>, <c>schema</c> or <c>admin</c>.</param>
+/// <param name="Databases">The databases that it gives access to; null for all. Not allowed for <c>admin</c>.</param>
+/// <param name="ExpiresInS">Seconds until it expires, from 1 to 3,153,600,000 (a hundred years); null for never.</param>
+[JsonUnmappedMemberHandling(JsonUnmappedMemberHandling.Disallow)]
+internal sealed record TokenRequest(string Name, string Role, IReadOnlyList<string>? Databases = null, long? ExpiresInS = null);
+
+/// <summary>The response of <c>POST /tokens</c> and <c>POST /tokens/init</c>.</summary>
+/// <param name="Token">The token. It cannot be shown again.</param>
+/// <param name="Name">Its name.</param>
+internal sealed record NewTokenAnswer(string Token, string Name);
+
+/// <summary>The response of <c>GET /tokens</c>.</summary>
+/// <param name="Tokens">All tokens, by name.</param>
+internal sealed record TokensAnswer(IReadOnlyList<TokenAnswer> Tokens);
+
+/// <summary>Information about a token, without the token itself.</summary>
+/// <param name="Name">Its name.</param>
+/// <param name="Role"><c>read</c>, <c>write</c>, <c>schema</c> or <c>admin</c>.</param>
+/// <param name="Databases">The databases that it gives access to; null for all.</param>
+/// <param name="Created">When it was created.</param>
+/// <param name="Expires">When it expires; null for never.</param>
+/// <param name="Expired">Whether it has expired, by the clock of the node that responds.</param>
+internal sealed record TokenAnswer(
+    string Name,
+    string Role,
+    IReadOnlyList<string>? Databases,
+    DateTimeOffset Created,
+    DateTimeOffset? Expires,
+    bool Expired
+);
+
+/// <summary>The response of <c>DELETE /tokens/{name}</c>.</summary>
+/// <param name="Name">The revoked token.</param>
+/// <param name="Index">The log index of the change.</param>
+/// <param name="Node">The node that responds.</param>
+internal sealed record RevokedTokenAnswer(string Name, long Index, int Node);

@@ -1,0 +1,363 @@
+using System.IO.Pipelines;
+using System.Text;
+using System.Text.Json;
+using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Api.Query;
+using DistDb.Node.Api.Status;
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Database.Changes;
+using DistDb.Node.Replication;
+using DistDb.Node.Replication.Reads;
+
+namespace DistDb.Node.Api.Changes;
+
+/// <summary>
+/// <c>GET /changes</c> streams the committed changes of a database as server-sent events, from this node's copy (docs/adr/0019). An idle
+/// stream costs only its connection; a slow client also some memory for changes.
+/// </summary>
+internal static class ChangesEndpoint
+{
+    /// <summary>Bytes of an event to buffer before waiting for the client.</summary>
+    private const int FlushBytes = 64 << 10;
+
+    /// <summary>Interval of heartbeats. They also show whether the client is still connected and authorized.</summary>
+    private static readonly TimeSpan _heartbeat = TimeSpan.FromSeconds(15);
+
+    /// <summary>How long to wait before the response begins, so that errors can still have their own status code.</summary>
+    private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(1);
+
+    public static void Map(IEndpointRouteBuilder routes) => routes.MapGet("/changes", ServeAsync).Needs(TokenRole.Read);
+
+    private static async Task ServeAsync(
+        HttpContext context,
+        ClusterNode node,
+        AccessControl door,
+        FollowerGate gate,
+        MemoryBudget budget,
+        IHostApplicationLifetime lifetime
+    )
+    {
+        if (!gate.TryEnter(context))
+        {
+            await Problem.AnswerAsync(context, gate.Refusal).ConfigureAwait(false);
+            return;
+        }
+
+        // Streams do not end on their own, and a stopping node waits for open requests.
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, lifetime.ApplicationStopping);
+        try
+        {
+            var request = ChangesRequest.Read(context.Request);
+            ClientAccess.Of(context).Require(request.Database);
+            await new Follower(context, node, door, budget, request, end.Token).RunAsync().ConfigureAwait(false);
+        }
+        catch (RequestRejectedException e)
+        {
+            await Problem.AnswerAsync(context, e.Failure).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (end.IsCancellationRequested)
+        {
+            // The client has disconnected, or the node stops.
+        }
+        finally
+        {
+            gate.Leave(context);
+        }
+    }
+
+    private sealed class Follower(
+        HttpContext context,
+        ClusterNode node,
+        AccessControl door,
+        MemoryBudget budget,
+        ChangesRequest request,
+        CancellationToken end
+    )
+    {
+        private readonly string _database = request.Database.Value;
+        private readonly PipeWriter _body = context.Response.BodyWriter;
+        private ChangePosition _position;
+        private ChangePosition _told;
+        private long _toldAt;
+
+        public async Task RunAsync()
+        {
+            var isFromNow = request.From is null;
+            await node.CatchUpAsync().ConfigureAwait(false);
+            _position = request.From ?? new(node.AppliedIndex.Value);
+            if (await node.FindBeyondLogAsync(_position, end).ConfigureAwait(false) is { } beyond)
+            {
+                await RefuseAsync(beyond.Failure, beyond.Oldest).ConfigureAwait(false);
+                return;
+            }
+
+            // A node that is behind knows neither the newest changes nor which old ones were deleted.
+            var reached = node.WaitForAsync(new(_position.Index), end);
+            if (await IsDoneAsync(reached, _timeout).ConfigureAwait(false))
+            {
+                var next = node.NextChanges(_database);
+                switch (await ReadAsync().ConfigureAwait(false))
+                {
+                    case ChangesResult.Read { Pieces: var pieces }:
+                        await StartAsync(isFromNow).ConfigureAwait(false);
+                        if (await SendAsync(pieces, next).ConfigureAwait(false))
+                        {
+                            await FollowAsync().ConfigureAwait(false);
+                        }
+
+                        break;
+                    case ChangesResult.Gone { Failure: var failure, Oldest: var oldest }:
+                        await RefuseAsync(failure, oldest).ConfigureAwait(false);
+                        break;
+                    case ChangesResult.NoDatabase { Failure: var failure }:
+                        await Problem.AnswerAsync(context, failure).ConfigureAwait(false);
+                        break;
+                    case ChangesResult.NotDone { Failure: var failure }:
+                        await Problem.AnswerAsync(context, failure).ConfigureAwait(false);
+                        break;
+                }
+
+                return;
+            }
+
+            await StartAsync(isFromNow).ConfigureAwait(false);
+            while (!await IsDoneAsync(reached, _heartbeat).ConfigureAwait(false))
+            {
+                if (!IsStillAuthorized())
+                {
+                    return;
+                }
+
+                await CommentAsync("waiting").ConfigureAwait(false);
+            }
+
+            await FollowAsync().ConfigureAwait(false);
+        }
+
+        private async Task FollowAsync()
+        {
+            while (IsStillAuthorized())
+            {
+                // Before reading the changes, so that none are missed.
+                var next = node.NextChanges(_database);
+                switch (await ReadAsync().ConfigureAwait(false))
+                {
+                    case ChangesResult.Read { Pieces: var pieces }:
+                        if (!await SendAsync(pieces, next).ConfigureAwait(false))
+                        {
+                            return;
+                        }
+
+                        break;
+                    case ChangesResult.Gone { Failure: var failure, Oldest: var oldest }:
+                        await SendEndAsync("gone", json =>
+                            {
+                                json.WriteString("code"u8, Problem.Of(failure.Code).Code);
+                                json.WriteString("detail"u8, failure.Detail);
+                                json.WriteNumber("oldest"u8, oldest);
+                            })
+                            .ConfigureAwait(false);
+                        return;
+                    case ChangesResult.NoDatabase:
+                        await SendEndAsync("dropped", _ => { }).ConfigureAwait(false);
+                        return;
+                    case ChangesResult.NotDone { Failure: var failure }:
+                        await CommentAsync(failure.Detail).ConfigureAwait(false);
+                        return;
+                }
+            }
+        }
+
+        /// <summary>
+        /// Reads the next changes. They end where a reported table is replaced, as in a migration that rebuilds it: the client has not seen
+        /// the new table's rows, and must read it again.
+        /// </summary>
+        private async Task<ChangesResult> ReadAsync()
+        {
+            var result = await node.ReadChangesAsync(_database, _position, end).ConfigureAwait(false);
+            var pieces = request.Tables.Count > 0 && result is ChangesResult.Read read ? read.Pieces : [];
+            for (var i = 0; i < pieces.Count; i++)
+            {
+                if (pieces[i].MayAlterTable && pieces[i].Read().Select(request.FindReplaced).OfType<string>().FirstOrDefault() is { } table)
+                {
+                    var index = pieces[i].Position.Index;
+                    var detail =
+                        $"Entry {index} renamed another table to \"{table}\", so the changes of its rows are not in this feed. "
+                        + "Read the table again, and continue from the index of that response.";
+                    return i > 0
+                        ? new ChangesResult.Read([.. pieces.Take(i)])
+                        : new ChangesResult.Gone(index, new(FailureCode.ChangesGone, detail));
+                }
+            }
+
+            return result;
+        }
+
+        /// <summary>Sends the next changes. If there are none, waits until there may be.</summary>
+        /// <returns>False if this node has no memory for them now. The client reconnects with its last position.</returns>
+        private async Task<bool> SendAsync(IReadOnlyList<ChangeBatch> pieces, Task next)
+        {
+            if (pieces.Count == 0)
+            {
+                await WaitAsync(next).ConfigureAwait(false);
+                return true;
+            }
+
+            using var memory = budget.Open(ClientAccess.Of(context).Share);
+            if (!memory.TryGrow(pieces.Sum(p => (long)p.Bytes.Length)))
+            {
+                await CommentAsync("This node has reached its memory limit for requests (--request-memory).").ConfigureAwait(false);
+                return false;
+            }
+
+            foreach (var piece in pieces)
+            {
+                await SendAsync(piece).ConfigureAwait(false);
+            }
+
+            await _body.FlushAsync(end).ConfigureAwait(false);
+            return true;
+        }
+
+        private async Task SendAsync(ChangeBatch piece)
+        {
+            var changes = piece.Read();
+            _position = piece.Position;
+            if (!changes.Exists(request.Wants))
+            {
+                // Send the position, so that the client can continue from here, but at most once a second.
+                if (Environment.TickCount64 - _toldAt > 1000)
+                {
+                    SendPosition();
+                }
+
+                return;
+            }
+
+            Write($"event: change\nid: {_position}\ndata: ");
+            using var json = new Utf8JsonWriter(_body, ResultJson.Options(isPretty: false));
+            json.WriteStartObject();
+            json.WriteNumber("index"u8, piece.Position.Index);
+            json.WriteNumber("piece"u8, piece.Number);
+            json.WriteBoolean("last"u8, piece.Position.Piece is null);
+            json.WriteString("database"u8, _database);
+            json.WriteString("time"u8, DateTimeOffset.FromUnixTimeMilliseconds(piece.TimeMs).UtcDateTime);
+            json.WriteStartArray("changes"u8);
+            long flushed = 0;
+            foreach (var change in changes.Where(request.Wants))
+            {
+                ChangeJson.Write(json, change);
+                if (json.BytesCommitted + json.BytesPending - flushed > FlushBytes)
+                {
+                    json.Flush();
+                    flushed = json.BytesCommitted;
+                    await _body.FlushAsync(end).ConfigureAwait(false);
+                }
+            }
+
+            json.WriteEndArray();
+            json.WriteEndObject();
+            json.Flush();
+            Write("\n\n");
+            NoteTold();
+        }
+
+        private async Task WaitAsync(Task next)
+        {
+            while (!await IsDoneAsync(next, _heartbeat).ConfigureAwait(false))
+            {
+                if (!IsStillAuthorized())
+                {
+                    return;
+                }
+
+                if (_told != _position)
+                {
+                    SendPosition();
+                    await _body.FlushAsync(end).ConfigureAwait(false);
+                }
+                else
+                {
+                    await CommentAsync("no new changes").ConfigureAwait(false);
+                }
+            }
+        }
+
+        private async Task StartAsync(bool isFromNow)
+        {
+            var response = context.Response;
+            response.ContentType = EventsEndpoint.ContentType;
+            response.Headers.CacheControl = "no-store";
+            Write("retry: 1000\n");
+            if (isFromNow)
+            {
+                Event("start", _position, json => json.WriteNumber("index"u8, _position.Index));
+            }
+            else
+            {
+                Write(": following\n\n");
+            }
+
+            NoteTold();
+            await _body.FlushAsync(end).ConfigureAwait(false);
+        }
+
+        private async Task SendEndAsync(string name, Action<Utf8JsonWriter> write)
+        {
+            Event(name, _position, write);
+            await _body.FlushAsync(end).ConfigureAwait(false);
+        }
+
+        private void Event(string name, ChangePosition position, Action<Utf8JsonWriter> write)
+        {
+            Write($"event: {name}\nid: {position}\ndata: ");
+            using (var json = new Utf8JsonWriter(_body, ResultJson.Options(isPretty: false)))
+            {
+                json.WriteStartObject();
+                json.WriteString("database"u8, _database);
+                write(json);
+                json.WriteEndObject();
+            }
+
+            Write("\n\n");
+        }
+
+        /// <summary>Sends an event without data. Browsers store its id and do not report it to the page.</summary>
+        private void SendPosition()
+        {
+            Write($"id: {_position}\n\n");
+            NoteTold();
+        }
+
+        private void NoteTold() => (_told, _toldAt) = (_position, Environment.TickCount64);
+
+        private async Task CommentAsync(string text)
+        {
+            Write($": {text}\n\n");
+            await _body.FlushAsync(end).ConfigureAwait(false);
+        }
+
+        private void Write(string text) => Encoding.UTF8.GetBytes(text, _body);
+
+        private Task RefuseAsync(Failure failure, long oldest) =>
+            Problem.ToResult(failure, KeyValuePair.Create<string, object?>("oldest", oldest)).ExecuteAsync(context);
+
+        /// <summary>Whether the client is still authorized. Its token may expire or be revoked at any time.</summary>
+        private bool IsStillAuthorized() =>
+            door.Authorize(context.Request, TokenRole.Read).Access is { } access && access.MayUse(_database);
+
+        private async Task<bool> IsDoneAsync(Task task, TimeSpan timeout)
+        {
+            try
+            {
+                await task.WaitAsync(timeout, end).ConfigureAwait(false);
+                return true;
+            }
+            catch (TimeoutException)
+            {
+                return false;
+            }
+        }
+    }
+}

@@ -1,0 +1,225 @@
+using System.Security.Cryptography;
+using DistDb.Node.Commands;
+using DistDb.Node.Database.Writes;
+using DistDb.Node.Replication;
+
+namespace DistDb.Node.Api.Pipeline;
+
+/// <summary>
+/// Authorizes every client request before anything else processes it. Compares the client's token with the cluster's tokens, as of the last
+/// entry that this node applied, and the token's role with the one that the route requires.
+/// </summary>
+/// <param name="node">Provides the tokens.</param>
+/// <param name="browsers">Checks requests from web pages.</param>
+/// <param name="connections">Counts the connections of authorized clients.</param>
+/// <param name="getSecrets">Returns the accepted cluster secrets, which give full access.</param>
+/// <param name="isLoopback">Whether the node is reachable from this machine only. Other nodes always require tokens.</param>
+internal sealed class AccessControl(
+    ClusterNode node,
+    BrowserGuard browsers,
+    ConnectionLimit connections,
+    Func<IReadOnlyList<byte[]>> getSecrets,
+    bool isLoopback
+)
+{
+    /// <summary>Whether a client has proved that it knows the cluster secret: see <see cref="BearerToken.OfSecret"/>.</summary>
+    public bool HasSecret(HttpRequest request) =>
+        BearerToken.Of(request) is { } shown
+        && getSecrets()
+            .Any(secret =>
+                CryptographicOperations.FixedTimeEquals(BearerToken.HashOf(shown), BearerToken.HashOf(BearerToken.OfSecret(secret)))
+            );
+
+    /// <summary>Whether clients need tokens, as far as this node knows.</summary>
+    public AccessMode Mode => ModeOf(node.Tokens);
+
+    /// <summary>Decides whether clients need tokens.</summary>
+    /// <param name="tokens">The cluster's tokens; null if unknown.</param>
+    /// <param name="isLoopback">Whether the node is reachable from this machine only.</param>
+    /// <param name="awaitsFirst">Whether a first token is about to be created.</param>
+    public static AccessMode ModeOf(TokenSet? tokens, bool isLoopback, bool awaitsFirst) =>
+        tokens switch
+        {
+            { All.Count: > 0 } => AccessMode.ByToken,
+            _ when !isLoopback || awaitsFirst => AccessMode.Closed,
+            null => AccessMode.Unknown,
+            _ => AccessMode.Open,
+        };
+
+    /// <summary>Authorizes a client.</summary>
+    /// <param name="mode">Whether clients need tokens.</param>
+    /// <param name="tokens">The cluster's tokens.</param>
+    /// <param name="shown">The client's token, or null.</param>
+    /// <param name="needed">The required role.</param>
+    /// <param name="now">The current time.</param>
+    /// <returns>The client's access, or why it is rejected.</returns>
+    public static (ClientAccess? Access, Failure? Refusal) Authorize(
+        AccessMode mode,
+        TokenSet tokens,
+        string? shown,
+        TokenRole needed,
+        DateTimeOffset now
+    )
+    {
+        switch (mode)
+        {
+            case AccessMode.Open:
+            case AccessMode.Unknown when needed == TokenRole.Read:
+                return (ClientAccess.Unlimited, null);
+            case AccessMode.Unknown:
+                return (
+                    null,
+                    new(
+                        FailureCode.NotReady,
+                        "This node has not caught up with the cluster since its start, so it does not know whether this request needs "
+                            + "a token. Nothing was done; try again in a moment, or use another node."
+                    )
+                );
+            case AccessMode.Closed:
+                return (
+                    null,
+                    new(
+                        FailureCode.NotReady,
+                        "This node requires a token, but has not received the cluster's tokens yet. Nothing was done; try again in a "
+                            + "moment. If the cluster has no tokens, create one: \"distdb token init --cluster-secret-file\"."
+                    )
+                );
+            case AccessMode.ByToken:
+                break;
+            default:
+                throw new System.Diagnostics.UnreachableException(mode.ToString());
+        }
+
+        if (shown is null)
+        {
+            return (
+                null,
+                new(
+                    FailureCode.Unauthorized,
+                    "This cluster requires a token: send the header \"Authorization: Bearer <token>\" (with the "
+                        + "distdb tools, use DISTDB_TOKEN or --token-file). Nothing was done."
+                )
+            );
+        }
+
+        return tokens.Find(BearerToken.HashOf(shown)) switch
+        {
+            null => (null, new(FailureCode.Unauthorized, "The token is invalid or was revoked. Nothing was done.")),
+            { } token when token.HasExpired(now) => (
+                null,
+                new(FailureCode.Unauthorized, $"The token \"{token.Name}\" has expired. Nothing was done; use a new token.")
+            ),
+            { } token when token.Role < needed => (null, TokenRoles.Refusal("This", needed, token.Role)),
+            var token => (new(token), null),
+        };
+    }
+
+    /// <summary>
+    /// Chooses the error for a write that this node accepted, because it knew no tokens, and the leader rejected for its missing token. If
+    /// the client did send a token, it may be valid.
+    /// </summary>
+    /// <param name="verdict">The leader's error.</param>
+    /// <param name="shown">The client's token, or null.</param>
+    /// <param name="now">This node's own error by now; null if it accepts the client.</param>
+    public static Failure Explain(Failure verdict, string? shown, Failure? now) =>
+        verdict.Code != FailureCode.Unauthorized || shown is null
+            ? verdict
+            : now
+                ?? new(
+                    FailureCode.NotReady,
+                    "This node has not received the cluster's tokens yet and cannot check this one. Nothing was "
+                        + "done; try again in a moment, or use another node."
+                );
+
+    /// <summary>Middleware. All routes come after it.</summary>
+    public Task InvokeAsync(HttpContext context, RequestDelegate next)
+    {
+        if (context.Features.Get<ClientAccess>() is not null)
+        {
+            // The request comes from the application that contains this node.
+            return next(context);
+        }
+
+        // If there is no route, ASP.NET Core responds with 404 or 405.
+        if (context.GetEndpoint() is not RouteEndpoint route)
+        {
+            return next(context);
+        }
+
+        if (route.Metadata.GetMetadata<AccessRule>() is not { } rule)
+        {
+            return RefuseAsync(
+                context,
+                new(FailureCode.Forbidden, "This endpoint has no access rule. Nothing was done. This is a bug in DistDb; please report it.")
+            );
+        }
+
+        // Read only once, so that both checks use the same tokens.
+        var tokens = node.Tokens;
+        var mode = ModeOf(tokens);
+        if (browsers.Refuse(context.Request, isOpen: mode is AccessMode.Open or AccessMode.Unknown) is { } foreign)
+        {
+            return RefuseAsync(context, foreign);
+        }
+
+        var (access, refusal) = Authorize(
+            mode,
+            tokens ?? TokenSet.Empty,
+            BearerToken.Of(context.Request),
+            mode == AccessMode.Unknown && rule.IsLocalRead?.Invoke(context.Request) == true
+                ? TokenRole.Read
+                : rule.Needed ?? TokenRole.Read,
+            node.Now
+        );
+        if (access is not null && rule.Needed is not null && connections.AddClient(context, access.Share) is { } full)
+        {
+            (access, refusal) = (null, full);
+        }
+
+        if (access is not null)
+        {
+            context.Features.Set(
+                access.Token is null ? access with { Recheck = () => Authorize(context.Request, TokenRole.Read).Refusal } : access
+            );
+        }
+        else if (rule.Needed is not null)
+        {
+            return RefuseAsync(context, refusal!);
+        }
+
+        return next(context);
+    }
+
+    /// <summary>Authorizes a client with the current tokens.</summary>
+    /// <param name="request">The request.</param>
+    /// <param name="needed">The required role.</param>
+    /// <returns>The client's access, or why it is rejected.</returns>
+    public (ClientAccess? Access, Failure? Refusal) Authorize(HttpRequest request, TokenRole needed)
+    {
+        var tokens = node.Tokens;
+        return Authorize(ModeOf(tokens), tokens ?? TokenSet.Empty, BearerToken.Of(request), needed, node.Now);
+    }
+
+    private AccessMode ModeOf(TokenSet? tokens) => ModeOf(tokens, isLoopback, node.AwaitsFirstToken);
+
+    private static Task RefuseAsync(HttpContext context, Failure refusal) => Problem.ToResult(refusal).ExecuteAsync(context);
+}
+
+/// <summary>Whether clients need tokens.</summary>
+internal enum AccessMode
+{
+    /// <summary>No token is required: the cluster has no tokens, and the node is reachable from this machine only.</summary>
+    Open,
+
+    /// <summary>All clients need a token.</summary>
+    ByToken,
+
+    /// <summary>All clients are rejected: tokens are required, but this node has not received them yet.</summary>
+    Closed,
+
+    /// <summary>
+    /// The node knows no tokens but may have missed the first one, and it is reachable from this machine only. Clients can read, and the
+    /// leader authorizes their writes.
+    /// </summary>
+    Unknown,
+}

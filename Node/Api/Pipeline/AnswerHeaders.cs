@@ -1,0 +1,32 @@
+using System.Globalization;
+using DistDb.Node.Raft;
+
+namespace DistDb.Node.Api.Pipeline;
+
+/// <summary>Response headers.</summary>
+internal static class AnswerHeaders
+{
+    /// <summary>The log index that the response reflects.</summary>
+    public const string Index = "X-DistDb-Index";
+
+    /// <summary>The id of the node that responds.</summary>
+    public const string Node = "X-DistDb-Node";
+
+    /// <summary>SHA-256 of a file in the format of RFC 9530: <c>sha-256=:base64:</c>.</summary>
+    public const string Digest = "Repr-Digest";
+
+    /// <summary>Middleware that adds security and cache headers, unless the response has its own.</summary>
+    public static Task ProtectAsync(HttpContext context, RequestDelegate next)
+    {
+        context.Response.Headers.XContentTypeOptions = "nosniff";
+        context.Response.Headers["Cross-Origin-Resource-Policy"] = "same-origin";
+        context.Response.Headers.CacheControl = "no-store";
+        return next(context);
+    }
+
+    public static void Set(HttpResponse response, LogIndex index, NodeId node)
+    {
+        response.Headers[Index] = index.Value.ToString(CultureInfo.InvariantCulture);
+        response.Headers[Node] = node.Value.ToString(CultureInfo.InvariantCulture);
+    }
+}

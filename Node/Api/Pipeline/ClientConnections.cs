@@ -1,0 +1,74 @@
+using System.Collections.Concurrent;
+using System.Net;
+using Microsoft.AspNetCore.Connections;
+
+namespace DistDb.Node.Api.Pipeline;
+
+/// <summary>
+/// Closes connections safely before the node stops. If a connection is closed while its client sends the next request, the client cannot
+/// know whether the request was executed. So the node first refuses new connections, then continues to serve open ones with <c>Connection:
+/// close</c>, until the active ones are closed. This wraps the transport, because ASP.NET Core closes listeners and connections only
+/// together.
+/// </summary>
+internal sealed class ClientConnections(IConnectionListenerFactory transport) : IConnectionListenerFactory
+{
+    /// <summary>A connection that was idle for this long will probably not be used at the moment when it is closed.</summary>
+    private const long InUseMs = 1000;
+
+    /// <summary>How long to wait. ASP.NET Core waits for longer requests.</summary>
+    private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(1);
+
+    private readonly ConcurrentBag<IConnectionListener> _listeners = [];
+    private readonly ConcurrentDictionary<string, long> _usedAtMs = [];
+    private volatile bool _isClosing;
+
+    public async ValueTask<IConnectionListener> BindAsync(EndPoint endpoint, CancellationToken cancellationToken = default)
+    {
+        var listener = await transport.BindAsync(endpoint, cancellationToken).ConfigureAwait(false);
+        _listeners.Add(listener);
+        return listener;
+    }
+
+    /// <summary>Connection middleware that tracks open connections.</summary>
+    public async Task TrackAsync(ConnectionContext connection, ConnectionDelegate next)
+    {
+        try
+        {
+            await next(connection).ConfigureAwait(false);
+        }
+        finally
+        {
+            _usedAtMs.TryRemove(connection.ConnectionId, out _);
+        }
+    }
+
+    /// <summary>Request middleware that tracks active connections.</summary>
+    public async Task InvokeAsync(HttpContext context, RequestDelegate next)
+    {
+        if (_isClosing)
+        {
+            context.Response.Headers.Connection = "close";
+        }
+
+        _usedAtMs[context.Connection.Id] = Environment.TickCount64;
+        await next(context).ConfigureAwait(false);
+        _usedAtMs[context.Connection.Id] = Environment.TickCount64;
+    }
+
+    /// <summary>Refuses new connections. Returns when no connection is active, or after a second.</summary>
+    public async Task CloseAsync()
+    {
+        foreach (var listener in _listeners)
+        {
+            await listener.UnbindAsync().ConfigureAwait(false);
+        }
+
+        _isClosing = true;
+        var beganAtMs = Environment.TickCount64;
+        using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(10));
+        while (_usedAtMs.Values.Any(at => at > beganAtMs - InUseMs) && Environment.TickCount64 - beganAtMs < _timeout.TotalMilliseconds)
+        {
+            await timer.WaitForNextTickAsync().ConfigureAwait(false);
+        }
+    }
+}

@@ -1,0 +1,137 @@
+using System.Diagnostics;
+using System.Text.Json;
+using DistDb.Data.Core;
+using DistDb.Node.Commands;
+
+namespace DistDb.Node.Api.Pipeline;
+
+/// <summary>Converts errors to HTTP responses: RFC 9457 problem details with a stable <c>code</c>.</summary>
+internal static class Problem
+{
+    /// <summary>The code, the status and the title of each error.</summary>
+    public static (string Code, int Status, string Title) Of(FailureCode code) =>
+        code switch
+        {
+            FailureCode.BadRequest => ("bad_request", StatusCodes.Status400BadRequest, "Invalid request"),
+            FailureCode.SqlError => ("sql_error", StatusCodes.Status400BadRequest, "SQLite rejected the statement"),
+            FailureCode.Constraint => ("constraint", StatusCodes.Status409Conflict, "A constraint was violated"),
+            FailureCode.Forbidden => ("forbidden", StatusCodes.Status403Forbidden, "Not allowed"),
+            FailureCode.NotMaster => ("not_master", StatusCodes.Status403Forbidden, "Schema changes must go to the master"),
+            FailureCode.PrivilegedFlag => ("privileged_flag", StatusCodes.Status403Forbidden, "This option is reserved for cluster nodes"),
+            FailureCode.NoSuchDatabase => ("no_such_database", StatusCodes.Status404NotFound, "Database not found"),
+            FailureCode.TooLarge => ("too_large", StatusCodes.Status413PayloadTooLarge, "Too large"),
+            FailureCode.Timeout => ("timeout", StatusCodes.Status408RequestTimeout, "Time limit exceeded"),
+            FailureCode.Overloaded => ("overloaded", StatusCodes.Status503ServiceUnavailable, "Overloaded"),
+            FailureCode.NoQuorum => ("no_quorum", StatusCodes.Status503ServiceUnavailable, "No majority available"),
+            FailureCode.OutcomeUnknown => ("outcome_unknown", StatusCodes.Status504GatewayTimeout, "Outcome unknown"),
+            FailureCode.IdReused => ("id_reused", StatusCodes.Status409Conflict, "The id was used for another write"),
+            FailureCode.Conflict => ("conflict", StatusCodes.Status409Conflict, "Conflict with the current state"),
+            FailureCode.NoSuchNode => ("no_such_node", StatusCodes.Status404NotFound, "Node not found"),
+            FailureCode.Repairing => ("repairing", StatusCodes.Status503ServiceUnavailable, "This node is being repaired"),
+            FailureCode.Unauthorized => ("unauthorized", StatusCodes.Status401Unauthorized, "A token is required"),
+            FailureCode.NoSuchQuery => ("no_such_query", StatusCodes.Status404NotFound, "Saved query not found"),
+            FailureCode.NoSuchToken => ("no_such_token", StatusCodes.Status404NotFound, "Token not found"),
+            FailureCode.NotReady => ("not_ready", StatusCodes.Status503ServiceUnavailable, "This node is not ready yet"),
+            FailureCode.TransactionLost => ("transaction_lost", StatusCodes.Status410Gone, "The transaction was lost"),
+            FailureCode.TransactionTimeout => ("transaction_timeout", StatusCodes.Status410Gone, "The transaction timed out"),
+            FailureCode.Busy => ("busy", StatusCodes.Status409Conflict, "Conflicting write"),
+            FailureCode.NoSuchTransaction => ("no_such_transaction", StatusCodes.Status404NotFound, "Transaction not found"),
+            FailureCode.ChangesGone => ("changes_gone", StatusCodes.Status410Gone, "The changes are no longer available"),
+            FailureCode.NoSuchWrite => ("no_such_write", StatusCodes.Status404NotFound, "Write not found"),
+            _ => throw new UnreachableException(code.ToString()),
+        };
+
+    /// <summary>Writes an error response.</summary>
+    public static Task AnswerAsync(HttpContext context, Failure failure) => ToResult(failure).ExecuteAsync(context);
+
+    /// <param name="failure">The error.</param>
+    /// <param name="extensions">Further members, such as the master's address.</param>
+    public static IResult ToResult(Failure failure, params IEnumerable<KeyValuePair<string, object?>> extensions)
+    {
+        var (code, status, title) = Of(failure.Code);
+        var members = new Dictionary<string, object?>(extensions) { ["code"] = code };
+        if (failure.SqliteCode is { } sqliteCode)
+        {
+            members["sqlite_code"] = sqliteCode;
+        }
+
+        if (failure.StatementIndex is { } index)
+        {
+            members["statement"] = index;
+        }
+
+        var problem = Results.Problem(failure.Detail, statusCode: status, title: title, type: TypeOf(code), extensions: members);
+        return failure.Code switch
+        {
+            // Overload usually lasts for a moment.
+            FailureCode.Overloaded => new WithHeader(problem, "Retry-After", "1"),
+            FailureCode.Unauthorized => new WithHeader(problem, "WWW-Authenticate", "Bearer realm=\"distdb\""),
+            _ => problem,
+        };
+    }
+
+    /// <summary>The member with the counters of the client's connection; none for null.</summary>
+    public static KeyValuePair<string, object?>[] MembersOf(SessionCounters? counters) =>
+        counters is null
+            ? []
+            : [new(SessionCountersJson.Name, JsonSerializer.SerializeToElement(counters, ApiJsonContext.Default.SessionCounters))];
+
+    /// <summary>The error if a request's body could not be read.</summary>
+    /// <param name="exception">ASP.NET Core's exception.</param>
+    /// <param name="limit">The name of the limit, for bodies that are too large.</param>
+    public static Failure BodyUnreadable(BadHttpRequestException exception, string limit) =>
+        exception.StatusCode switch
+        {
+            StatusCodes.Status413PayloadTooLarge => new(
+                FailureCode.TooLarge,
+                $"The request body exceeds the limit of {limit}. Nothing was done; send smaller requests."
+            ),
+            StatusCodes.Status408RequestTimeout => new(
+                FailureCode.Timeout,
+                "The request body arrived too slowly. Nothing was done; send it again."
+            ),
+            _ => new(FailureCode.BadRequest, $"The request body is not valid HTTP: {exception.Message} Nothing was done."),
+        };
+
+    /// <summary>Adds a code to the errors of ASP.NET Core itself.</summary>
+    public static void AddCode(ProblemDetailsOptions options) =>
+        options.CustomizeProblemDetails = context =>
+        {
+            var problem = context.ProblemDetails;
+            problem.Extensions.Remove("traceId");
+            if (problem.Extensions.ContainsKey("code"))
+            {
+                return;
+            }
+
+            var (code, detail) = problem.Status switch
+            {
+                StatusCodes.Status404NotFound => (
+                    "not_found",
+                    "Unknown address. See POST /query, GET /status and GET /cluster; GET /openapi/v1.json lists all endpoints."
+                ),
+                StatusCodes.Status405MethodNotAllowed => (
+                    "method_not_allowed",
+                    "This address does not support the HTTP method. See POST /query, GET /status and GET /cluster; "
+                        + "GET /openapi/v1.json lists all endpoints."
+                ),
+                >= 500 => ("internal", "Internal error; see the node's log. If this was a write, it may or may not have been executed."),
+                _ => ("bad_request", "The web server rejected the request."),
+            };
+            problem.Type = TypeOf(code);
+            problem.Detail = detail;
+            problem.Extensions["code"] = code;
+        };
+
+    /// <summary>The problem's type, a stable URN.</summary>
+    public static string TypeOf(string code) => "urn:distdb:problem:" + code;
+
+    private sealed class WithHeader(IResult inner, string name, string value) : IResult
+    {
+        public Task ExecuteAsync(HttpContext httpContext)
+        {
+            httpContext.Response.Headers[name] = value;
+            return inner.ExecuteAsync(httpContext);
+        }
+    }
+}

@@ -1,0 +1,86 @@
+using DistDb.Node.Api.Pipeline;
+
+namespace DistDb.Node.Api.Query;
+
+/// <summary>The commands of <c>POST /query</c>.</summary>
+internal enum CommandKind
+{
+    Exec,
+    Query,
+    Run,
+    CreateDatabase,
+    DropDatabase,
+    CreateTable,
+    DropTable,
+    Insert,
+    Update,
+    Delete,
+    Search,
+}
+
+/// <summary>A command and its fields, in addition to the <see cref="Common"/> ones.</summary>
+/// <param name="Kind">The command.</param>
+/// <param name="Name">Its name in requests; not case sensitive.</param>
+/// <param name="Fields">Its own fields.</param>
+internal sealed record CommandSchema(CommandKind Kind, string Name, params IReadOnlyList<string> Fields)
+{
+    private static readonly Dictionary<string, CommandSchema> _byName = (
+        (CommandSchema[])
+            [
+                new(CommandKind.Exec, "exec", "query", "params", "transaction", "foreign_keys", "wait", "counters"),
+                new(CommandKind.Query, "query", "query", "params", "max_rows", "counters"),
+                new(CommandKind.Run, "run", "query", "params", "max_rows", "counters"),
+                new(CommandKind.CreateDatabase, "create_db", "if_not_exists", "foreign_keys"),
+                new(CommandKind.DropDatabase, "drop_db", "if_exists"),
+                new(CommandKind.CreateTable, "create_table", "table", "columns", "data", "if_not_exists"),
+                new(CommandKind.DropTable, "drop_table", "table", "if_exists"),
+                new(CommandKind.Insert, "insert", "table", "data", "wait"),
+                new(CommandKind.Update, "update", "table", "data", "condition", "all", "wait"),
+                new(CommandKind.Delete, "delete", "table", "condition", "all", "wait"),
+                new(CommandKind.Search, "search", "table", "condition", "columns", "order_by", "limit", "offset", "max_rows"),
+            ]
+    ).ToDictionary(f => f.Name, StringComparer.OrdinalIgnoreCase);
+
+    private static readonly CommandSchema[] _byKind = [.. _byName.Values.OrderBy(f => f.Kind)];
+
+    /// <summary>The fields of all commands.</summary>
+    public static IReadOnlyList<string> Common { get; } =
+    ["command", "database", "id", "consistency", "min_index", "max_staleness_ms", "timeout_ms", "is_master", "is_replicated"];
+
+    /// <summary>All commands.</summary>
+    public static IReadOnlyCollection<CommandSchema> All => _byName.Values;
+
+    /// <summary>All its fields, for error messages.</summary>
+    public string FieldList => string.Join(", ", Common.Take(1).Concat(Fields).Concat(Common.Skip(1)));
+
+    private static string Names => string.Join(", ", _byName.Values.Select(f => f.Name));
+
+    /// <summary>Finds a command by its name.</summary>
+    /// <param name="name">The name, not case sensitive; null if the request has none.</param>
+    /// <exception cref="RequestRejectedException">There is no such command.</exception>
+    public static CommandSchema Find(string? name) =>
+        name is null ? throw StrictJson.Bad($"\"command\" is missing; use \"exec\" to write or \"query\" to read. All commands: {Names}.")
+        : _byName.TryGetValue(name, out var form) ? form
+        : throw StrictJson.Bad($"Unknown command \"{name}\"; use \"exec\" to write or \"query\" to read. All commands: {Names}.");
+
+    /// <summary>The schema of a command.</summary>
+    public static CommandSchema Of(CommandKind kind) => _byKind[(int)kind];
+
+    /// <summary>Rejects a field that the command does not have.</summary>
+    /// <exception cref="RequestRejectedException">The command does not have it.</exception>
+    public void Require(string field)
+    {
+        if (Common.Contains(field) || Fields.Contains(field))
+        {
+            return;
+        }
+
+        var others = _byName.Values.Where(f => f.Fields.Contains(field)).Select(f => f.Name).ToList();
+        throw StrictJson.Bad(
+            others.Count == 0
+                ? $"Unknown field \"{field}\". Fields of {Name}: {FieldList}."
+                : $"The field \"{field}\" is not valid for command \"{Name}\", only for {string.Join(", ", others)}. "
+                    + $"Fields of {Name}: {FieldList}."
+        );
+    }
+}

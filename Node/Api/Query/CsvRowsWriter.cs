@@ -1,0 +1,94 @@
+using System.Buffers;
+using System.Globalization;
+using System.Text;
+using DistDb.Data.Core;
+
+namespace DistDb.Node.Api.Query;
+
+/// <summary>
+/// Writes CSV (RFC 4180): a line with the column names, then one for each row. NULL is an empty field, and an empty text a quoted one.
+/// Numbers are written as in JSON, so that reading them returns the same values. Blobs are base64.
+/// </summary>
+internal sealed class CsvRowsWriter(IBufferWriter<byte> output) : IRowsWriter
+{
+    /// <summary>Characters that require quotes. Readers skip a byte order mark at the start of a file unless it is quoted.</summary>
+    private static readonly SearchValues<char> _quoted = SearchValues.Create(",\"\r\n\ufeff");
+
+    public string ContentType => "text/csv; charset=utf-8; header=present";
+
+    public long PendingBytes => 0;
+
+    public void Begin(IReadOnlyList<string> columns, IReadOnlyList<string> types)
+    {
+        for (var i = 0; i < columns.Count; i++)
+        {
+            Separate(i);
+            WriteText(columns[i]);
+        }
+
+        output.Write("\r\n"u8);
+    }
+
+    public void Write(SqlValue[] row)
+    {
+        for (var i = 0; i < row.Length; i++)
+        {
+            Separate(i);
+            WriteValue(row[i]);
+        }
+
+        output.Write("\r\n"u8);
+    }
+
+    /// <summary>Writes nothing: CSV has no place for these values, so they are in the response headers.</summary>
+    public void End(long index, int node, double elapsedMs) { }
+
+    public void Commit() { }
+
+    public void Dispose() { }
+
+    private void Separate(int column)
+    {
+        if (column > 0)
+        {
+            output.Write(","u8);
+        }
+    }
+
+    private void WriteValue(SqlValue value)
+    {
+        switch (value.Kind)
+        {
+            case SqlValueKind.Null:
+                break;
+            case SqlValueKind.Integer:
+                WritePlain(value.Integer.ToString(CultureInfo.InvariantCulture));
+                break;
+            case SqlValueKind.Real:
+                WritePlain(SqlValueJson.RealText(value.Real));
+                break;
+            case SqlValueKind.Text:
+                WriteText(value.Text);
+                break;
+            case SqlValueKind.Blob:
+                WriteText(Convert.ToBase64String(value.Blob));
+                break;
+            default:
+                throw new ArgumentOutOfRangeException(nameof(value), value.Kind, null);
+        }
+    }
+
+    private void WriteText(string text)
+    {
+        if (text.Length == 0 || text.AsSpan().ContainsAny(_quoted))
+        {
+            WritePlain($"\"{text.Replace("\"", "\"\"", StringComparison.Ordinal)}\"");
+        }
+        else
+        {
+            WritePlain(text);
+        }
+    }
+
+    private void WritePlain(string text) => Encoding.UTF8.GetBytes(text, output);
+}

@@ -1,0 +1,328 @@
+using System.Diagnostics;
+using System.Text.Json;
+using DistDb.Data.Core;
+using DistDb.Master;
+using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Database.Reads;
+using DistDb.Node.Raft;
+using DistDb.Node.Replication;
+using DistDb.Node.Replication.Reads;
+using DistDb.Node.Replication.Writes;
+
+namespace DistDb.Node.Api.Query;
+
+/// <summary>
+/// <c>POST /query</c> and <c>POST /</c> execute SQL and structured commands. <c>GET /writes/{id}</c> returns the result of a write that did
+/// not wait for it, and <c>GET /history</c> rows of the query history.
+/// </summary>
+internal sealed class QueryEndpoint(
+    ClusterNode node,
+    SchemaGate schema,
+    RequestGate gate,
+    MemoryBudget budget,
+    RowStreamWriter rows,
+    QueuedWrites queued
+)
+{
+    public static void Map(IEndpointRouteBuilder routes)
+    {
+        // Not a parameter of the handlers, which would need a service scope for each request. Not now, because it opens the node's files.
+        var endpoint = new Lazy<QueryEndpoint>(routes.ServiceProvider.GetRequiredService<QueryEndpoint>);
+        routes.MapPost("/query", context => endpoint.Value.HandleAsync(context)).Needs(TokenRole.Read);
+        routes.MapPost("/", context => endpoint.Value.HandleAsync(context)).Needs(TokenRole.Read);
+        routes.MapGet("/writes/{id}", (HttpContext context, string id) => endpoint.Value.FindWriteAsync(context, id)).Needs(TokenRole.Read);
+        routes.MapGet("/history", context => endpoint.Value.HistoryAsync(context)).Needs(TokenRole.Read);
+    }
+
+    private Task HandleAsync(HttpContext context) => ClientRequest.ServeAsync(context, gate, budget, Problem.AnswerAsync, async memory =>
+        {
+            var started = Stopwatch.GetTimestamp();
+
+            // Ignores the Content-Type, because curl sends that of a form by default.
+            var request = await RequestBody.ReadAsync(context, node.RequestTimeout, memory, QueryRequestParser.Parse).ConfigureAwait(false);
+            await ServeAsync(context, request, memory, started).ConfigureAwait(false);
+        });
+
+    private Task FindWriteAsync(HttpContext context, string id) => ClientRequest.ServeAsync(context, gate, budget, Problem.AnswerAsync, _ =>
+        {
+            var name = context.Request.Query["database"] is { Count: > 0 } given ? given.ToString() : DatabaseName.Main.Value;
+            if (!DatabaseName.TryParse(name, out var database))
+            {
+                throw new RequestRejectedException(
+                    FailureCode.BadRequest,
+                    $"\"{name}\" is not a valid database name: {DatabaseName.Rule}."
+                );
+            }
+
+            ClientAccess.Of(context).Require(database);
+            var write = queued.Find(database.Value, id)
+                ?? throw new RequestRejectedException(
+                    FailureCode.NoSuchWrite,
+                    $"Node {node.Id} does not know the write \"{id}\" in the database \"{database}\" (?database=). Ask the node that "
+                        + $"accepted it; it keeps results for {QueuedWrites.KeptFor.TotalMinutes} minutes, or until it restarts. A write "
+                        + "that you sent with an \"id\" can be sent again: it is executed only once."
+                );
+            return AnswerAsync(context, write);
+        });
+
+    private Task HistoryAsync(HttpContext context) =>
+        ClientRequest.ServeAsync(context, gate, budget, Problem.AnswerAsync, memory =>
+            ServeAsync(context, HistoryRequest.Read(context.Request.Query), memory, Stopwatch.GetTimestamp())
+        );
+
+    private Task ServeAsync(HttpContext context, QueryRequest request, MemoryReservation memory, long started)
+    {
+        context.Features.Set(CommandSchema.Of(request.Command));
+        if (request.Statements is [var first, ..])
+        {
+            request = request with
+            {
+                Statements = [first with { Counters = request.Counters ?? SessionCounters.Unknown }, .. request.Statements.Skip(1)],
+            };
+        }
+
+        // Only SQLite can tell whether the statement is a write. Then its role is checked on the leader, or below.
+        var access = ClientAccess.Of(context);
+        if (request.Operation is not null)
+        {
+            access.Require(TokenRole.Admin, "Creating and dropping databases");
+        }
+        else
+        {
+            access.Require(request.Database);
+        }
+
+        return request.IsQuery && request.Operation is null
+            ? QueryAsync(context, request, memory, started)
+            : WriteAsync(context, request, memory, started);
+    }
+
+    private async Task QueryAsync(HttpContext context, QueryRequest request, MemoryReservation memory, long started)
+    {
+        var limits = new ReadLimits(TimeoutOf(request)) { RowsMax = request.RowsMax, Memory = memory };
+        var read = await node.QueryAsync(
+                request.Database.Value,
+                request.Statements[0],
+                new(request.IsStrong, new(request.MinIndex), request.StalenessMax),
+                limits,
+                context.RequestAborted
+            )
+            .ConfigureAwait(false);
+        if (ClientAccess.Of(context).Recheck?.Invoke() is { } refusal)
+        {
+            // This node has caught up in the meantime and has received tokens.
+            (read as QueryResult.Begun)?.Rest.Dispose();
+            await FailAsync(context, request, refusal).ConfigureAwait(false);
+            return;
+        }
+
+        switch (read)
+        {
+            case QueryResult.Done { Index: var index, Rows: var all }:
+                RecordRead(context, request);
+                await rows.SendAsync(context, index, all, rest: null, started).ConfigureAwait(false);
+                break;
+            case QueryResult.Begun { Rest: var stopped } when stopped.Stopped.IsCancellationRequested:
+                using (stopped)
+                {
+                    // Before the first byte, the response can still have an error status.
+                    await FailAsync(context, request, stopped.Next().Failure!).ConfigureAwait(false);
+                }
+
+                break;
+            case QueryResult.Begun { Index: var index, First: var first, Rest: var rest }:
+                RecordRead(context, request);
+                await rows.SendAsync(context, index, first, rest, started).ConfigureAwait(false);
+                break;
+            case QueryResult.NotARead { ReturnsRows: false } when request.Command == CommandKind.Query:
+                throw NotAQuery();
+            case QueryResult.NotARead when request.RowsMax is not null:
+                throw new RequestRejectedException(
+                    FailureCode.BadRequest,
+                    "\"max_rows\" is valid only for statements that read; this one writes. Nothing was done; omit it."
+                );
+            case QueryResult.NotARead { IsSchema: true } when !schema.IsOpenTo(ClientOf(context)):
+                ClientAccess.Of(context).Require(TokenRole.Schema, "Changing the schema");
+                await FailAsync(context, request, schema.Refusal()).ConfigureAwait(false);
+                break;
+            case QueryResult.NotARead:
+                await WriteAsync(context, request, memory, started).ConfigureAwait(false);
+                break;
+            case QueryResult.NotDone { Failure: var failure }:
+                await FailAsync(context, request, failure).ConfigureAwait(false);
+                break;
+            case var result:
+                throw new UnreachableException(result.GetType().Name);
+        }
+    }
+
+    /// <summary>The error if <c>query</c> is used for a write.</summary>
+    internal static RequestRejectedException NotAQuery() =>
+        new(
+            FailureCode.BadRequest,
+            "The statement changes data or the schema, and returns no rows. Nothing was changed; send it with command \"exec\"."
+        );
+
+    private async Task WriteAsync(HttpContext context, QueryRequest request, MemoryReservation memory, long started)
+    {
+        var access = ClientAccess.Of(context);
+
+        // Every transaction goes through the leader and the log, even if it only reads.
+        access.Require(TokenRole.Write, "Writing");
+        var write = new WriteCommand
+        {
+            Database = request.Database.Value,
+            Statements = request.Statements,
+            IsTransaction = request.IsTransaction,
+            WithoutForeignKeys = request.WithoutForeignKeys,
+            IdempotencyKey = request.Id,
+            Operation = request.Operation,
+            Role = access.Role,
+            Client = ClientOf(context),
+            Token = access.TokenName,
+        };
+        var timeout = TimeoutOf(request);
+        if (request.IsQueued)
+        {
+            var added = queued.Add(request.Id ?? Guid.NewGuid().ToString("N"), request, node.QueueAsync(write, timeout));
+            await AnswerAsync(context, added).ConfigureAwait(false);
+            return;
+        }
+
+        var result = await node.WriteAsync(write, timeout, memory, context.RequestAborted).ConfigureAwait(false);
+        await AnswerAsync(context, request, result, started).ConfigureAwait(false);
+    }
+
+    /// <summary>Sends the result of a write, or 202 if it is not known yet.</summary>
+    private async Task AnswerAsync(HttpContext context, QueuedRequest write)
+    {
+        if (write.Result.IsCompleted)
+        {
+            var result = await write.Result.ConfigureAwait(false);
+            await AnswerAsync(context, write.Request, result, Stopwatch.GetTimestamp()).ConfigureAwait(false);
+            return;
+        }
+
+        await Results
+            .Json(new(write.Id, node.Id.Value), ApiJsonContext.Default.QueuedWriteAnswer, statusCode: StatusCodes.Status202Accepted)
+            .ExecuteAsync(context)
+            .ConfigureAwait(false);
+    }
+
+    private Task AnswerAsync(HttpContext context, QueryRequest request, WriteResult result, long started) =>
+        result switch
+        {
+            WriteResult.Done { Index: var index, Results: var results } => AnswerAsync(context, index, started, (json, asObjects) =>
+            {
+                WriteResults(json, request, results, asObjects);
+                SessionCountersJson.Write(
+                    json,
+                    request.Counters is null ? null : StatementResult.CountersAfter(results) ?? request.Counters
+                );
+            }),
+            WriteResult.NotDone { Failure: var failure } => FailAsync(
+                context,
+                request,
+                AccessControl.Explain(failure, BearerToken.Of(context.Request), ClientAccess.Of(context).Recheck?.Invoke())
+            ),
+            _ => throw new UnreachableException(result.GetType().Name),
+        };
+
+    /// <summary>A client's limit may exceed the node's, because clients cannot know the settings of each node.</summary>
+    private TimeSpan TimeoutOf(QueryRequest request) => request.Timeout < node.RequestTimeout ? request.Timeout.Value : node.RequestTimeout;
+
+    private void RecordRead(HttpContext context, QueryRequest request)
+    {
+        if (node.RecordsReads)
+        {
+            node.RecordRead(ClientOf(context), ClientAccess.Of(context).TokenName, request.Database.Value, request.Statements[0].Sql);
+        }
+    }
+
+    /// <summary>
+    /// The client's address, or <see cref="ClientAddress.Application"/>. IPv4 addresses on an IPv6 socket are converted back.
+    /// </summary>
+    internal static string ClientOf(HttpContext context) =>
+        context.Connection.RemoteIpAddress switch
+        {
+            _ when ClientAccess.Of(context).IsApplication => ClientAddress.Application,
+            null => "",
+            { IsIPv4MappedToIPv6: true } mapped => mapped.MapToIPv4().ToString(),
+            var address => address.ToString(),
+        };
+
+    private static void WriteResults(Utf8JsonWriter json, QueryRequest request, IReadOnlyList<StatementResult> results, bool asObjects)
+    {
+        if (request.Operation is not null || request.CombinesResults)
+        {
+            // An operation has no results, and a command with many rows has one for each of its statements.
+            ResultJson.WriteResult(
+                json,
+                new(results.Sum(r => r.RowsAffected), results is [.., var last] ? last.LastInsertId : 0, Rows: null),
+                asObjects
+            );
+            return;
+        }
+
+        if (!request.IsTransaction)
+        {
+            ResultJson.WriteResult(json, results[0], asObjects);
+            return;
+        }
+
+        json.WriteStartArray("results"u8);
+        foreach (var result in results)
+        {
+            json.WriteStartObject();
+            ResultJson.WriteResult(json, result, asObjects);
+            json.WriteEndObject();
+        }
+
+        json.WriteEndArray();
+    }
+
+    private async Task AnswerAsync(HttpContext context, LogIndex index, long started, Action<Utf8JsonWriter, bool> writeBody)
+    {
+        var (isPretty, asObjects) = AnswerFormat.JsonOptionsOf(context.Request);
+        context.Response.ContentType = "application/json";
+        AnswerHeaders.Set(context.Response, index, node.Id);
+        var json = new Utf8JsonWriter(context.Response.BodyWriter, ResultJson.Options(isPretty));
+        await using (json.ConfigureAwait(false))
+        {
+            json.WriteStartObject();
+            writeBody(json, asObjects);
+            ResultJson.WriteOrigin(json, index.Value, node.Id.Value, Stopwatch.GetElapsedTime(started).TotalMilliseconds);
+            json.WriteEndObject();
+
+            // Otherwise the response needs a second packet, which marks its end.
+            context.Response.ContentLength = json.BytesCommitted + json.BytesPending;
+        }
+
+        await context.Response.BodyWriter.FlushAsync(context.RequestAborted).ConfigureAwait(false);
+    }
+
+    private Task FailAsync(HttpContext context, QueryRequest request, Failure failure)
+    {
+        if (request.CombinesResults)
+        {
+            // The client does not know the statements that its command was converted to.
+            failure = failure with { StatementIndex = null };
+        }
+
+        switch (failure.Code)
+        {
+            case FailureCode.NotMaster:
+                return Problem
+                    .ToResult(schema.Refusal() with { StatementIndex = failure.StatementIndex }, [new("master", schema.MasterAddress)])
+                    .ExecuteAsync(context);
+            case FailureCode.OutcomeUnknown:
+                return Problem.ToResult(failure, [new("id", request.Id)]).ExecuteAsync(context);
+            default:
+                return Problem
+                    .ToResult(failure, Problem.MembersOf(request.Counters is null ? null : failure.Counters))
+                    .ExecuteAsync(context);
+        }
+    }
+}

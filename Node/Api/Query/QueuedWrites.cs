@@ -1,0 +1,112 @@
+using System.Collections.Concurrent;
+using DistDb.Node.Commands;
+using DistDb.Node.Replication.Writes;
+
+namespace DistDb.Node.Api.Query;
+
+/// <summary>
+/// The writes whose clients do not wait for the result (<c>"wait": false</c>). Keeps the results for a few minutes, without rows. Each
+/// database has its own ids. Thread safe.
+/// </summary>
+/// <param name="time">The clock.</param>
+/// <param name="resultsMax">Maximum number of results, about 500 bytes each. Then the database with the most loses its oldest.</param>
+internal sealed class QueuedWrites(TimeProvider time, int resultsMax = 50_000)
+{
+    /// <summary>How long a result is kept.</summary>
+    public static readonly TimeSpan KeptFor = TimeSpan.FromMinutes(5);
+
+    private readonly ConcurrentDictionary<(string Database, string Id), QueuedRequest> _requests = [];
+
+    // The writes with a result, the oldest first. Also the lock for itself and for the next field.
+    private readonly LinkedList<(QueuedRequest Request, long At)> _finished = [];
+    private readonly Dictionary<string, Queue<LinkedListNode<(QueuedRequest Request, long At)>>> _finishedByDatabase = [];
+
+    /// <summary>Adds a write that has begun.</summary>
+    /// <param name="id">The id to find it with. It replaces an earlier write to the same database with this id.</param>
+    /// <param name="request">The client's request.</param>
+    /// <param name="result">Its result.</param>
+    public QueuedRequest Add(string id, QueryRequest request, Task<WriteResult> result)
+    {
+        // The statements are not needed for the response.
+        var queued = new QueuedRequest(id, request with { Statements = [] }, WithoutRowsAsync(result));
+        _requests[(queued.Database, id)] = queued;
+        _ = queued.Result.ContinueWith(
+            _ => Finish(queued),
+            CancellationToken.None,
+            TaskContinuationOptions.ExecuteSynchronously,
+            TaskScheduler.Default
+        );
+        return queued;
+    }
+
+    /// <summary>Finds a write that this process has received; null if there is none, or its result is no longer kept.</summary>
+    public QueuedRequest? Find(string database, string id)
+    {
+        RemoveOld();
+        return _requests.GetValueOrDefault((database, id));
+    }
+
+    private static async Task<WriteResult> WithoutRowsAsync(Task<WriteResult> write)
+    {
+        var result = await write.ConfigureAwait(false);
+        return result is WriteResult.Done done ? done with { Results = [.. done.Results.Select(r => r with { Rows = null })] } : result;
+    }
+
+    private void Finish(QueuedRequest request)
+    {
+        lock (_finished)
+        {
+            if (!_finishedByDatabase.TryGetValue(request.Database, out var own))
+            {
+                _finishedByDatabase.Add(request.Database, own = new());
+            }
+
+            own.Enqueue(_finished.AddLast((request, time.GetTimestamp())));
+            if (_finished.Count > resultsMax)
+            {
+                RemoveOldest(_finishedByDatabase.MaxBy(d => d.Value.Count).Key);
+            }
+        }
+
+        RemoveOld();
+    }
+
+    private void RemoveOld()
+    {
+        lock (_finished)
+        {
+            while (_finished.First is { Value: var oldest } && time.GetElapsedTime(oldest.At) > KeptFor)
+            {
+                RemoveOldest(oldest.Request.Database);
+            }
+        }
+    }
+
+    private void RemoveOldest(string database)
+    {
+        var own = _finishedByDatabase[database];
+        var oldest = own.Dequeue();
+        if (own.Count == 0)
+        {
+            _finishedByDatabase.Remove(database);
+        }
+
+        _finished.Remove(oldest);
+        _requests.TryRemove(new((database, oldest.Value.Request.Id), oldest.Value.Request));
+    }
+}
+
+/// <summary>A write whose client does not wait.</summary>
+/// <param name="Id">Its id.</param>
+/// <param name="Request">The request, without its statements.</param>
+/// <param name="Result">Its result.</param>
+internal sealed record QueuedRequest(string Id, QueryRequest Request, Task<WriteResult> Result)
+{
+    /// <summary>The database that the id belongs to. Databases are created and dropped in <c>main</c>.</summary>
+    public string Database => (Request.Operation is null ? Request.Database : DatabaseName.Main).Value;
+}
+
+/// <summary>The response to a write with <c>"wait": false</c>, and of <c>GET /writes/{id}</c> while it is not committed.</summary>
+/// <param name="Id">The write's id.</param>
+/// <param name="Node">The node that responds. Only this node knows the write's result.</param>
+internal sealed record QueuedWriteAnswer(string Id, int Node);

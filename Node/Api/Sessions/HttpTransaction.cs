@@ -1,0 +1,30 @@
+using DistDb.Data.Core;
+using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Replication.Transactions;
+
+namespace DistDb.Node.Api.Sessions;
+
+/// <summary>
+/// An interactive transaction of the native API. It is kept for a while after its end, so that a client that did not receive the response
+/// can ask again.
+/// </summary>
+/// <param name="transaction">The transaction.</param>
+internal sealed class HttpTransaction(ClientTransaction transaction)
+{
+    public Guid Id { get; } = Guid.NewGuid();
+
+    public ClientTransaction Transaction { get; } = transaction;
+
+    /// <summary>Held by the request that uses it.</summary>
+    public SemaphoreSlim Gate { get; } = new(1);
+
+    /// <summary>The log index of its commit; null if it was not committed.</summary>
+    public long? CommittedIndex { get; set; }
+
+    /// <summary>The counters after its last statement.</summary>
+    public SessionCounters Counters { get; set; } = SessionCounters.Unknown;
+
+    public bool IsRolledBack { get; set; }
+
+    public long UsedAtMs { get; set; } = Environment.TickCount64;
+}

@@ -1,0 +1,121 @@
+using System.Collections.Concurrent;
+using DistDb.Node.Api.Hrana;
+using DistDb.Node.Commands;
+using DistDb.Node.Replication;
+using DistDb.Node.Replication.Transactions;
+
+namespace DistDb.Node.Api.Sessions;
+
+/// <summary>
+/// The streams and transactions that this node keeps between requests. Thread safe. Idle streams are kept for long, because clients have
+/// one for each of their connections and depend on it. Idle transactions are not (<see cref="ClientTransaction"/>).
+/// </summary>
+/// <param name="node">The node.</param>
+/// <param name="streamsMax">
+/// Maximum number of streams. Each needs a few hundred bytes in addition to its stored texts. If there are more, the token with the most
+/// loses the one that was idle for the longest time. Streams with a live transaction are exempt, because transactions have their own limit.
+/// </param>
+/// <param name="storedCharsMax">Maximum number of characters of stored texts in all streams.</param>
+/// <param name="endedMax">Number of ended transactions to keep for each token.</param>
+internal sealed class StreamStore(ClusterNode node, int streamsMax = 10_000, long storedCharsMax = 16 << 20, int endedMax = 100_000)
+    : BackgroundService
+{
+    /// <summary>Streams that were idle for longer are removed; their clients open new ones.</summary>
+    private static readonly TimeSpan _idleMax = TimeSpan.FromMinutes(30);
+
+    /// <summary>How long the result of a transaction is kept for clients that ask again.</summary>
+    private static readonly TimeSpan _endKept = TimeSpan.FromMinutes(5);
+
+    private readonly ConcurrentDictionary<Guid, HranaStream> _streams = [];
+    private readonly ConcurrentDictionary<Guid, HttpTransaction> _transactions = [];
+
+    /// <summary>The characters of stored texts in all streams.</summary>
+    public SharedLimit StoredChars { get; } = new(storedCharsMax);
+
+    /// <summary>Stores a stream after a request.</summary>
+    public void Keep(HranaStream stream)
+    {
+        stream.UsedAtMs = Environment.TickCount64;
+        _streams[stream.Id] = stream;
+        if (
+            _streams.Count > streamsMax
+            && _streams
+                .Values.Where(s => !s.HasLiveTransaction)
+                .GroupBy(s => s.Token?.Name)
+                .MaxBy(own => own.Count())
+                ?.MinBy(s => s.UsedAtMs)
+                is { } oldest
+            && _streams.TryRemove(oldest.Id, out _)
+        )
+        {
+            oldest.Dispose();
+        }
+    }
+
+    /// <summary>Returns the stream for a valid baton, which becomes invalid; null if there is none.</summary>
+    public HranaStream? Take(StreamId id) =>
+        _streams.TryGetValue(id.Id, out var stream)
+        && stream.Sequence == id.Sequence
+        && _streams.TryRemove(KeyValuePair.Create(id.Id, stream))
+            ? stream
+            : null;
+
+    public void Keep(HttpTransaction transaction) => _transactions[transaction.Id] = transaction;
+
+    public HttpTransaction? Find(Guid id) => _transactions.GetValueOrDefault(id);
+
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    {
+        using var timer = new PeriodicTimer(TimeSpan.FromSeconds(5));
+        try
+        {
+            while (await timer.WaitForNextTickAsync(stoppingToken).ConfigureAwait(false))
+            {
+                Sweep();
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            // The node stops.
+        }
+
+        foreach (var stream in _streams.Values)
+        {
+            stream.Dispose();
+        }
+
+        foreach (var transaction in _transactions.Values)
+        {
+            transaction.Transaction.Dispose();
+        }
+    }
+
+    /// <summary>Removes what is too old or too much.</summary>
+    internal void Sweep()
+    {
+        var now = Environment.TickCount64;
+        var transactionMax = node.TransactionTimeout + _endKept;
+        foreach (
+            var stream in _streams.Values.Where(s =>
+                now - s.UsedAtMs > (long)(s.IsAutocommit ? _idleMax : transactionMax).TotalMilliseconds
+            )
+        )
+        {
+            if (_streams.TryRemove(KeyValuePair.Create(stream.Id, stream)))
+            {
+                stream.Dispose();
+            }
+        }
+
+        var expired = _transactions.Values.Where(t => now - t.UsedAtMs > (long)transactionMax.TotalMilliseconds);
+        var surplus = _transactions
+            .Values.Where(t => t.Transaction.IsOver)
+            .GroupBy(t => t.Transaction.Options.Token?.Name)
+            .SelectMany(own => own.OrderByDescending(t => t.UsedAtMs).Skip(endedMax));
+        foreach (var transaction in expired.Union(surplus))
+        {
+            _transactions.TryRemove(transaction.Id, out _);
+            transaction.Transaction.Dispose();
+        }
+    }
+}

@@ -1,0 +1,352 @@
+using System.Diagnostics;
+using System.Text.Json;
+using DistDb.Data.Core;
+using DistDb.Master;
+using DistDb.Node.Api.Admin;
+using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Api.Query;
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Database.Statements;
+using DistDb.Node.Database.Writes;
+using DistDb.Node.Replication;
+using DistDb.Node.Replication.Transactions;
+using DistDb.Node.Replication.Writes;
+
+namespace DistDb.Node.Api.Sessions;
+
+/// <summary>
+/// <c>POST /transactions</c> begins an interactive transaction. <c>POST /transactions/{id}</c> executes statements in it, commits it or
+/// rolls it back, on any node.
+/// </summary>
+internal static class TransactionEndpoints
+{
+    public static void Map(IEndpointRouteBuilder routes)
+    {
+        routes.MapPost("/transactions", BeginAsync).Needs(TokenRole.Read);
+        routes.MapPost("/transactions/{id}", ContinueAsync).Needs(TokenRole.Read);
+    }
+
+    private static Task<IResult> BeginAsync(
+        HttpContext context,
+        ClusterNode node,
+        SchemaGate schema,
+        StreamStore store,
+        StreamTokenSigner seal,
+        RequestGate gate
+    ) => ClusterEndpoints.GuardAsync(context, async () =>
+        {
+            if (!gate.TryEnter(context))
+            {
+                return Problem.ToResult(gate.Refusal);
+            }
+
+            ClientTransaction? transaction = null;
+            try
+            {
+                var request = await JsonBody
+                    .ReadAsync(
+                        context,
+                        ApiJsonContext.Default.BeginTransactionRequest,
+                        """{"database":"main","mode":"immediate"}""",
+                        ifEmpty: new()
+                    )
+                    .ConfigureAwait(false);
+                var access = ClientAccess.Of(context);
+                if (!DatabaseName.TryParse(request.Database ?? DatabaseName.Main.Value, out var database))
+                {
+                    throw new RequestRejectedException(
+                        FailureCode.BadRequest,
+                        $"\"{request.Database}\" is not a valid database name. Nothing was done."
+                    );
+                }
+
+                access.Require(database);
+                var mode = request.Mode switch
+                {
+                    null or "deferred" => TransactionMode.Deferred,
+                    "immediate" => TransactionMode.Immediate,
+                    "read_only" => TransactionMode.ReadOnly,
+                    var other => throw new RequestRejectedException(
+                        FailureCode.BadRequest,
+                        $"Unknown mode \"{other}\"; use deferred, immediate or read_only. Nothing was done."
+                    ),
+                };
+                if (mode == TransactionMode.ReadOnly && (request.Schema || !request.ForeignKeys))
+                {
+                    throw new RequestRejectedException(
+                        FailureCode.BadRequest,
+                        "\"schema\": true and \"foreign_keys\": false are valid only for transactions that can write, not for "
+                            + "the mode read_only. Nothing was done."
+                    );
+                }
+
+                if (request.Schema && !schema.IsOpenTo(QueryEndpoint.ClientOf(context)))
+                {
+                    return Problem.ToResult(
+                        new(
+                            FailureCode.NotMaster,
+                            $"A transaction that changes the schema must begin on the master: node {node.Master} at "
+                                + $"{schema.MasterAddress}. Nothing was done; send the request there."
+                        ),
+                        [new("master", schema.MasterAddress)]
+                    );
+                }
+
+                transaction = node.OpenTransaction(
+                    new()
+                    {
+                        Database = database.Value,
+                        Mode = mode,
+                        WithoutForeignKeys = !request.ForeignKeys,
+                        MinIndex =
+                            request.MinIndex >= 0 ? new(request.MinIndex) : throw StrictJson.Bad("\"min_index\" cannot be negative."),
+                        Client = QueryEndpoint.ClientOf(context),
+                        Token = access.Token,
+                    },
+                    out var failure
+                );
+                failure ??= await transaction!.BeginAsync(node.RequestTimeout, context.RequestAborted).ConfigureAwait(false);
+                if (failure is not null)
+                {
+                    return Problem.ToResult(failure);
+                }
+
+                var native = new HttpTransaction(transaction!);
+                store.Keep(native);
+                transaction = null;
+                return Results.Json(
+                    new BeginTransactionAnswer(
+                        seal.Write(new(node.Id, native.Id, 0)),
+                        database.Value,
+                        request.Mode ?? "deferred",
+                        node.Id.Value,
+                        (long)node.TransactionIdle.TotalMilliseconds,
+                        (long)node.TransactionTimeout.TotalMilliseconds
+                    ),
+                    ApiJsonContext.Default.BeginTransactionAnswer
+                );
+            }
+            finally
+            {
+                // Also if the client disconnected before it received the transaction's id.
+                transaction?.Dispose();
+                gate.Leave(context);
+            }
+        });
+
+    private static Task ContinueAsync(
+        string id,
+        HttpContext context,
+        ClusterNode node,
+        SchemaGate schema,
+        StreamStore store,
+        StreamTokenSigner seal,
+        RequestGate gate,
+        MemoryBudget budget,
+        StreamOwnerProxy proxy
+    ) => ClientRequest.ServeAsync(context, gate, budget, Problem.AnswerAsync, async memory =>
+        {
+            var body = await RequestBody.ReadAsync(context, node.RequestTimeout, memory, bytes => bytes.ToArray()).ConfigureAwait(false);
+            var steps = TransactionStepsParser.Parse(body);
+            if (seal.Read(id) is not { } stream)
+            {
+                throw new RequestRejectedException(new(FailureCode.NoSuchTransaction, "The transaction id is invalid. Nothing was done."));
+            }
+
+            if (
+                await proxy
+                    .TryForwardAsync(context, stream.Node, body, why => FailWithoutOwnerAsync(context, schema, steps, why))
+                    .ConfigureAwait(false)
+            )
+            {
+                return;
+            }
+
+            if (
+                store.Find(stream.Id) is not { } native
+                || !StoredToken.AreSame(native.Transaction.Options.Token, ClientAccess.Of(context).Token)
+            )
+            {
+                throw new RequestRejectedException(
+                    new(
+                        FailureCode.NoSuchTransaction,
+                        "The node no longer has this transaction: it ended a while ago, or the node was restarted "
+                            + "and the transaction was rolled back. Begin a new one."
+                    )
+                );
+            }
+
+            await native.Gate.WaitAsync(context.RequestAborted).ConfigureAwait(false);
+            try
+            {
+                await RunAsync(context, node, schema, native, steps).ConfigureAwait(false);
+            }
+            finally
+            {
+                native.UsedAtMs = Environment.TickCount64;
+                native.Gate.Release();
+            }
+        });
+
+    private static async Task RunAsync(
+        HttpContext context,
+        ClusterNode node,
+        SchemaGate schema,
+        HttpTransaction native,
+        TransactionSteps steps
+    )
+    {
+        var started = Stopwatch.GetTimestamp();
+        var transaction = native.Transaction;
+        var results = new List<StatementResult>();
+        if (native.CommittedIndex is not null && steps is not { EndsWithCommit: true, Statements.Count: 0 })
+        {
+            await FailAsync(
+                    context,
+                    schema,
+                    new(
+                        FailureCode.NoSuchTransaction,
+                        $"The transaction was already committed in entry {native.CommittedIndex}. Nothing was done."
+                    ),
+                    "committed"
+                )
+                .ConfigureAwait(false);
+            return;
+        }
+
+        if (native.IsRolledBack && !steps.EndsWithRollback)
+        {
+            await FailAsync(
+                    context,
+                    schema,
+                    transaction.Loss ?? new(FailureCode.NoSuchTransaction, "The transaction was rolled back. Nothing was done."),
+                    "rolled_back"
+                )
+                .ConfigureAwait(false);
+            return;
+        }
+
+        if (!native.IsRolledBack && native.CommittedIndex is null)
+        {
+            native.Counters = steps.Counters ?? native.Counters;
+            foreach (var statement in steps.Statements)
+            {
+                if (
+                    TransactionControl.Parse(statement.Sql) is
+                    { Verb: TransactionVerb.Begin or TransactionVerb.Commit or TransactionVerb.Rollback }
+                )
+                {
+                    throw new RequestRejectedException(
+                        FailureCode.BadRequest,
+                        $"Statement {results.Count} begins or ends a transaction; use \"commit\": true or "
+                            + "\"rollback\": true instead. The previous statements were executed, and the transaction is "
+                            + "still open."
+                    );
+                }
+
+                var outcome = await transaction
+                    .RunAsync(statement with { Counters = native.Counters }, node.RequestTimeout, context.RequestAborted)
+                    .ConfigureAwait(false);
+                native.Counters = outcome.Result?.Counters ?? outcome.Failure?.Counters ?? native.Counters;
+                if (outcome.Failure is { } failure)
+                {
+                    native.IsRolledBack = transaction.IsOver;
+                    await FailAsync(
+                            context,
+                            schema,
+                            failure with
+                            {
+                                StatementIndex = results.Count,
+                            },
+                            native.IsRolledBack ? "rolled_back" : "open",
+                            steps.Counters is null ? null : native.Counters
+                        )
+                        .ConfigureAwait(false);
+                    return;
+                }
+
+                results.Add(outcome.Result!);
+            }
+
+            if (steps.EndsWithRollback)
+            {
+                transaction.Dispose();
+                native.IsRolledBack = true;
+            }
+            else if (steps.EndsWithCommit)
+            {
+                // Wait even if the client disconnects, because a repeated commit must get this result.
+                switch (await transaction.CommitAsync(steps.Id, node.RequestTimeout, CancellationToken.None).ConfigureAwait(false))
+                {
+                    case WriteResult.Done { Index: var index }:
+                        native.CommittedIndex = index.Value;
+                        break;
+                    case WriteResult.NotDone { Failure: var failure }:
+                        native.IsRolledBack = transaction.IsOver && failure.Code != FailureCode.OutcomeUnknown;
+                        await FailAsync(
+                                context,
+                                schema,
+                                failure,
+                                native.IsRolledBack ? "rolled_back"
+                                    : transaction.IsOver ? "unknown"
+                                    : "open"
+                            )
+                            .ConfigureAwait(false);
+                        return;
+                }
+            }
+        }
+
+        var (isPretty, asObjects) = AnswerFormat.JsonOptionsOf(context.Request);
+        context.Response.ContentType = "application/json";
+        var at = native.CommittedIndex ?? node.AppliedIndex.Value;
+        AnswerHeaders.Set(context.Response, new(at), node.Id);
+        var json = new Utf8JsonWriter(context.Response.BodyWriter, ResultJson.Options(isPretty));
+        await using (json.ConfigureAwait(false))
+        {
+            json.WriteStartObject();
+            json.WriteStartArray("results"u8);
+            foreach (var result in results)
+            {
+                json.WriteStartObject();
+                ResultJson.WriteResult(json, result, asObjects);
+                json.WriteEndObject();
+            }
+
+            json.WriteEndArray();
+            SessionCountersJson.Write(json, steps.Counters is null ? null : native.Counters);
+            json.WriteString(
+                "state"u8,
+                native.CommittedIndex is not null ? "committed"u8
+                    : native.IsRolledBack ? "rolled_back"u8
+                    : "open"u8
+            );
+            ResultJson.WriteOrigin(json, at, node.Id.Value, Stopwatch.GetElapsedTime(started).TotalMilliseconds);
+            json.WriteEndObject();
+        }
+
+        await context.Response.BodyWriter.FlushAsync(context.RequestAborted).ConfigureAwait(false);
+    }
+
+    /// <summary>Reports that the transaction's node cannot be reached. It may have executed a commit before it failed.</summary>
+    private static Task FailWithoutOwnerAsync(HttpContext context, SchemaGate schema, TransactionSteps steps, string why)
+    {
+        var (code, state, advice) = steps.EndsWithCommit
+            ? (FailureCode.OutcomeUnknown, "unknown", "was committed or rolled back; check before you run it again")
+            : (FailureCode.TransactionLost, "rolled_back", "was rolled back, unless you sent its commit; run it again from the beginning");
+        return FailAsync(context, schema, new(code, $"{why} The transaction {advice}."), state);
+    }
+
+    private static Task FailAsync(HttpContext context, SchemaGate schema, Failure failure, string state, SessionCounters? counters = null)
+    {
+        Dictionary<string, object?> members = new(Problem.MembersOf(counters)) { ["state"] = state };
+        if (failure.Code == FailureCode.NotMaster)
+        {
+            failure = schema.Refusal() with { StatementIndex = failure.StatementIndex };
+            members["master"] = schema.MasterAddress;
+        }
+
+        return Problem.ToResult(failure, members).ExecuteAsync(context);
+    }
+}

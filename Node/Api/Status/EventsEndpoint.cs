@@ -1,0 +1,45 @@
+using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Commands;
+
+namespace DistDb.Node.Api.Status;
+
+/// <summary><c>GET /events</c> streams the cluster's status as server-sent events.</summary>
+internal static class EventsEndpoint
+{
+    public const string ContentType = "text/event-stream";
+
+    private static readonly byte[] _before = "event: cluster\ndata: "u8.ToArray();
+    private static readonly byte[] _after = "\n\n"u8.ToArray();
+
+    public static void Map(IEndpointRouteBuilder routes) => routes.MapGet("/events", ListenAsync).Needs(TokenRole.Read);
+
+    private static async Task ListenAsync(HttpContext context, ClusterFeed feed, AccessControl door, IHostApplicationLifetime lifetime)
+    {
+        var response = context.Response;
+        response.ContentType = ContentType;
+        response.Headers.CacheControl = "no-store";
+
+        // Streams do not end on their own, and a stopping node waits for open requests.
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, lifetime.ApplicationStopping);
+        try
+        {
+            await foreach (var picture in feed.ListenAsync(end.Token).ConfigureAwait(false))
+            {
+                // The client's token may have expired or been revoked.
+                if (door.Authorize(context.Request, TokenRole.Read).Access is not { } access)
+                {
+                    break;
+                }
+
+                await response.Body.WriteAsync(_before, end.Token).ConfigureAwait(false);
+                await response.Body.WriteAsync(picture.WriteFor(access), end.Token).ConfigureAwait(false);
+                await response.Body.WriteAsync(_after, end.Token).ConfigureAwait(false);
+                await response.Body.FlushAsync(end.Token).ConfigureAwait(false);
+            }
+        }
+        catch (OperationCanceledException) when (end.IsCancellationRequested)
+        {
+            // The client has disconnected, or the node stops.
+        }
+    }
+}

@@ -1,0 +1,74 @@
+using DistDb.Node.Backups;
+using DistDb.Node.Platform;
+using DistDb.Node.Telemetry;
+
+namespace DistDb.Node.Api.Status;
+
+/// <summary>Reads the state of this node's machine. Thread safe.</summary>
+/// <param name="folder">The folder with the node's files.</param>
+/// <param name="backups">Scheduled backups; null for none.</param>
+/// <param name="certificateExpiresAt">Returns when the current certificate expires; null without TLS.</param>
+/// <param name="instruments">The durations of disk syncs.</param>
+/// <param name="time">The node's clock.</param>
+internal sealed class MachineMonitor(
+    string folder,
+    BackupScheduleOptions? backups,
+    Func<DateTimeOffset?> certificateExpiresAt,
+    NodeInstruments instruments,
+    TimeProvider time
+)
+{
+    /// <summary>Nodes report their status several times a second; folders and limits are read less often.</summary>
+    private static readonly TimeSpan _readInterval = TimeSpan.FromSeconds(10);
+
+    private readonly Lock _lock = new();
+    private MachineStatus? _last;
+    private long _readAt;
+
+    /// <summary>The current state. Some values can be a few seconds old.</summary>
+    public MachineStatus Current
+    {
+        get
+        {
+            lock (_lock)
+            {
+                if (_last is null || time.GetElapsedTime(_readAt) >= _readInterval)
+                {
+                    (_last, _readAt) = (Read(), time.GetTimestamp());
+                }
+
+                return _last with
+                {
+                    Time = time.GetUtcNow(),
+                    LogSyncMs = instruments.LogSyncMs,
+                };
+            }
+        }
+    }
+
+    private MachineStatus Read() =>
+        new()
+        {
+            Time = time.GetUtcNow(),
+            DiskFreeBytes = Try<long>(() => new DriveInfo(Path.GetFullPath(folder)).AvailableFreeSpace),
+            LogSyncMs = instruments.LogSyncMs,
+            OpenFiles = Try(FileHandles.Count),
+            OpenFilesMax = FileHandles.FindMax(),
+            CertificateExpiresAt = certificateExpiresAt(),
+            BackupIntervalS = backups?.Interval.TotalSeconds,
+        };
+
+    /// <summary>Null if the operating system does not provide the value.</summary>
+    private static T? Try<T>(Func<T?> read)
+        where T : struct
+    {
+        try
+        {
+            return read();
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return null;
+        }
+    }
+}

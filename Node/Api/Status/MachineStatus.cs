@@ -1,0 +1,26 @@
+namespace DistDb.Node.Api.Status;
+
+/// <summary>A node's machine and configuration, as far as they can cause problems. <c>distdb doctor</c> checks these values.</summary>
+internal sealed record MachineStatus
+{
+    /// <summary>The node's clock when it created this status, in UTC.</summary>
+    public required DateTimeOffset Time { get; init; }
+
+    /// <summary>Free bytes on the disk with the node's files; null if unknown.</summary>
+    public required long? DiskFreeBytes { get; init; }
+
+    /// <summary>Average duration of the last disk syncs of the log in milliseconds; null if there were none since the start.</summary>
+    public required double? LogSyncMs { get; init; }
+
+    /// <summary>Open files of the process; null if unknown.</summary>
+    public required long? OpenFiles { get; init; }
+
+    /// <summary>Maximum number of open files; null if unknown or unlimited.</summary>
+    public required long? OpenFilesMax { get; init; }
+
+    /// <summary>When the node's certificate expires, in UTC; null without TLS.</summary>
+    public required DateTimeOffset? CertificateExpiresAt { get; init; }
+
+    /// <summary>Interval of scheduled backups in seconds; null if this node creates none.</summary>
+    public required double? BackupIntervalS { get; init; }
+}

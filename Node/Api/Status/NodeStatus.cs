@@ -1,0 +1,184 @@
+using DistDb.Node.Api.Pipeline;
+
+namespace DistDb.Node.Api.Status;
+
+/// <summary>The response of <c>GET /status</c>. Nodes also send it to each other.</summary>
+internal sealed record NodeStatus
+{
+    public required int Id { get; init; }
+
+    /// <summary><c>master</c>, which accepts schema changes, or <c>node</c>.</summary>
+    public required string Role { get; init; }
+
+    /// <summary>
+    /// <c>voter</c>; <c>learner</c>, which has no vote until it is up to date; <c>read_replica</c>, which never votes; or <c>none</c> if it
+    /// is not a member.
+    /// </summary>
+    public required string Suffrage { get; init; }
+
+    /// <summary><c>leader</c>, which orders the writes, <c>follower</c> or <c>candidate</c>.</summary>
+    public required string RaftRole { get; init; }
+
+    public required string Address { get; init; }
+
+    /// <summary>The master's node id.</summary>
+    public required int Master { get; init; }
+
+    /// <summary>The leader's node id; null if there is none.</summary>
+    public required int? Leader { get; init; }
+
+    /// <summary>The node that currently sends this read replica its entries; null if the leader does.</summary>
+    public int? Upstream { get; init; }
+
+    public required long Term { get; init; }
+
+    public required long CommitIndex { get; init; }
+
+    public required long AppliedIndex { get; init; }
+
+    /// <summary>The oldest entry in the log, or the next index if the log is empty.</summary>
+    public required long FirstLogIndex { get; init; }
+
+    public required long LastLogIndex { get; init; }
+
+    /// <summary>
+    /// How old this node's data can be: milliseconds since the leader reported a state that this node has now. Null if that has not
+    /// happened since its start.
+    /// </summary>
+    public required long? StalenessMs { get; init; }
+
+    /// <summary>The snapshot that this node is fetching, or null.</summary>
+    public required SnapshotStatus? Snapshot { get; init; }
+
+    public required bool Ready { get; init; }
+
+    /// <summary>The result of the last verification; null if there was none since the node's start.</summary>
+    public VerificationStatus? Verification { get; init; }
+
+    /// <summary>The last entry in the log archive; zero if not known yet, and null if this node has no archive.</summary>
+    public long? ArchivedIndex { get; init; }
+
+    /// <summary>The time of the newest scheduled backup; null if there is none, or this node does not make backups.</summary>
+    public DateTimeOffset? NewestBackupAt { get; init; }
+
+    /// <summary>Set while the node replaces its content and does not serve clients; otherwise null.</summary>
+    public RepairStatus? Repair { get; init; }
+
+    /// <summary>The cluster's id; null until the first leader has assigned it.</summary>
+    public required Guid? ClusterId { get; init; }
+
+    public required IReadOnlyList<PeerStatus> Peers { get; init; }
+
+    public required IReadOnlyList<DatabaseStatus> Databases { get; init; }
+
+    public required VersionStatus Versions { get; init; }
+
+    public required CounterStatus Counters { get; init; }
+
+    public required double UptimeS { get; init; }
+
+    /// <summary>The node's machine; null for tokens that are limited to some databases.</summary>
+    public MachineStatus? Machine { get; init; }
+
+    /// <summary>Returns the status without databases that a client cannot use, and then without the machine's details.</summary>
+    internal NodeStatus For(ClientAccess access) =>
+        access.Databases.Count == 0
+            ? this
+            : this with
+            {
+                Databases = [.. Databases.Where(d => access.MayUse(d.Name))],
+                Machine = null,
+                Peers = [.. Peers.Select(p => p.Problem is null ? p : p with { Problem = "not connected" })],
+                Verification = Verification is not { } v
+                    ? null
+                    : v with
+                    {
+                        Nodes = [.. v.Nodes.Select(n => n with { Damage = null })],
+                        Databases = [.. v.Databases.Where(d => access.MayUse(d.Name))],
+                    },
+                Repair = Repair is { } r ? r with { Reason = "The node's data is being replaced.", QuarantineFolder = null } : null,
+            };
+}
+
+/// <summary>A peer's state as this node sees it.</summary>
+/// <param name="Id">Its node id.</param>
+/// <param name="Address">Its URL.</param>
+/// <param name="Role"><c>master</c> or <c>node</c>.</param>
+/// <param name="Suffrage"><c>voter</c>, <c>learner</c> or <c>read_replica</c>.</param>
+/// <param name="Reachable">Whether it is connected and has sent a message within the last second.</param>
+/// <param name="LastContactMs">Milliseconds since its last message; null if there was none.</param>
+/// <param name="Lag">The number of committed entries that it had not applied at its last report; null if it never reported.</param>
+/// <param name="Problem">Why it is not connected; null if it is.</param>
+internal sealed record PeerStatus(
+    int Id,
+    string Address,
+    string Role,
+    string Suffrage,
+    bool Reachable,
+    long? LastContactMs,
+    long? Lag,
+    string? Problem
+);
+
+/// <summary>The progress of a snapshot that this node is fetching.</summary>
+/// <param name="ArrivedBytes">Received bytes.</param>
+/// <param name="TotalBytes">Total bytes.</param>
+internal sealed record SnapshotStatus(long ArrivedBytes, long TotalBytes);
+
+/// <summary>A database.</summary>
+/// <param name="Name">Its name.</param>
+/// <param name="Bytes">Size of its file.</param>
+internal sealed record DatabaseStatus(string Name, long Bytes);
+
+/// <summary>The versions of the program and its components.</summary>
+internal sealed record VersionStatus(string Distdb, string Sqlite, string Dotnet);
+
+/// <summary>Counters since the node's start.</summary>
+/// <param name="LogSyncs">Disk syncs of the log.</param>
+/// <param name="Writes">Applied client writes of all nodes.</param>
+/// <param name="Batches">Log entries that contained them.</param>
+/// <param name="PendingWrites">Current writes of this node's clients.</param>
+/// <param name="Reads">Answered queries of this node's clients.</param>
+/// <param name="ReadP99Ms">99th percentile of the time to the first rows in the last full second, in milliseconds; null if there were no
+/// queries.</param>
+/// <param name="WriteP99Ms">99th percentile of the duration of client writes in the last full second, in milliseconds; null if there were
+/// none.</param>
+internal sealed record CounterStatus(
+    long LogSyncs,
+    long Writes,
+    long Batches,
+    int PendingWrites,
+    long Reads = 0,
+    double? ReadP99Ms = null,
+    double? WriteP99Ms = null
+);
+
+/// <summary>The response of <c>GET /cluster</c>: all nodes, as the responding one knows them.</summary>
+/// <param name="Node">The node that responds.</param>
+/// <param name="Master">The master's node id.</param>
+/// <param name="Leader">The leader's node id, or null.</param>
+/// <param name="Nodes">All nodes, by id.</param>
+internal sealed record ClusterStatus(int Node, int Master, int? Leader, IReadOnlyList<ClusterMemberStatus> Nodes)
+{
+    /// <inheritdoc cref="NodeStatus.For"/>
+    internal ClusterStatus For(ClientAccess access) =>
+        access.Databases.Count == 0 ? this : this with { Nodes = [.. Nodes.Select(n => n with { Status = n.Status?.For(access) })] };
+}
+
+/// <summary>A node of the cluster.</summary>
+/// <param name="Id">Its node id.</param>
+/// <param name="Address">Its URL.</param>
+/// <param name="Role"><c>master</c> or <c>node</c>.</param>
+/// <param name="Suffrage"><c>voter</c>; <c>learner</c>, which has no vote until it is up to date; or <c>read_replica</c>.</param>
+/// <param name="Reachable">Whether it has sent a message within the last second; true for the node that responds.</param>
+/// <param name="LastContactMs">Milliseconds since its last message; null if there was none, 0 for the node that responds.</param>
+/// <param name="Status">Its last status, or null.</param>
+internal sealed record ClusterMemberStatus(
+    int Id,
+    string Address,
+    string Role,
+    string Suffrage,
+    bool Reachable,
+    long? LastContactMs,
+    NodeStatus? Status
+);

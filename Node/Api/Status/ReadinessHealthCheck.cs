@@ -1,0 +1,26 @@
+using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Replication;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+
+namespace DistDb.Node.Api.Status;
+
+/// <summary>Checks one condition for this node to serve clients.</summary>
+/// <param name="node">The node.</param>
+/// <param name="aspect">The condition.</param>
+internal sealed class ReadinessHealthCheck(ClusterNode node, ReadinessAspect aspect) : IHealthCheck
+{
+    public Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default) =>
+        Task.FromResult(node.ProblemWith(aspect) is { } problem ? HealthCheckResult.Unhealthy(problem) : HealthCheckResult.Healthy());
+}
+
+/// <summary>Checks that this node knows the cluster's tokens.</summary>
+/// <param name="door">Authorizes clients.</param>
+internal sealed class AccessHealthCheck(AccessControl door) : IHealthCheck
+{
+    public Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default) =>
+        Task.FromResult(
+            door.Mode is AccessMode.Open or AccessMode.ByToken
+                ? HealthCheckResult.Healthy()
+                : HealthCheckResult.Unhealthy("This node has not received the cluster's tokens yet.")
+        );
+}

@@ -1,0 +1,152 @@
+using System.Diagnostics;
+using System.Text.Json;
+using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Backups;
+using DistDb.Node.Raft;
+using DistDb.Node.Replication;
+
+namespace DistDb.Node.Api.Status;
+
+/// <summary>Creates the status of this node and of the cluster.</summary>
+internal sealed class StatusBuilder(ClusterNode node, MachineMonitor machine, BackupSchedule? backups = null)
+{
+    private readonly long _started = Stopwatch.GetTimestamp();
+
+    public NodeStatus Node() =>
+        new()
+        {
+            Id = node.Id.Value,
+            Role = RoleOf(node.Id),
+            RaftRole = node.Role switch
+            {
+                Role.Leader => "leader",
+                Role.Follower => "follower",
+                _ => "candidate",
+            },
+            Address = node.AddressOf(node.Id),
+            Suffrage = Suffrage(node.IsMember ? node.Membership.Find(node.Id) : null),
+            Master = node.Master.Value,
+            Leader = node.Leader?.Value,
+            Upstream = node.Upstream?.Value,
+            Term = node.Term.Value,
+            CommitIndex = node.CommitIndex.Value,
+            AppliedIndex = node.StoredIndex.Value,
+            FirstLogIndex = node.FirstLogIndex.Value,
+            LastLogIndex = node.LastLogIndex.Value,
+            StalenessMs = (long?)node.Staleness?.TotalMilliseconds,
+            Snapshot = node.SnapshotProgress is { } s ? new(s.Arrived, s.Total) : null,
+            Ready = node.IsReady,
+            Verification = node.Verification is { } v ? VerificationStatus.Of(v) : null,
+            ArchivedIndex = node.ArchivedIndex?.Value,
+            NewestBackupAt = backups?.NewestAt,
+            Repair = node.Repair is { } r ? new(r.Reason, r.Since, r.Step, r.QuarantineFolder) : null,
+            ClusterId = node.ClusterId == Guid.Empty ? null : node.ClusterId,
+            Peers = [.. node.Peers.Select(Peer)],
+            Databases = [.. node.Databases.Select(d => new DatabaseStatus(d, node.BytesOf(d)))],
+            Versions = new(BuildVersion.Current, node.SqliteVersion, Environment.Version.ToString()),
+            Counters = Counters(node.Counters),
+            UptimeS = Math.Round(Stopwatch.GetElapsedTime(_started).TotalSeconds, 1),
+            Machine = machine.Current,
+        };
+
+    /// <summary>The node's status as JSON.</summary>
+    /// <param name="reader">The permissions of the client that receives it.</param>
+    public byte[] WriteNode(ClientAccess reader) =>
+        JsonSerializer.SerializeToUtf8Bytes(Node().For(reader), NodeStatusJsonContext.Default.NodeStatus);
+
+    public ClusterStatus Cluster() =>
+        new(
+            node.Id.Value,
+            node.Master.Value,
+            node.Leader?.Value,
+            [.. node.Membership.Members.Select(m => m.Id == node.Id ? Self() : Member(m))]
+        );
+
+    private static CounterStatus Counters(NodeCounters counters) =>
+        new(
+            counters.LogSyncs,
+            counters.Writes,
+            counters.Batches,
+            counters.PendingWrites,
+            counters.Reads,
+            counters.ReadP99Ms,
+            counters.WriteP99Ms
+        );
+
+    private static long? LastContactMs(PeerView peer) =>
+        peer.Link.Silence is { } silence ? Math.Max(0, (long)silence.TotalMilliseconds) : null;
+
+    private static NodeStatus? StatusOf(PeerView peer) =>
+        peer.Report is { } report ? JsonSerializer.Deserialize(report.Span, ApiJsonContext.Default.NodeStatus) : null;
+
+    /// <summary>Reads only this value from a peer's last report, because it is needed several times a second.</summary>
+    private static long? AppliedIndexOf(PeerView peer)
+    {
+        if (peer.Report is { } report)
+        {
+            var reader = new Utf8JsonReader(report.Span);
+            while (reader.Read())
+            {
+                if (reader is { TokenType: JsonTokenType.PropertyName, CurrentDepth: 1 } && reader.ValueTextEquals("applied_index"u8))
+                {
+                    reader.Read();
+                    return reader.GetInt64();
+                }
+            }
+        }
+
+        return null;
+    }
+
+    private string RoleOf(NodeId id) => node.Master == id ? "master" : "node";
+
+    private string Suffrage(Member? member) =>
+        member switch
+        {
+            null => "none",
+            { IsVoter: true } => "voter",
+            _ when node.IsReadReplica(member.Id) => "read_replica",
+            _ => "learner",
+        };
+
+    private PeerStatus Peer(NodeId id)
+    {
+        var peer = node.ViewOf(id);
+        long? lag = AppliedIndexOf(peer) is { } applied ? Math.Max(0, node.CommitIndex.Value - applied) : null;
+        return new(
+            id.Value,
+            node.AddressOf(id),
+            RoleOf(id),
+            Suffrage(node.Membership.Find(id)),
+            peer.Link.IsReachable,
+            LastContactMs(peer),
+            lag,
+            peer.Link.IsConnected ? null : peer.Link.Problem
+        );
+    }
+
+    private ClusterMemberStatus Self() =>
+        new(
+            node.Id.Value,
+            node.AddressOf(node.Id),
+            RoleOf(node.Id),
+            Suffrage(node.Membership.Find(node.Id)),
+            Reachable: true,
+            LastContactMs: 0,
+            Node()
+        );
+
+    private ClusterMemberStatus Member(Member member)
+    {
+        var peer = node.ViewOf(member.Id);
+        return new(
+            member.Id.Value,
+            node.AddressOf(member.Id),
+            RoleOf(member.Id),
+            Suffrage(member),
+            peer.Link.IsReachable,
+            LastContactMs(peer),
+            StatusOf(peer)
+        );
+    }
+}

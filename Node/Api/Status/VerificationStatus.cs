@@ -1,0 +1,85 @@
+using System.Text.Json.Serialization;
+using DistDb.Node.Replication.Integrity;
+
+namespace DistDb.Node.Api.Status;
+
+/// <summary>The body of <c>POST /cluster/verify</c>. It may be empty.</summary>
+[JsonUnmappedMemberHandling(JsonUnmappedMemberHandling.Disallow)]
+internal sealed record VerifyRequest
+{
+    /// <summary>Whether nodes that differ from the majority, or have damaged files, replace their content.</summary>
+    public bool Repair { get; init; }
+}
+
+/// <summary>The result of a verification: the response of <c>POST /cluster/verify</c>, and part of <c>GET /status</c>.</summary>
+/// <param name="Outcome"><c>equal</c>; <c>incomplete</c>: equal, but not all nodes reported; <c>differs</c>; <c>no_majority</c>.</param>
+/// <param name="Index">The log entry at which the replicas were compared.</param>
+/// <param name="At">The time, in UTC.</param>
+/// <param name="DurationMs">Its duration in milliseconds.</param>
+/// <param name="Repair">Whether nodes that are not healthy replace their content.</param>
+/// <param name="Nodes">All members of the cluster.</param>
+/// <param name="Databases">Databases that differ.</param>
+internal sealed record VerificationStatus(
+    string Outcome,
+    long Index,
+    DateTimeOffset At,
+    long DurationMs,
+    bool Repair,
+    IReadOnlyList<NodeVerdictStatus> Nodes,
+    IReadOnlyList<DatabaseDifferenceStatus> Databases
+)
+{
+    public static VerificationStatus Of(VerificationResult result) =>
+        new(
+            result.OutcomeName,
+            result.Index.Value,
+            result.At,
+            (long)result.Duration.TotalMilliseconds,
+            result.Repairs,
+            [.. result.Nodes.Select(n => new NodeVerdictStatus(n.Node.Value, NameOf(n.Health), n.Damage))],
+            [
+                .. result
+                    .Differences.GroupBy(d => d.Database)
+                    .Select(database => new DatabaseDifferenceStatus(
+                        database.Key,
+                        [.. database.Select(d => new TableDifferenceStatus(d.Table, [.. d.Nodes.Select(n => n.Value)], d.Keys, d.Detail))]
+                    )),
+            ]
+        );
+
+    private static string NameOf(NodeHealth health) =>
+        health switch
+        {
+            NodeHealth.Healthy => "healthy",
+            NodeHealth.Differs => "differs",
+            NodeHealth.Damaged => "damaged",
+            NodeHealth.Silent => "silent",
+            _ => "undecided",
+        };
+}
+
+/// <summary>The result of a verification for one node.</summary>
+/// <param name="Id">The node.</param>
+/// <param name="Health"><c>healthy</c>, <c>differs</c>, <c>damaged</c>, <c>silent</c> (it did not report) or <c>undecided</c> (there is no
+/// majority).</param>
+/// <param name="Damage">What SQLite found wrong with its files, or null.</param>
+internal sealed record NodeVerdictStatus(int Id, string Health, string? Damage);
+
+/// <summary>A database that differs between nodes.</summary>
+/// <param name="Name">The database.</param>
+/// <param name="Tables">Its tables that differ.</param>
+internal sealed record DatabaseDifferenceStatus(string Name, IReadOnlyList<TableDifferenceStatus> Tables);
+
+/// <summary>A table that differs between nodes.</summary>
+/// <param name="Table">Its name; <c>sqlite_schema</c> for the schema.</param>
+/// <param name="Nodes">Nodes that differ from the majority, or from the first node if there is no majority.</param>
+/// <param name="Keys">The first differing rows, such as <c>id = 7</c>.</param>
+/// <param name="Detail">How it differs.</param>
+internal sealed record TableDifferenceStatus(string Table, IReadOnlyList<int> Nodes, IReadOnlyList<string> Keys, string Detail);
+
+/// <summary>The replacement of a node's content.</summary>
+/// <param name="Reason">Why.</param>
+/// <param name="Since">When it began, in UTC.</param>
+/// <param name="Step">The current step.</param>
+/// <param name="QuarantineFolder">The folder of the damaged files; null while they have not been moved.</param>
+internal sealed record RepairStatus(string Reason, DateTimeOffset Since, string Step, string? QuarantineFolder);

@@ -1,0 +1,58 @@
+using System.Runtime.InteropServices;
+
+namespace DistDb.Node.Platform;
+
+/// <summary>Functions of the C library that .NET does not offer.</summary>
+internal static partial class LibC
+{
+    /// <summary>
+    /// Finds a function as a C program does. With "libc", .NET would bypass libraries in LD_PRELOAD, such as those that inject disk errors.
+    /// </summary>
+    private const string Process = "process";
+
+    static LibC() =>
+        NativeLibrary.SetDllImportResolver(typeof(LibC).Assembly, (name, _, _) =>
+            name == Process ? NativeLibrary.GetMainProgramHandle() : 0
+        );
+
+    /// <summary>Splits a time into year, month and so on, in UTC.</summary>
+    /// <param name="time">Pointer to the time, a <c>time_t</c>.</param>
+    /// <param name="parts">Pointer to the result, a <c>struct tm</c>.</param>
+    [LibraryImport("libc", EntryPoint = "gmtime_r")]
+    public static partial nint SplitTime(nint time, nint parts);
+
+    /// <summary>Like <see cref="SplitTime"/>, but in the time zone of the process.</summary>
+    [LibraryImport("libc", EntryPoint = "localtime_r")]
+    public static partial nint SplitLocalTime(nint time, nint parts);
+
+    [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
+    public static partial int Open(string path, int flags);
+
+    [LibraryImport(Process, EntryPoint = "fsync", SetLastError = true)]
+    public static partial int Sync(SafeHandle file);
+
+    [LibraryImport(Process, EntryPoint = "fdatasync", SetLastError = true)]
+    public static partial int SyncData(SafeHandle file);
+
+    /// <summary>Only for commands without an argument.</summary>
+    [LibraryImport("libc", EntryPoint = "fcntl", SetLastError = true)]
+    public static partial int Control(SafeHandle file, int command);
+
+    /// <summary>Returns free memory of the C heap to the operating system. Only glibc has and needs such a function.</summary>
+    public static unsafe void TrimHeap()
+    {
+        if (NativeLibrary.TryGetExport(NativeLibrary.GetMainProgramHandle(), "malloc_trim", out var trim))
+        {
+            _ = ((delegate* unmanaged<nuint, int>)trim)(0);
+        }
+    }
+
+    [LibraryImport("libc", EntryPoint = "getrlimit")]
+    public static partial int GetLimit(int resource, Span<ulong> limits);
+
+    [LibraryImport("libc", EntryPoint = "umask")]
+    public static partial uint SetFileModeMask(uint mask);
+
+    [LibraryImport("libc", EntryPoint = "link", StringMarshalling = StringMarshalling.Utf8)]
+    public static partial int CreateHardLink(string existing, string path);
+}

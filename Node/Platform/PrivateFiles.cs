@@ -1,0 +1,53 @@
+namespace DistDb.Node.Platform;
+
+/// <summary>Creates files and folders that only the current user can access. On Windows, they get the permissions of their parent.</summary>
+internal static class PrivateFiles
+{
+    private const UnixFileMode ReadWrite = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+
+    /// <summary>
+    /// Applies to all files and folders that this process creates from now on (0600 and 0700). Uses the process's umask, because SQLite
+    /// creates most of the files. Existing files keep their permissions, which may be intentional.
+    /// </summary>
+    public static void RestrictNewFiles()
+    {
+        const uint GroupAndOthers = 0b000_111_111;
+        if (!OperatingSystem.IsWindows())
+        {
+            _ = LibC.SetFileModeMask(GroupAndOthers);
+        }
+    }
+
+    /// <summary>Creates a folder and its parents. Existing folders are not changed.</summary>
+    /// <exception cref="IOException">It cannot be created.</exception>
+    /// <exception cref="UnauthorizedAccessException">It cannot be created.</exception>
+    public static void CreateFolder(string path) =>
+        _ = OperatingSystem.IsWindows()
+            ? Directory.CreateDirectory(path)
+            : Directory.CreateDirectory(path, ReadWrite | UnixFileMode.UserExecute);
+
+    /// <summary>Opens a file for writing.</summary>
+    /// <exception cref="IOException">It cannot be opened.</exception>
+    /// <exception cref="UnauthorizedAccessException">It cannot be opened.</exception>
+    public static FileStream OpenWrite(
+        string path,
+        FileMode mode = FileMode.Create,
+        FileShare share = FileShare.Read,
+        FileOptions options = FileOptions.None
+    )
+    {
+        var settings = new FileStreamOptions
+        {
+            Mode = mode,
+            Access = FileAccess.Write,
+            Share = share,
+            Options = options,
+        };
+        if (!OperatingSystem.IsWindows())
+        {
+            settings.UnixCreateMode = ReadWrite;
+        }
+
+        return new(path, settings);
+    }
+}

@@ -1,0 +1,192 @@
+using System.Buffers;
+using System.CommandLine;
+using System.Text;
+using System.Text.Json;
+using DistDb.Node.Api.Query;
+using DistDb.Tools.Client;
+
+namespace DistDb.Tools.Admin;
+
+/// <summary>
+/// <c>distdb changes</c>: prints committed changes of a database until interrupted. If a node fails, it continues at another one without
+/// missing or duplicate changes.
+/// </summary>
+internal static class ChangesTool
+{
+    /// <summary>How long to search for another node after the connection is lost.</summary>
+    private static readonly TimeSpan _timeout = TimeSpan.FromMinutes(1);
+
+    /// <summary>Delay before reconnecting after the node ended the stream: it is shutting down or has too many subscribers.</summary>
+    private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(200);
+
+    public static Command Create()
+    {
+        var database = new Option<string>("--database", "-d")
+        {
+            Description = "The database",
+            HelpName = "name",
+            DefaultValueFactory = _ => "main",
+        };
+        var table = new Option<string[]>("--table")
+        {
+            Description = "Show only changes to this table; may be repeated",
+            HelpName = "name",
+            DefaultValueFactory = _ => [],
+        };
+        var from = new Option<string?>("--from")
+        {
+            Description = "Start after this log index, for example the index returned by a read [default: now]",
+            HelpName = "index",
+        };
+        var connection = new ConnectionOptions();
+        var command = new Command(
+            "changes",
+            """
+            Print committed changes of a database as JSON lines, until Ctrl-C
+
+            Exits with 1 if the next changes are no longer available, or if the database was dropped or replaced.
+
+            Examples:
+              distdb changes
+              distdb changes --table orders --from 1234 | jq -c .values
+            """
+        )
+        {
+            database,
+            table,
+            from,
+        };
+        connection.AddTo(command);
+        command.SetTool(
+            async (parsed, cancellation) =>
+            {
+                using var cluster = await ClusterConnection.OpenAsync(connection.Read(parsed), cancellation).ConfigureAwait(false);
+                var path =
+                    "/changes?database="
+                    + Uri.EscapeDataString(parsed.GetValue(database)!)
+                    + string.Concat(parsed.GetValue(table)!.Select(t => "&table=" + Uri.EscapeDataString(t)))
+                    + (parsed.GetValue(from) is { } begin ? "&from=" + Uri.EscapeDataString(begin) : "");
+                return await new Follower(cluster, path, parsed.InvocationConfiguration).RunAsync(cancellation).ConfigureAwait(false);
+            }
+        );
+        return command;
+    }
+
+    private sealed class Follower(ClusterConnection cluster, string path, InvocationConfiguration streams)
+    {
+        private string? _lastId;
+        private bool _hasFollowed;
+        private bool _isOver;
+
+        public async Task<int> RunAsync(CancellationToken cancellation)
+        {
+            while (true)
+            {
+                await cluster
+                    .AskAsync(
+                        node => cluster.Client.FollowAsync(node, path, _lastId, TakeAsync, cancellation),
+                        cancellation,
+                        _hasFollowed ? _timeout : default
+                    )
+                    .ConfigureAwait(false);
+                if (_isOver)
+                {
+                    return ExitCode.Failure;
+                }
+
+                await Task.Delay(_pause, cancellation).ConfigureAwait(false);
+                await cluster.LearnAsync(cancellation).ConfigureAwait(false);
+            }
+        }
+
+        /// <summary>Reads events until the node ends the stream.</summary>
+        private async Task<bool> TakeAsync(Stream stream, Action lives)
+        {
+            _hasFollowed = true;
+            using var reader = new StreamReader(stream);
+            var (name, data, id) = ("", "", _lastId);
+            while (!_isOver && await reader.ReadLineAsync().ConfigureAwait(false) is { } line)
+            {
+                lives();
+                if (line.Length == 0)
+                {
+                    if (data.Length > 0)
+                    {
+                        await TakeAsync(name, data).ConfigureAwait(false);
+                    }
+
+                    _lastId = id;
+                    (name, data) = ("", "");
+                }
+                else if (line.Split(": ", 2) is [var field, var value])
+                {
+                    (name, data, id) = field switch
+                    {
+                        "event" => (value, data, id),
+                        "data" => (name, data + value, id),
+                        "id" => (name, data, value),
+                        _ => (name, data, id),
+                    };
+                }
+            }
+
+            return true;
+        }
+
+        private async Task TakeAsync(string name, string data)
+        {
+            using var json = JsonDocument.Parse(data);
+            var root = json.RootElement;
+            switch (name)
+            {
+                case "start":
+                    await streams
+                        .Error.WriteLineAsync($"distdb: showing changes after entry {root.GetProperty("index")}.")
+                        .ConfigureAwait(false);
+                    break;
+                case "change":
+                    await streams.Output.WriteAsync(LinesOf(root)).ConfigureAwait(false);
+                    await streams.Output.FlushAsync().ConfigureAwait(false);
+                    break;
+                case "gone":
+                    await streams.Error.WriteLineAsync($"distdb: {root.GetProperty("detail").GetString()}").ConfigureAwait(false);
+                    _isOver = true;
+                    break;
+                case "dropped":
+                    await streams
+                        .Error.WriteLineAsync($"distdb: the database \"{root.GetProperty("database").GetString()}\" was dropped.")
+                        .ConfigureAwait(false);
+                    _isOver = true;
+                    break;
+            }
+        }
+
+        private static string LinesOf(JsonElement entry)
+        {
+            var lines = new ArrayBufferWriter<byte>();
+            foreach (var change in entry.GetProperty("changes").EnumerateArray())
+            {
+                using (var json = new Utf8JsonWriter(lines, ResultJson.Options(isPretty: false)))
+                {
+                    json.WriteStartObject();
+                    foreach (var field in (ReadOnlySpan<string>)["index", "time"])
+                    {
+                        json.WritePropertyName(field);
+                        entry.GetProperty(field).WriteTo(json);
+                    }
+
+                    foreach (var property in change.EnumerateObject())
+                    {
+                        property.WriteTo(json);
+                    }
+
+                    json.WriteEndObject();
+                }
+
+                lines.Write("\n"u8);
+            }
+
+            return Encoding.UTF8.GetString(lines.WrittenSpan);
+        }
+    }
+}

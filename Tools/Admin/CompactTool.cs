@@ -1,0 +1,80 @@
+using System.CommandLine;
+using System.Text.Json.Nodes;
+using DistDb.Node.Commands;
+using DistDb.Tools.Client;
+
+namespace DistDb.Tools.Admin;
+
+/// <summary><c>distdb compact</c>: makes all nodes return the unused space in their database files to the operating system.</summary>
+internal static class CompactTool
+{
+    /// <summary>The unused bytes of a file.</summary>
+    private const string SpaceSql = "SELECT freelist_count * page_size FROM pragma_freelist_count, pragma_page_size";
+
+    /// <summary>Creates the command.</summary>
+    public static Command Create()
+    {
+        var database = new Argument<string?>("database") { Description = "The database [default: all]", Arity = ArgumentArity.ZeroOrOne };
+        var connection = new ConnectionOptions();
+        var command = new Command(
+            "compact",
+            """
+            Release unused disk space on all nodes
+
+            The nodes do this in the background, in short steps between writes.
+
+            Example:
+              distdb compact main
+            """
+        )
+        {
+            database,
+        };
+        connection.AddTo(command);
+        command.SetTool(
+            (parsed, cancellation) =>
+                RunAsync(connection.Read(parsed), parsed.GetValue(database), parsed.InvocationConfiguration.Output, cancellation)
+        );
+        return command;
+    }
+
+    private static async Task<int> RunAsync(
+        ConnectionSettings settings,
+        string? database,
+        TextWriter output,
+        CancellationToken cancellation
+    )
+    {
+        using var cluster = await ClusterConnection.OpenAsync(settings, cancellation).ConfigureAwait(false);
+        foreach (var name in database is null ? await ListAsync(cluster, cancellation).ConfigureAwait(false) : [database])
+        {
+            var (query, vacuum) = (
+                NodeRequest.Query(SpaceSql) with
+                {
+                    Database = name,
+                },
+                NodeRequest.Exec("VACUUM") with
+                {
+                    Database = name,
+                }
+            );
+            var space = await cluster.AskAsync(n => cluster.Client.QueryAsync(n, query, cancellation), cancellation).ConfigureAwait(false);
+            await cluster.AskAsync(n => cluster.Client.ExecAsync(n, vacuum, cancellation), cancellation).ConfigureAwait(false);
+            var unused = space.Rows[0][0].Integer;
+            var line =
+                settings.Json ? new JsonObject { ["database"] = name, ["unused_bytes"] = unused }.ToJsonString()
+                : unused == 0 ? $"{name}: no unused space."
+                : $"{name}: each node releases {ByteSize.Describe(unused)} in the background.";
+            await output.WriteLineAsync(line).ConfigureAwait(false);
+        }
+
+        return ExitCode.Success;
+    }
+
+    /// <summary>The databases that accept writes.</summary>
+    private static async Task<IEnumerable<string>> ListAsync(ClusterConnection cluster, CancellationToken cancellation)
+    {
+        var all = await cluster.AskAsync(node => cluster.Client.GetDatabasesAsync(node, cancellation), cancellation).ConfigureAwait(false);
+        return all.Databases.Where(d => d.Problem is null && d.Name != DatabaseName.HistoryQuery.Value).Select(d => d.Name);
+    }
+}

@@ -1,0 +1,63 @@
+using System.CommandLine;
+using DistDb.Tools.Client;
+using Spectre.Console;
+
+namespace DistDb.Tools.Admin;
+
+/// <summary><c>distdb doctor</c>: checks the cluster and its machines, and recommends what to do.</summary>
+internal static class DoctorTool
+{
+    public static Command Create()
+    {
+        var connection = new ConnectionOptions();
+        var command = new Command(
+            "doctor",
+            """
+            Check all nodes, their machines and their configuration, and show how to solve problems
+
+            Exits with 1 if there is a problem.
+
+            Examples:
+              distdb doctor
+              distdb doctor --json | jq '.[] | select(.ok == false)'
+            """
+        );
+        connection.AddTo(command);
+        command.SetTool(
+            async (parsed, cancellation) =>
+            {
+                var settings = connection.Read(parsed);
+                using var cluster = await ClusterConnection.OpenAsync(settings, cancellation).ConfigureAwait(false);
+                var status = await cluster
+                    .AskAsync(node => cluster.Client.GetClusterAsync(node, cancellation), cancellation)
+                    .ConfigureAwait(false);
+                var checks = ClusterDiagnosis.Of(status);
+                var output = parsed.InvocationConfiguration.Output;
+                if (settings.Json)
+                {
+                    await output
+                        .WriteLineAsync(ToolJson.Write(checks, DiagnosisJsonContext.Default.IReadOnlyListDiagnosis))
+                        .ConfigureAwait(false);
+                }
+                else
+                {
+                    Show(ToolConsole.Create(output), checks);
+                }
+
+                return checks.All(check => check.Ok) ? ExitCode.Success : ExitCode.Failure;
+            }
+        );
+        return command;
+    }
+
+    private static void Show(IAnsiConsole console, IReadOnlyList<Diagnosis> checks)
+    {
+        foreach (var check in checks)
+        {
+            console.Line(
+                $"{(check.Ok ? "ok     " : "PROBLEM")} {check.Name, -12} {check.Detail} {check.Advice}".TrimEnd(),
+                new(check.Ok ? Color.Green : Color.Red)
+            );
+        }
+    }
+}

@@ -1,0 +1,58 @@
+using System.CommandLine;
+using DistDb.Node.Api;
+using DistDb.Tools.Client;
+
+namespace DistDb.Tools.Admin;
+
+/// <summary><c>distdb settings</c>: shows and changes the settings of the cluster.</summary>
+internal static class SettingsTool
+{
+    public static Command Create()
+    {
+        var schemaChanges = new Option<string>("--schema-changes")
+        {
+            Description = "Which nodes accept schema changes: master (only the master) or forward (all nodes)",
+            HelpName = "policy",
+        };
+        schemaChanges.AcceptOnlyFromAmong("master", "forward");
+        var connection = new ConnectionOptions();
+        var command = new Command(
+            "settings",
+            """
+            Show or change settings that apply to all nodes
+
+            Example:
+              distdb settings --schema-changes forward
+            """
+        )
+        {
+            schemaChanges,
+        };
+        connection.AddTo(command);
+        command.SetTool(
+            async (parsed, cancellation) =>
+            {
+                var options = connection.Read(parsed);
+                using var cluster = await ClusterConnection.OpenAsync(options, cancellation).ConfigureAwait(false);
+                var settings = await cluster
+                    .AskAsync(
+                        node =>
+                            parsed.GetValue(schemaChanges) is { } policy
+                                ? cluster.Client.SetSettingsAsync(node, new(policy), cancellation)
+                                : cluster.Client.GetSettingsAsync(node, cancellation),
+                        cancellation
+                    )
+                    .ConfigureAwait(false);
+                await parsed
+                    .InvocationConfiguration.Output.WriteLineAsync(
+                        options.Json
+                            ? ToolJson.Write(settings, ApiJsonContext.Default.SharedSettings)
+                            : $"schema-changes: {settings.SchemaChanges}"
+                    )
+                    .ConfigureAwait(false);
+                return ExitCode.Success;
+            }
+        );
+        return command;
+    }
+}

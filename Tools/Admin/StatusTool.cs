@@ -1,0 +1,141 @@
+using System.CommandLine;
+using DistDb.Node.Api;
+using DistDb.Node.Api.Status;
+using DistDb.Tools.Client;
+using Spectre.Console;
+
+namespace DistDb.Tools.Admin;
+
+/// <summary><c>distdb status</c>: prints the state of the cluster and each node, once or repeatedly.</summary>
+internal static class StatusTool
+{
+    public static Command Create()
+    {
+        var watch = new Option<bool>("--watch", "-w") { Description = "Update continuously until Ctrl-C" };
+        var interval = IntegerOption.Create("--interval", "Seconds between updates with --watch", "seconds", 1, 1, 3600);
+        var connection = new ConnectionOptions();
+        var command = new Command(
+            "status",
+            """
+            Show the status of all nodes
+
+            Exits with 1 if a node is down or there is no majority.
+
+            Examples:
+              distdb status
+              distdb status --watch --url http://10.0.0.1:8080
+              distdb status --json | jq .leader
+            """
+        )
+        {
+            watch,
+            interval,
+        };
+        connection.AddTo(command, hasTable: true);
+        command.SetTool(
+            async (parsed, cancellation) =>
+            {
+                var settings = connection.Read(parsed);
+                using var cluster = await ClusterConnection.OpenAsync(settings, cancellation).ConfigureAwait(false);
+                var output = parsed.InvocationConfiguration.Output;
+                return parsed.GetValue(watch)
+                    ? await WatchAsync(cluster, settings, TimeSpan.FromSeconds(parsed.GetValue(interval)), output, cancellation)
+                        .ConfigureAwait(false)
+                    : Show(await AskAsync(cluster, cancellation).ConfigureAwait(false), settings, output);
+            }
+        );
+        return command;
+    }
+
+    private static Task<ClusterStatus> AskAsync(ClusterConnection cluster, CancellationToken cancellation) =>
+        cluster.AskAsync(node => cluster.Client.GetClusterAsync(node, cancellation), cancellation);
+
+    private static int Show(ClusterStatus status, ConnectionSettings settings, TextWriter output)
+    {
+        var summary = ClusterSummary.Of(status);
+        if (settings.Json)
+        {
+            output.WriteLine(ToolJson.Write(status, ApiJsonContext.Default.ClusterStatus));
+        }
+        else
+        {
+            summary.ToTable().Write(output, settings.Csv);
+            if (!settings.Csv)
+            {
+                ToolConsole.Create(output).Line(summary.Text, new(summary.IsGood ? Color.Green : Color.Red));
+            }
+        }
+
+        return summary.IsGood ? ExitCode.Success : ExitCode.Failure;
+    }
+
+    private static async Task<int> WatchAsync(
+        ClusterConnection cluster,
+        ConnectionSettings settings,
+        TimeSpan interval,
+        TextWriter output,
+        CancellationToken cancellation
+    )
+    {
+        var console = ToolConsole.Create(output);
+        var exitCode = ExitCode.Success;
+        if (settings.Json || settings.Csv || !console.Profile.Out.IsTerminal)
+        {
+            await EachAsync(
+                    status => exitCode = Show(status, settings, output),
+                    e =>
+                    {
+                        Console.Error.WriteLine($"distdb: {e.Message.TrimEnd('.')}.");
+                        exitCode = ExitCode.Unreachable;
+                    }
+                )
+                .ConfigureAwait(false);
+            return exitCode;
+        }
+
+        await console
+            .Live(new Text(""))
+            .Overflow(VerticalOverflow.Ellipsis)
+            .StartAsync(live =>
+                EachAsync(
+                    status =>
+                    {
+                        var summary = ClusterSummary.Of(status);
+                        exitCode = summary.IsGood ? ExitCode.Success : ExitCode.Failure;
+                        live.UpdateTarget(
+                            new Rows(summary.ToTable().ToTable(), new Text(summary.Text, new(summary.IsGood ? Color.Green : Color.Red)))
+                        );
+                    },
+                    e =>
+                    {
+                        exitCode = ExitCode.Unreachable;
+                        live.UpdateTarget(new Text($"No node responds: {e.Message.TrimEnd('.')}.", new(Color.Red)));
+                    }
+                )
+            )
+            .ConfigureAwait(false);
+        return exitCode;
+
+        async Task EachAsync(Action<ClusterStatus> show, Action<NodeException> fail)
+        {
+            // Ctrl-C is the normal way to end the watch.
+            while (!cancellation.IsCancellationRequested)
+            {
+                try
+                {
+                    show(await AskAsync(cluster, cancellation).ConfigureAwait(false));
+                    await Task.Delay(interval, cancellation).ConfigureAwait(false);
+                }
+                catch (NodeException e)
+                {
+                    fail(e);
+                    await Task.WhenAny(Task.Delay(interval, cancellation)).ConfigureAwait(false);
+                }
+                catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
+                {
+                    return;
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,144 @@
+namespace DistDb.Tools.Client;
+
+/// <summary>
+/// A connection to a cluster: the known nodes and the current one. The member list comes from the current node. If that node fails, the
+/// first other node that responds becomes the current one. Not thread-safe.
+/// </summary>
+internal sealed class ClusterConnection : IDisposable
+{
+    private readonly ConnectionSettings _settings;
+    private List<Uri> _nodes;
+
+    private ClusterConnection(ConnectionSettings settings, ClusterClient client, Uri current)
+    {
+        _settings = settings;
+        Client = client;
+        Current = current;
+        _nodes = [current];
+    }
+
+    public ClusterClient Client { get; }
+
+    /// <summary>The current node: the last one that responded.</summary>
+    public Uri Current { get; private set; }
+
+    /// <summary>All known nodes, from the command line and the member list, including the current one.</summary>
+    public IReadOnlyList<Uri> Nodes => _nodes;
+
+    /// <summary>Called when the current node changes.</summary>
+    public Action<Uri>? Moved { get; set; }
+
+    /// <summary>
+    /// Connects to the first node that responds, from the addresses given by the user or, without any, the default ports.
+    /// </summary>
+    /// <param name="settings">The connection settings.</param>
+    /// <param name="atLeast">Minimum timeout, for slow requests.</param>
+    /// <param name="cancellation">Cancels the operation.</param>
+    /// <exception cref="NodeException">No node responded; this is the first node's error.</exception>
+    public static async Task<ClusterConnection> OpenAsync(
+        ConnectionSettings settings,
+        CancellationToken cancellation,
+        TimeSpan atLeast = default
+    )
+    {
+        var client = settings.Connect(atLeast);
+        try
+        {
+            // Use the user's timeout to find a node, even if later requests have a longer one.
+            using var finder = settings.Connect();
+            var node = await settings.FindNodeAsync(finder, cancellation).ConfigureAwait(false);
+            var connection = new ClusterConnection(settings, client, node);
+            await connection.LearnAsync(cancellation).ConfigureAwait(false);
+            return connection;
+        }
+        catch
+        {
+            client.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>Updates the list of nodes from the current node's member list.</summary>
+    public async Task LearnAsync(CancellationToken cancellation)
+    {
+        IEnumerable<Uri> members = [];
+        try
+        {
+            var answer = await Client.GetMembersAsync(Current, cancellation).ConfigureAwait(false);
+            members = answer.Members.Select(member => new Uri(member.Address));
+        }
+        catch (NodeException)
+        {
+            // The node requires another token or is starting; the addresses given by the user are still known.
+        }
+
+        // If the cluster was reached by https, never send the token to a node by plain http.
+        _nodes =
+        [
+            .. new[] { Current }
+                .Concat(_settings.Urls)
+                .Concat(members.Where(node => node.Scheme == Current.Scheme))
+                .DistinctBy(PlaceOf, StringComparer.OrdinalIgnoreCase),
+        ];
+    }
+
+    /// <summary>Normalizes a node's address, because users write localhost and nodes report 127.0.0.1.</summary>
+    private static string PlaceOf(Uri node) => node.IsLoopback ? $"localhost:{node.Port}" : node.Authority;
+
+    /// <summary>Makes another node the current one.</summary>
+    public void Use(Uri node) => Current = node;
+
+    /// <summary>
+    /// Sends a request to the current node and, if it fails, to the others; requests that require the master go to the master reported by a
+    /// node. Only for requests that are safe to repeat (see <see cref="Failover"/>).
+    /// </summary>
+    /// <param name="ask">Sends the request to a node.</param>
+    /// <param name="cancellation">Cancels the operation.</param>
+    /// <param name="timeout">How long to retry if no node responds.</param>
+    /// <exception cref="NodeException">The request failed on all nodes, or permanently.</exception>
+    public async Task<T> AskAsync<T>(Func<Uri, Task<T>> ask, CancellationToken cancellation, TimeSpan timeout = default)
+    {
+        try
+        {
+            var first = Math.Max(0, _nodes.FindIndex(node => node.Authority == Current.Authority));
+            var (node, answer) = await Failover.AskAsync(_nodes, first, timeout, ask, cancellation).ConfigureAwait(false);
+            if (node != Current)
+            {
+                Current = node;
+                Moved?.Invoke(node);
+            }
+
+            return answer;
+        }
+        catch (NodeProblemException e) when (e is { Code: "not_master", Master: not null })
+        {
+            return await AskMasterAsync(e, ask, timeout, cancellation).ConfigureAwait(false);
+        }
+    }
+
+    public void Dispose() => Client.Dispose();
+
+    private static async Task<T> AskMasterAsync<T>(
+        NodeProblemException refusal,
+        Func<Uri, Task<T>> ask,
+        TimeSpan timeout,
+        CancellationToken cancellation
+    )
+    {
+        try
+        {
+            return (await Failover.AskAsync([refusal.Master!], 0, timeout, ask, cancellation).ConfigureAwait(false)).Answer;
+        }
+        catch (NodeUnreachableException e)
+        {
+            throw new NodeProblemException(
+                refusal.Node,
+                refusal.Status,
+                refusal.Code,
+                $"This requires the master, and the master at {e.Message}. Wait until it is available, or make "
+                    + "another node the master with 'distdb promote <id>'.",
+                null
+            );
+        }
+    }
+}

@@ -1,0 +1,206 @@
+using System.CommandLine;
+using System.CommandLine.Parsing;
+using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Tls;
+using DistDb.Tools.NodeCommands;
+
+namespace DistDb.Tools.Client;
+
+/// <summary>
+/// Options common to all tools: how to reach the cluster and the output format. Each has an environment variable, which the command line
+/// overrides.
+/// </summary>
+internal sealed class ConnectionOptions
+{
+    /// <summary>Highest valid port number.</summary>
+    private const int PortMax = 65_535;
+
+    private readonly Option<Uri[]> _url = new("--url")
+    {
+        Description =
+            "Address of any node, such as http://127.0.0.1:8081, or several separated by commas; the tool finds "
+            + "the others [DISTDB_URL; default: --host and --base-port]",
+        HelpName = "url",
+        CustomParser = result => ParseUrls(result, result.Tokens[0].Value),
+        DefaultValueFactory = result => Environment("DISTDB_URL") is { } url ? ParseUrls(result, url) : [],
+    };
+
+    private readonly Option<string> _host = new("--host")
+    {
+        Description = "Host of the nodes, if --url is not given [DISTDB_HOST]",
+        HelpName = "host",
+        DefaultValueFactory = _ => Environment("DISTDB_HOST") ?? "127.0.0.1",
+    };
+
+    private readonly Option<int> _basePort = IntegerOption.Create(
+        "--base-port",
+        "Port of node 0, if --url is not given [DISTDB_BASE_PORT]",
+        "port",
+        8080,
+        1,
+        PortMax,
+        "DISTDB_BASE_PORT"
+    );
+
+    private readonly Option<int> _timeout = IntegerOption.Create("--timeout", "Request timeout in seconds", "seconds", 30, 1, 3600);
+
+    private readonly Option<string?> _tokenFile = new("--token-file")
+    {
+        Description = "File with the access token, if the cluster requires one [DISTDB_TOKEN_FILE, or the token itself in DISTDB_TOKEN]",
+        HelpName = "file",
+        DefaultValueFactory = _ => Environment("DISTDB_TOKEN_FILE"),
+    };
+
+    private readonly Option<string?> _ca = new("--ca")
+    {
+        Description = "PEM file with the CAs to trust, instead of the operating system's; without --url, this selects https [DISTDB_CA]",
+        HelpName = "file",
+        DefaultValueFactory = _ => Environment("DISTDB_CA"),
+    };
+
+    private readonly Option<bool> _json = new("--json") { Description = "Print JSON" };
+
+    private readonly Option<bool> _csv = new("--csv") { Description = "Print CSV with a header line" };
+
+    /// <param name="command">The command to add the options to.</param>
+    /// <param name="hasTable">Whether the output is a single table, so that <c>--csv</c> is available.</param>
+    public void AddTo(Command command, bool hasTable = false)
+    {
+        command.Add("Connection", [_url, _host, _basePort, _ca, _tokenFile, _timeout]);
+        command.Add(_json);
+        if (hasTable)
+        {
+            command.Add(_csv);
+            command.Validators.Add(result =>
+            {
+                if (result.GetValue(_json) && result.GetValue(_csv))
+                {
+                    result.AddError("Use either --json or --csv.");
+                }
+            });
+        }
+    }
+
+    public ConnectionSettings Read(ParseResult parsed) =>
+        new(
+            parsed.GetValue(_url)!,
+            Reachable(parsed.GetValue(_host)!),
+            parsed.GetValue(_basePort),
+            TimeSpan.FromSeconds(parsed.GetValue(_timeout)),
+            parsed.GetValue(_json),
+            ReadToken(parsed.GetValue(_tokenFile)),
+            ReadTrust(parsed.GetValue(_ca))
+        )
+        {
+            Csv = parsed.GetValue(_csv),
+        };
+
+    private static Uri[] ParseUrls(ArgumentResult result, string text) =>
+        [
+            .. text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)
+                .Select(url => ParseUrl(result, url))
+                .OfType<Uri>(),
+        ];
+
+    /// <summary>Parses a node's address; reports an error if it is invalid.</summary>
+    internal static Uri? ParseUrl(ArgumentResult result, string text)
+    {
+        if (Uri.TryCreate(text, UriKind.Absolute, out var url) && (url.Scheme == Uri.UriSchemeHttp || url.Scheme == Uri.UriSchemeHttps))
+        {
+            return url;
+        }
+
+        result.AddError($"'{text}' is not a valid node address. Example: http://127.0.0.1:8080");
+        return null;
+    }
+
+    private static CertificateTrust? ReadTrust(string? file)
+    {
+        try
+        {
+            return file is { Length: > 0 } ? CertificateTrust.Read(file) : null;
+        }
+        catch (InvalidDataException e)
+        {
+            throw new ToolException(e.Message, ExitCode.WrongUsage);
+        }
+    }
+
+    /// <summary>
+    /// Reads the token from a file or the environment. There is no option for the token itself, because every user of the machine can see
+    /// command lines (docs/adr/0011).
+    /// </summary>
+    private static string? ReadToken(string? file)
+    {
+        const string Variable = "DISTDB_TOKEN";
+        try
+        {
+            return file is { Length: > 0 } ? BearerToken.Parse(File.ReadAllText(file), file)
+                : Environment(Variable) is { } token ? BearerToken.Parse(token, Variable)
+                : null;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or InvalidDataException)
+        {
+            throw new ToolException(e.Message, ExitCode.WrongUsage);
+        }
+    }
+
+    private static string? Environment(string name) =>
+        System.Environment.GetEnvironmentVariable(name) is { Length: > 0 } value ? value : null;
+
+    /// <summary>Replaces a wildcard address with this machine's.</summary>
+    private static string Reachable(string host) =>
+        host switch
+        {
+            "*" or "+" or "0.0.0.0" => "127.0.0.1",
+            "::" or "[::]" => "[::1]",
+            _ when host.Contains(':', StringComparison.Ordinal) && host[0] != '[' => $"[{host}]",
+            _ => host,
+        };
+}
+
+/// <summary>The values of <see cref="ConnectionOptions"/>.</summary>
+/// <param name="Urls">Node addresses given by the user; empty for the default ports.</param>
+/// <param name="Host">Host of nodes that are addressed by port.</param>
+/// <param name="BasePort">The port of node 0.</param>
+/// <param name="Timeout">Request timeout.</param>
+/// <param name="Json">Whether to print JSON.</param>
+/// <param name="Token">The bearer token, or null.</param>
+/// <param name="Trust">The CAs given by the user, or null.</param>
+internal sealed record ConnectionSettings(
+    IReadOnlyList<Uri> Urls,
+    string Host,
+    int BasePort,
+    TimeSpan Timeout,
+    bool Json,
+    string? Token,
+    CertificateTrust? Trust
+)
+{
+    /// <summary>Number of ports to try: if node 0 is down, any other node can describe the cluster.</summary>
+    private const int PortsTried = 5;
+
+    /// <summary>Whether to print CSV.</summary>
+    public bool Csv { get; init; }
+
+    /// <summary>
+    /// The default address of a node on a single machine: base port plus ID. Uses https if the user specified a CA, because falling back to
+    /// http would not be safe.
+    /// </summary>
+    public Uri NodeAt(int id) => new UriBuilder(Trust is null ? Uri.UriSchemeHttp : Uri.UriSchemeHttps, Host, BasePort + id).Uri;
+
+    /// <param name="atLeast">Minimum timeout, for slow requests.</param>
+    public ClusterClient Connect(TimeSpan atLeast = default) => new(Timeout > atLeast ? Timeout : atLeast, Token, Trust);
+
+    /// <summary>Returns the first node that responds, from the addresses given by the user or, without any, the default ports.</summary>
+    /// <exception cref="NodeException">No node responded; this is the first node's error.</exception>
+    public async Task<Uri> FindNodeAsync(ClusterClient client, CancellationToken cancellation)
+    {
+        IReadOnlyList<Uri> candidates = Urls.Count > 0 ? Urls : [.. Enumerable.Range(0, PortsTried).Select(NodeAt)];
+        return (
+            await Failover
+                .AskAsync(candidates, 0, TimeSpan.Zero, node => client.GetHealthAsync(node, cancellation), cancellation)
+                .ConfigureAwait(false)
+        ).Node;
+    }
+}

@@ -1,0 +1,68 @@
+namespace DistDb.Tools.Client;
+
+/// <summary>
+/// Sends a request to one node after another until one succeeds. This is the only place where tools retry. Use it only for requests that
+/// are safe to repeat: reads, idempotent requests, and writes with an idempotency key.
+/// </summary>
+internal static class Failover
+{
+    private static readonly TimeSpan _pauseMin = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan _pauseMax = TimeSpan.FromSeconds(1);
+
+    /// <summary>Tries each node once without delay, then continues in rounds with pauses until the time is over.</summary>
+    /// <param name="nodes">At least one node.</param>
+    /// <param name="first">Index of the node to try first, modulo the number of nodes.</param>
+    /// <param name="timeout">How long to retry after the first round; zero for no retries.</param>
+    /// <param name="ask">Sends the request.</param>
+    /// <param name="cancellation">Cancels the operation.</param>
+    /// <returns>The node that responded, and its response.</returns>
+    /// <exception cref="NodeException">The first permanent failure; otherwise the last node's error response, or the first node's
+    /// connection error.</exception>
+    public static async Task<(Uri Node, T Answer)> AskAsync<T>(
+        IReadOnlyList<Uri> nodes,
+        int first,
+        TimeSpan timeout,
+        Func<Uri, Task<T>> ask,
+        CancellationToken cancellation
+    )
+    {
+        var start = TimeProvider.System.GetTimestamp();
+        NodeException? telling = null;
+        for (var attempt = 0; ; attempt++)
+        {
+            var node = nodes[(first + attempt) % nodes.Count];
+            NodeException failure;
+            try
+            {
+                return (node, await ask(node).ConfigureAwait(false));
+            }
+            catch (NodeException e) when (e.IsTransient)
+            {
+                failure = e;
+                telling = telling is null || e is NodeProblemException ? e : telling;
+            }
+
+            if (attempt + 1 < nodes.Count)
+            {
+                continue;
+            }
+
+            var pause = Pause(attempt / nodes.Count, failure);
+            if (TimeProvider.System.GetElapsedTime(start) + pause > timeout)
+            {
+                throw telling;
+            }
+
+            await Task.Delay(pause, cancellation).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Exponential backoff per round with jitter, so that clients do not all return at the same time.</summary>
+    private static TimeSpan Pause(int round, NodeException failure)
+    {
+        var asked = (failure as NodeProblemException)?.RetryAfter ?? TimeSpan.Zero;
+        var doubled = _pauseMin * Math.Pow(2, Math.Min(round, 10));
+        var chosen = doubled < _pauseMax ? doubled : _pauseMax;
+        return (asked > chosen ? asked : chosen) * (0.75 + (Random.Shared.NextDouble() / 2));
+    }
+}

@@ -1,0 +1,16 @@
+using System.CommandLine;
+using DistDb.Node;
+using DistDb.Node.Encryption;
+
+namespace DistDb.Tools.NodeCommands;
+
+/// <summary>The option <c>--backup-key-file</c> of nodes and tools.</summary>
+/// <param name="description">Description for the help.</param>
+internal sealed class BackupKeyOption(string description)
+{
+    public Option<string> Option { get; } = SettingOption.Create("--backup-key-file", "", description);
+
+    /// <summary>Reads the keys; null if the option is not set.</summary>
+    /// <exception cref="SettingsException">The file cannot be read or is invalid.</exception>
+    public BackupKeys? Read(ParseResult parsed) => parsed.GetValue(Option) is { Length: > 0 } path ? BackupKeys.Read(path) : null;
+}

@@ -1,0 +1,201 @@
+using System.CommandLine;
+using DistDb.Master;
+using DistDb.Node;
+using DistDb.Node.Archive;
+using DistDb.Node.Backups;
+using DistDb.Node.ObjectStorage;
+using DistDb.Node.Storage;
+
+namespace DistDb.Tools.NodeCommands;
+
+/// <summary>The options for scheduled backups, the log archive, and the start from a backup.</summary>
+internal sealed class BackupOptionGroup
+{
+    private const string DefaultBackupEvery = "1h";
+    private const string DefaultArchiveEvery = "1m";
+
+    private readonly Option<string> _backupFolder = SettingOption.Create(
+        "--backup-to",
+        "",
+        "Folder or bucket (s3://bucket/prefix) for scheduled backups of all databases. Default: no scheduled backups."
+    );
+
+    private readonly Option<string> _backupEvery = SettingOption.Create(
+        "--backup-every",
+        "",
+        $"Backup interval, such as 1h or 30m, counted from the newest existing backup. Default: {DefaultBackupEvery}."
+    );
+
+    private readonly Option<int> _backupKeep = SettingOption.Create(
+        "--backup-keep",
+        24,
+        "Number of scheduled backups to keep; older ones are deleted."
+    );
+
+    private readonly Option<string> _backupKeepAge = SettingOption.Create(
+        "--backup-keep-age",
+        "",
+        "Maximum age of scheduled backups, such as 30d; older ones are deleted, except the newest. Default: no limit."
+    );
+
+    private readonly Option<string> _archiveFolder = SettingOption.Create(
+        "--archive",
+        "",
+        "Folder or bucket (s3://bucket/prefix) for the log archive, which allows point-in-time restores. Default: no archive."
+    );
+
+    private readonly Option<string> _archiveEvery = SettingOption.Create(
+        "--archive-every",
+        "",
+        $"Maximum delay until a committed entry is archived, such as 10s or 5m. Default: {DefaultArchiveEvery}."
+    );
+
+    private readonly Option<bool> _archivePrune = SettingOption.Create(
+        "--archive-prune",
+        false,
+        "Delete archived log files that end before the oldest backup in --backup-to."
+    );
+
+    private readonly Option<string> _restoreFrom = SettingOption.Create(
+        "--restore-from",
+        "",
+        "Start a new cluster from the newest backup in this folder or bucket, rolled forward with --archive. Ignored if the cluster exists."
+    );
+
+    private readonly Option<string> _restoreAt = SettingOption.Create(
+        "--at",
+        "",
+        "With --restore-from: the time (2026-01-31T12:00:00Z) or log entry to restore. Default: the end of the archive."
+    );
+
+    private readonly BackupKeyOption _keys = new(
+        "File with the key that encrypts scheduled backups and the log archive, and decrypts them for --restore-from. Default: none."
+    );
+
+    public IEnumerable<Option> All =>
+        [
+            _backupFolder,
+            _backupEvery,
+            _backupKeep,
+            _backupKeepAge,
+            _archiveFolder,
+            _archiveEvery,
+            _archivePrune,
+            _restoreFrom,
+            _restoreAt,
+            _keys.Option,
+        ];
+
+    /// <summary>Reads the backup from which a new cluster starts; null for none. It need not exist, because the cluster may.</summary>
+    /// <exception cref="SettingsException">A value is invalid.</exception>
+    public ClusterRestoreOptions? ReadRestore(ParseResult parsed)
+    {
+        var (from, at) = (parsed.GetValue(_restoreFrom)!, parsed.GetValue(_restoreAt)!);
+        if (at.Length > 0 && (from.Length == 0 || parsed.GetValue(_archiveFolder) is ""))
+        {
+            throw new SettingsException("--at requires --restore-from and --archive.");
+        }
+
+        return from.Length == 0
+            ? null
+            : new(
+                File.Exists(from) ? Path.GetFullPath(from) : CheckFolder(_restoreFrom.Name, from),
+                at.Length == 0 ? null : PointInTimeTarget.Parse(at),
+                _keys.Read(parsed)
+            );
+    }
+
+    /// <summary>Reads the settings for scheduled backups; null for none.</summary>
+    /// <exception cref="SettingsException">A value is invalid.</exception>
+    public BackupScheduleOptions? ReadBackups(ParseResult parsed)
+    {
+        var kept = parsed.GetValue(_backupKeep);
+        if (kept < 1)
+        {
+            throw new SettingsException($"--backup-keep is {kept}; it must be at least 1.");
+        }
+
+        var prunes = parsed.GetValue(_archivePrune);
+        if (prunes && (parsed.GetValue(_backupFolder) is "" || parsed.GetValue(_archiveFolder) is ""))
+        {
+            throw new SettingsException("--archive-prune requires --backup-to and --archive.");
+        }
+
+        return
+            ReadFolder(parsed, _backupFolder, _backupEvery, "the backups", DefaultBackupEvery, TimeSpan.FromDays(365))
+                is var (folder, interval)
+            ? new(folder, interval, kept)
+            {
+                PrunesArchive = prunes,
+                Keys = _keys.Read(parsed),
+                KeptAge = parsed.GetValue(_backupKeepAge) is { Length: > 0 } age
+                    ? Duration.Parse(_backupKeepAge.Name, age, TimeSpan.FromMinutes(1), TimeSpan.FromDays(36500))
+                    : null,
+            }
+            : null;
+    }
+
+    /// <summary>Reads the settings for the log archive; null for none.</summary>
+    /// <param name="parsed">The command line.</param>
+    /// <param name="location">The node's location, where files wait for their upload.</param>
+    /// <exception cref="SettingsException">A value is invalid.</exception>
+    public LogArchiveOptions? ReadArchive(ParseResult parsed, NodeLocation location)
+    {
+        if (
+            ReadFolder(parsed, _archiveFolder, _archiveEvery, "the archive", DefaultArchiveEvery, TimeSpan.FromDays(1))
+            is not var (folder, interval)
+        )
+        {
+            return null;
+        }
+
+        var local = Path.Combine(NodeFolder.PathOf(location.DataFolder, location.Id), "archive");
+        var bucket = ObjectLocation.TryParse(folder);
+        return new(bucket is null ? folder : local, interval)
+        {
+            Location = bucket,
+            Keys = _keys.Read(parsed),
+            DraftFolder = local,
+        };
+    }
+
+    /// <summary>Reads a folder and the interval of writing to it; null if there is no folder.</summary>
+    private static (string Folder, TimeSpan Interval)? ReadFolder(
+        ParseResult parsed,
+        Option<string> folderOption,
+        Option<string> everyOption,
+        string what,
+        string defaultEvery,
+        TimeSpan intervalMax
+    )
+    {
+        var (folder, every) = (parsed.GetValue(folderOption)!, parsed.GetValue(everyOption)!);
+        if (folder.Length == 0)
+        {
+            return every.Length == 0
+                ? null
+                : throw new SettingsException(
+                    $"{everyOption.Name} is {every}, but the folder for {what} is missing: add {folderOption.Name}."
+                );
+        }
+
+        var interval = Duration.Parse(everyOption.Name, every.Length == 0 ? defaultEvery : every, TimeSpan.FromSeconds(1), intervalMax);
+        return (CheckFolder(folderOption.Name, folder), interval);
+    }
+
+    /// <summary>The full path of a folder, which may not exist yet, or a location in an object store.</summary>
+    private static string CheckFolder(string option, string path)
+    {
+        if (ObjectLocation.IsLocation(path))
+        {
+            var location = ObjectLocation.TryParse(path)
+                ?? throw new SettingsException($"{option} is \"{path}\"; use a folder, or s3://bucket/prefix.");
+            return ObjectStore.FindConfigurationProblem() is { } problem
+                ? throw new SettingsException($"{option} cannot be used; check the AWS_* variables and the AWS profile. {problem}")
+                : location.ToString();
+        }
+
+        var full = Path.GetFullPath(path);
+        return File.Exists(full) ? throw new SettingsException($"{option} is {full}, which is a file; it must be a folder.") : full;
+    }
+}

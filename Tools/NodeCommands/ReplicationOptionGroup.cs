@@ -1,0 +1,104 @@
+using System.CommandLine;
+using DistDb.Node;
+using DistDb.Node.Replication;
+
+namespace DistDb.Tools.NodeCommands;
+
+/// <summary>The options for the log, interactive transactions, verification, dead nodes and the clock.</summary>
+internal sealed class ReplicationOptionGroup
+{
+    private static readonly ReplicationOptions _replication = new();
+
+    private readonly Option<int> _logTailEntries = SettingOption.Create(
+        "--log-tail",
+        _replication.LogTailEntriesMax,
+        "Number of log entries kept for nodes that were offline; a node that needs older ones gets a snapshot."
+    );
+
+    private readonly Option<long> _logTailBytes = SettingOption.Create(
+        "--log-tail-bytes",
+        _replication.LogTailBytesMax,
+        "Size in bytes of the log entries kept for nodes that were offline; the lower of both limits applies."
+    );
+
+    private readonly Option<string> _transactionIdle = SettingOption.Create(
+        "--transaction-idle",
+        Duration.Format(_replication.TransactionIdle),
+        "Roll back an interactive transaction if its client is idle for this long."
+    );
+
+    private readonly Option<string> _transactionTimeout = SettingOption.Create(
+        "--transaction-timeout",
+        Duration.Format(_replication.TransactionTimeout),
+        "Roll back an interactive transaction if its total duration exceeds this limit."
+    );
+
+    private readonly Option<string> _verifyEvery = SettingOption.Create(
+        "--verify-every",
+        Duration.Format(_replication.VerifyInterval),
+        "Interval for comparing the data of all nodes, such as 1h or 30m; 0 to disable it, also after a start."
+    );
+
+    private readonly Option<string> _analyzeEvery = SettingOption.Create(
+        "--analyze-every",
+        Duration.Format(_replication.AnalyzeInterval),
+        "Interval for updating the statistics of tables that have grown or shrunk much (ANALYZE), for better query plans; 0 to disable it."
+    );
+
+    private readonly Option<string> _removeDeadAfter = SettingOption.Create(
+        "--remove-dead-after",
+        "off",
+        "Remove nodes that have not responded for this long, such as 1h, but keep three voters and the master."
+    );
+
+    private readonly Option<string> _clockOffsetFile = SettingOption.Create(
+        "--clock-offset-file",
+        "",
+        "For tests: file with the clock offset in milliseconds."
+    );
+
+    public ReplicationOptionGroup() => _clockOffsetFile.Hidden = true;
+
+    public IEnumerable<Option> All =>
+        [
+            _logTailEntries,
+            _logTailBytes,
+            _transactionIdle,
+            _transactionTimeout,
+            _verifyEvery,
+            _analyzeEvery,
+            _removeDeadAfter,
+            _clockOffsetFile,
+        ];
+
+    /// <summary>Returns the options with the values from the command line.</summary>
+    /// <exception cref="SettingsException">A value is invalid.</exception>
+    public ReplicationOptions Apply(ParseResult parsed, ReplicationOptions options)
+    {
+        var (entries, bytes) = (parsed.GetValue(_logTailEntries), parsed.GetValue(_logTailBytes));
+        if (entries < 1 || bytes < 1)
+        {
+            throw new SettingsException($"--log-tail is {entries} and --log-tail-bytes {bytes}; both must be at least 1.");
+        }
+
+        return options with
+        {
+            LogTailEntriesMax = entries,
+            LogTailBytesMax = bytes,
+            TransactionIdle = ReadTransactionTime(parsed, _transactionIdle),
+            TransactionTimeout = ReadTransactionTime(parsed, _transactionTimeout),
+            VerifyInterval = ReadInterval(parsed, _verifyEvery, TimeSpan.FromSeconds(1)),
+            AnalyzeInterval = ReadInterval(parsed, _analyzeEvery, TimeSpan.FromSeconds(1)),
+            RemoveDeadAfter = ReadInterval(parsed, _removeDeadAfter, TimeSpan.FromSeconds(10)),
+            TimeProvider = parsed.GetValue(_clockOffsetFile) is { Length: > 0 } file ? new OffsetTimeProvider(file) : TimeProvider.System,
+        };
+    }
+
+    private static TimeSpan ReadInterval(ParseResult parsed, Option<string> option, TimeSpan min) =>
+        parsed.GetValue(option) is "0" or "off"
+            ? TimeSpan.Zero
+            : Duration.Parse(option.Name, parsed.GetValue(option)!, min, TimeSpan.FromDays(365));
+
+    private static TimeSpan ReadTransactionTime(ParseResult parsed, Option<string> option) =>
+        Duration.Parse(option.Name, parsed.GetValue(option)!, TimeSpan.FromSeconds(1), TimeSpan.FromHours(1));
+}

@@ -1,0 +1,120 @@
+using System.Globalization;
+using Spectre.Console;
+
+namespace DistDb.Tools.ShowAll;
+
+/// <summary>Prints one line for each table, or its rows, with a summary in the last line.</summary>
+internal sealed class TextComparisonReport(IAnsiConsole console, bool showsRows) : IComparisonReport
+{
+    private const int NameWidth = 32;
+
+    private static readonly Style _good = new(Color.Green);
+    private static readonly Style _bad = new(Color.Red);
+    private static readonly Style _quiet = new(Color.Grey);
+    private static readonly Style _heading = new(decoration: Decoration.Bold);
+
+    public void Add(TableComparison table)
+    {
+        if (!showsRows)
+        {
+            var name = table.Database == "main" ? table.Table : $"{table.Database}.{table.Table}";
+            var counts = table.Contents.Select(content => content.RowCount).Distinct().ToArray();
+            var rows = counts is [{ } count] ? Count(count, "row") : "different numbers of rows";
+            console.Line(
+                $"{name.PadRight(NameWidth)} {rows}{(table.Finding is null ? "" : "  differs")}",
+                table.Finding is null ? null : _bad
+            );
+            return;
+        }
+
+        console.Line(table.Database == "main" ? $"Table {table.Table}" : $"Table {table.Table} of database {table.Database}", _heading);
+        foreach (var content in table.Contents)
+        {
+            AddContent(content, table.Finding is { Kind: FindingKind.Rows } ? RowDifference.Find(content, table.Contents) : []);
+        }
+
+        console.WriteLine();
+    }
+
+    public void Finish(ComparisonResult result)
+    {
+        foreach (var replica in result.Replicas.Where(replica => replica.Failure is not null))
+        {
+            console.Line($"Node {replica.Id} ({replica.Address.GetLeftPart(UriPartial.Authority)}) {replica.Failure}.", _bad);
+        }
+
+        foreach (var finding in result.Findings)
+        {
+            var database = finding.Database == "main" || finding.Name is null ? "" : $" in database {finding.Database}";
+            console.Line(
+                $"{(finding.Kind == FindingKind.Undecided ? "Unknown" : "Different")}{database}: {finding.Detail.TrimEnd('.')}.",
+                _bad
+            );
+        }
+
+        console.Line(Summary(result), result.IsSuccess ? _good : _bad);
+    }
+
+    private void AddContent(TableContent content, HashSet<int> different)
+    {
+        console.Line(
+            $"Node {content.Replica.Id}: {(content.RowCount is { } count ? Count(count, "row") : "unknown number of rows")}",
+            _quiet
+        );
+        if (content.Rows.Count > 0)
+        {
+            var table = ToolConsole.NewTable(content.Columns);
+            for (var i = 0; i < content.Rows.Count; i++)
+            {
+                var style = different.Contains(i) ? _bad : null;
+                table.AddRow(content.Rows[i].Select(value => new Text(ToolConsole.Show(value, quoted: false), style)));
+            }
+
+            console.Write(table);
+        }
+
+        if (content.RowCount - content.Rows.Count is > 0 and var more)
+        {
+            console.Line($"… and {Count(more, "more row")}", _quiet);
+        }
+    }
+
+    private static string Summary(ComparisonResult result)
+    {
+        var compared = result.Compared.Count;
+        var failed = result.Replicas.Count - compared;
+        var without = failed == 0 ? "" : $"; {failed} of {Count(result.Replicas.Count, "node")} could not be compared";
+        if (result.Findings.Any(finding => finding.Kind != FindingKind.Undecided))
+        {
+            return $"Replicas differ{without}.";
+        }
+
+        if (result.Findings.Count > 0)
+        {
+            return $"Unable to determine whether the replicas are identical{without}.";
+        }
+
+        if (compared <= 1)
+        {
+            return failed > 0
+                ? "Nothing to compare: "
+                    + $"{(compared == 1 ? $"only node {result.Compared[0].Id} could be read" : "no node could be read completely")}."
+                : $"There is one replica: {What(result)}.";
+        }
+
+        return failed > 0
+            ? $"Replicas of {Replica.NamesOf(result.Compared)} are identical{without}."
+            : $"Replicas are identical: {Count(compared, "node")}, {What(result)}.";
+    }
+
+    private static string What(ComparisonResult result) =>
+        $"{Count(result.TableCount, "table")}, {Count(result.RowCount, "row")}, at index "
+        + (
+            result.IndexMin == result.IndexMax
+                ? $"{result.IndexMax}"
+                : $"{result.IndexMin} to {result.IndexMax} (there were writes in the meantime)"
+        );
+
+    private static string Count(long count, string what) =>
+        string.Create(CultureInfo.InvariantCulture, $"{count:N0} {what}{(count == 1 ? "" : "s")}");
+}
