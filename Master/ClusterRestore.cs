@@ -100,7 +100,7 @@ internal sealed partial class ClusterRestore(
                 File.Delete(download);
             }
 
-            await ArchiveReader.ExtractAsync(tar, folder, _ => true, cancellationToken).ConfigureAwait(false);
+            await BackupReader.ExtractAsync(tar, folder, _ => true, cancellationToken).ConfigureAwait(false);
         }
         catch (Exception e) when (e is InvalidDataException or IOException)
         {

@@ -436,7 +436,7 @@ internal static partial class NodeHost
         ));
         services.AddSingleton<SchemaGate>();
         services.AddSingleton<TransferGate>();
-        services.AddSingleton<FollowerGate>();
+        services.AddSingleton<SubscriberGate>();
         services.AddSingleton(_ => new RequestGate(settings.Http.RequestsMax));
         services.AddSingleton(_ => new MemoryBudget(settings.Http.RequestMemoryBytes));
         services.AddSingleton(new QueuedWrites(settings.Replication.TimeProvider));
@@ -500,7 +500,7 @@ internal static partial class NodeHost
                 ? new BackupBucket(location, $"node-{node.Id}", () => ObjectStore.Open(location, TimeProvider.System), options.Keys)
                 : new BackupFolder(options.Target, options.Keys),
             () => node.IsReady,
-            (folder, token) => BackupArchive.CollectAsync(node, isStrong: true, folder, token),
+            (folder, token) => BackupWriter.CollectAsync(node, isStrong: true, folder, token),
             node.Transfers.Folder,
             TimeProvider.System,
             provider.GetRequiredService<ILogger<BackupSchedule>>()

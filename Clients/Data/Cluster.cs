@@ -106,7 +106,7 @@ internal sealed class Cluster
     public async Task CatchUpAsync(string database, TimeSpan timeout, CancellationToken cancellation)
     {
         var seen = Index;
-        var read = new Ask("/query")
+        var read = new ServerRequest("/query")
         {
             Body = timeoutMs =>
                 RequestJson.Query(
@@ -121,7 +121,7 @@ internal sealed class Cluster
             MayWrite = false,
             Timeout = timeout,
         };
-        RecordLogEnd((await AskAsync(read, AnswerReader.ReadAllAsync, cancellation).ConfigureAwait(false)).Index, seen);
+        RecordLogEnd((await SendAsync(read, AnswerReader.ReadAllAsync, cancellation).ConfigureAwait(false)).Index, seen);
     }
 
     /// <summary>
@@ -141,27 +141,27 @@ internal sealed class Cluster
     }
 
     /// <summary>Sends a request to the current node and, after transient failures, to the others in turn until the timeout.</summary>
-    /// <param name="ask">The request; it must be safe to repeat.</param>
+    /// <param name="request">The request; it must be safe to repeat.</param>
     /// <param name="read">Reads the response and owns it. A <see cref="NodeFailure"/> or stream exception counts as a failure of the
     /// node.</param>
     /// <param name="cancellation">Cancels the request; its outcome is then unknown.</param>
     /// <exception cref="DistDbException">The request was rejected, or no node responded.</exception>
-    public async Task<T> AskAsync<T>(
-        Ask ask,
+    public async Task<T> SendAsync<T>(
+        ServerRequest request,
         Func<Uri, HttpResponseMessage, CancellationToken, Task<T>> read,
         CancellationToken cancellation
     )
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        if (ask.Timeout != Timeout.InfiniteTimeSpan)
+        if (request.Timeout != Timeout.InfiniteTimeSpan)
         {
-            limit.CancelAfter(ask.Timeout + _grace);
+            limit.CancelAfter(request.Timeout + _grace);
         }
 
         var start = TimeProvider.System.GetTimestamp();
         var mayBeDone = false;
-        var wasDoubted = false;
-        NodeFailure? telling = null;
+        var wasRetried = false;
+        NodeFailure? reported = null;
         Uri? next = null;
         var turn = Volatile.Read(ref _current);
         for (var tries = 0; ; )
@@ -171,7 +171,7 @@ internal sealed class Cluster
             NodeFailure failure;
             try
             {
-                var answer = await TryAsync(server, ask, Left(), read, limit.Token).ConfigureAwait(false);
+                var answer = await TryAsync(server, request, Left(), read, limit.Token).ConfigureAwait(false);
                 if (next is null)
                 {
                     Volatile.Write(ref _current, place);
@@ -185,27 +185,27 @@ internal sealed class Cluster
             }
             catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
             {
-                throw Explain(ask, TimedOut(server, ask, telling), mayBeDone: true);
+                throw Explain(request, TimedOut(server, request, reported), mayBeDone: true);
             }
 
             mayBeDone |= failure.MayHaveBeenExecuted;
-            if (failure.Code is "constraint" or "sql_error" && mayBeDone && !wasDoubted && ask.Id is not null)
+            if (failure.Code is "constraint" or "sql_error" && mayBeDone && !wasRetried && request.Id is not null)
             {
                 // An earlier attempt without a response may have succeeded and caused this error. Retry once: the node then recognizes the
                 // idempotency key.
-                wasDoubted = true;
+                wasRetried = true;
                 continue;
             }
 
-            if (!failure.IsRetryable && !(ask.WaitsForTurn && failure.Code == "timeout"))
+            if (!failure.IsRetryable && !(request.WaitsForTurn && failure.Code == "timeout"))
             {
                 // Only these errors come after the leader has looked for the key of an earlier attempt.
-                throw Explain(ask, failure, mayBeDone && failure.Code is not ("constraint" or "sql_error" or "id_reused"));
+                throw Explain(request, failure, mayBeDone && failure.Code is not ("constraint" or "sql_error" or "id_reused"));
             }
 
             // Report the most informative failure: a node's error rather than a connection error, and any other error rather than
             // "not_master".
-            telling =
+            reported =
                 next is not null && failure.Code == DistDbException.Unreachable
                     ? new(
                         server,
@@ -214,8 +214,8 @@ internal sealed class Cluster
                             + "make another node the master with 'distdb promote <id>'.",
                         failure
                     )
-                : telling is null || failure.Code is not (DistDbException.Unreachable or "not_master") ? failure
-                : telling;
+                : reported is null || failure.Code is not (DistDbException.Unreachable or "not_master") ? failure
+                : reported;
             if (failure is { Code: "not_master", Master: { } master } && next is null && master.Scheme == server.Scheme)
             {
                 next = master;
@@ -232,13 +232,14 @@ internal sealed class Cluster
             var pause = Pause(tries / _servers.Length, failure);
             if (Left() is { } left && left <= pause)
             {
-                throw Explain(ask, telling, mayBeDone);
+                throw Explain(request, reported, mayBeDone);
             }
 
             await Task.Delay(pause, cancellation).ConfigureAwait(false);
         }
 
-        TimeSpan? Left() => ask.Timeout == Timeout.InfiniteTimeSpan ? null : ask.Timeout - TimeProvider.System.GetElapsedTime(start);
+        TimeSpan? Left() =>
+            request.Timeout == Timeout.InfiniteTimeSpan ? null : request.Timeout - TimeProvider.System.GetElapsedTime(start);
     }
 
     /// <summary>
@@ -246,21 +247,21 @@ internal sealed class Cluster
     /// repeatedly, and the request is abandoned if the check fails.
     /// </summary>
     /// <param name="server">The node.</param>
-    /// <param name="ask">The request.</param>
+    /// <param name="request">The request.</param>
     /// <param name="left">The timeout for the node to apply, unless its own is shorter; null for none.</param>
     /// <param name="read">Reads the response and owns it.</param>
     /// <param name="cancellation">Cancels the request.</param>
     /// <exception cref="NodeFailure">The node did not respond, or responded with an error.</exception>
     public async Task<T> TryAsync<T>(
         Uri server,
-        Ask ask,
+        ServerRequest request,
         TimeSpan? left,
         Func<Uri, HttpResponseMessage, CancellationToken, Task<T>> read,
         CancellationToken cancellation
     )
     {
         using var timeoutSource = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        var exchange = ExchangeAsync(server, ask, left, read, timeoutSource.Token);
+        var exchange = ExchangeAsync(server, request, left, read, timeoutSource.Token);
         while (_servers.Length > 1)
         {
             try
@@ -283,7 +284,7 @@ internal sealed class Cluster
                     }
                     catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
                     {
-                        throw NodeFailure.Unreachable(server, "it does not respond", ask.MayWrite);
+                        throw NodeFailure.Unreachable(server, "it does not respond", request.MayWrite);
                     }
                 }
             }
@@ -293,9 +294,9 @@ internal sealed class Cluster
     }
 
     /// <summary>Creates the exception for the caller.</summary>
-    public static DistDbException Explain(Ask ask, NodeFailure failure, bool mayBeDone)
+    public static DistDbException Explain(ServerRequest request, NodeFailure failure, bool mayBeDone)
     {
-        var outcome = ask.MayWrite && mayBeDone ? DistDbOutcome.Unknown : DistDbOutcome.NotDone;
+        var outcome = request.MayWrite && mayBeDone ? DistDbOutcome.Unknown : DistDbOutcome.NotDone;
         var isTransient =
             outcome == DistDbOutcome.NotDone
             && (failure.IsRetryable || failure.Code is "timeout" or "busy" or "transaction_lost" or "transaction_timeout");
@@ -311,27 +312,27 @@ internal sealed class Cluster
             Statement = failure.Statement,
             Counters = outcome == DistDbOutcome.Unknown ? SessionCounters.Unknown : failure.Counters,
             Server = failure.Server,
-            WriteId = ask.MayWrite ? ask.Id : null,
+            WriteId = request.MayWrite ? request.Id : null,
             HttpStatus = failure.Status,
         };
     }
 
-    private static NodeFailure TimedOut(Uri server, Ask ask, NodeFailure? telling) =>
-        telling
+    private static NodeFailure TimedOut(Uri server, ServerRequest request, NodeFailure? reported) =>
+        reported
         ?? new(
             server,
             "timeout",
             string.Create(
                 CultureInfo.InvariantCulture,
                 $"{server.GetLeftPart(UriPartial.Authority)} did not respond within the command's timeout of "
-                    + $"{ask.Timeout.TotalSeconds:0.###} s."
+                    + $"{request.Timeout.TotalSeconds:0.###} s."
             )
         );
 
     /// <summary>Sends a request and reads the response.</summary>
     private async Task<T> ExchangeAsync<T>(
         Uri server,
-        Ask ask,
+        ServerRequest request,
         TimeSpan? left,
         Func<Uri, HttpResponseMessage, CancellationToken, Task<T>> read,
         CancellationToken cancellation
@@ -341,7 +342,7 @@ internal sealed class Cluster
         var isTaken = false;
         try
         {
-            response = await SendAsync(server, ask, left, cancellation).ConfigureAwait(false);
+            response = await SendOnceAsync(server, request, left, cancellation).ConfigureAwait(false);
             if (!response.IsSuccessStatusCode)
             {
                 throw NodeFailure.Problem(
@@ -365,12 +366,12 @@ internal sealed class Cluster
             var wasSent =
                 e.HttpRequestError
                 is not (HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError or HttpRequestError.SecureConnectionError);
-            throw NodeFailure.Unreachable(server, Reason(e), ask.MayWrite && wasSent, e);
+            throw NodeFailure.Unreachable(server, Reason(e), request.MayWrite && wasSent, e);
         }
         catch (Exception e) when (e is IOException or SocketException)
         {
             // HttpClient throws a bare SocketException if the server closes the connection right after accepting it.
-            throw NodeFailure.Unreachable(server, e.Message, ask.MayWrite, e);
+            throw NodeFailure.Unreachable(server, e.Message, request.MayWrite, e);
         }
         catch (Exception e) when (e is System.Text.Json.JsonException or FormatException or InvalidOperationException)
         {
@@ -390,16 +391,16 @@ internal sealed class Cluster
         }
     }
 
-    private async Task<HttpResponseMessage> SendAsync(Uri server, Ask ask, TimeSpan? left, CancellationToken cancellation)
+    private async Task<HttpResponseMessage> SendOnceAsync(Uri server, ServerRequest request, TimeSpan? left, CancellationToken cancellation)
     {
         int? timeoutMs = left is { } time ? (int)Math.Clamp(time.TotalMilliseconds, 1, int.MaxValue) : null;
-        var body = ask.Body?.Invoke(timeoutMs);
-        using var request = new HttpRequestMessage(body is null ? HttpMethod.Get : HttpMethod.Post, new Uri(server, ask.Path))
+        var body = request.Body?.Invoke(timeoutMs);
+        using var message = new HttpRequestMessage(body is null ? HttpMethod.Get : HttpMethod.Post, new Uri(server, request.Path))
         {
             Content = body is null ? null : new ReadOnlyMemoryContent(body.Value) { Headers = { ContentType = new("application/json") } },
             Headers = { Authorization = _authorization, ExpectContinue = body?.Length > UnannouncedBytesMax ? true : null },
         };
-        return await _http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, cancellation).ConfigureAwait(false);
+        return await _http.SendAsync(message, HttpCompletionOption.ResponseHeadersRead, cancellation).ConfigureAwait(false);
     }
 
     /// <summary>Checks whether a node that does not respond is still running and reachable.</summary>

@@ -128,9 +128,9 @@ public sealed class DistDbConnection : DbConnection
         var cluster = _cluster ??= Cluster.Of(_settings);
         if (cluster.ServerVersion is null)
         {
-            var status = new Ask("/status") { MayWrite = false, Timeout = TimeSpan.FromSeconds(ConnectionTimeout) };
+            var status = new ServerRequest("/status") { MayWrite = false, Timeout = TimeSpan.FromSeconds(ConnectionTimeout) };
             cluster.ServerVersion = await cluster
-                .AskAsync(
+                .SendAsync(
                     status,
                     async (_, response, timeLimit) =>
                     {

@@ -201,7 +201,7 @@ public sealed class DistDbTransaction : DbTransaction
     /// Executes statements. If the first ones change the schema, the transaction begins again at the master, because libraries that create
     /// their tables in a transaction do not know it.
     /// </summary>
-    private async Task<Answer> TryAsync(Ask step, CancellationToken timeLimit)
+    private async Task<Answer> TryAsync(ServerRequest step, CancellationToken timeLimit)
     {
         try
         {
@@ -227,7 +227,7 @@ public sealed class DistDbTransaction : DbTransaction
         var minIndex = options.Mode == DistDbTransactionMode.Immediate ? 0 : connection.Cluster.Index;
 
         // Safe to repeat: if the response is lost, the node rolls back the idle transaction.
-        var ask = new Ask("/transactions")
+        var request = new ServerRequest("/transactions")
         {
             Body = _ => RequestJson.Begin(connection.Database, options, minIndex),
             MayWrite = false,
@@ -236,7 +236,7 @@ public sealed class DistDbTransaction : DbTransaction
         };
         try
         {
-            return await connection.Cluster.AskAsync(ask, ReadPathAsync, cancellation).ConfigureAwait(false);
+            return await connection.Cluster.SendAsync(request, ReadPathAsync, cancellation).ConfigureAwait(false);
         }
         catch (DistDbException e) when (e.Code == "timeout" && minIndex > 0)
         {
@@ -285,7 +285,7 @@ public sealed class DistDbTransaction : DbTransaction
     private Task<IReadOnlyList<StatementResult>> RunAsync(string sql, CancellationToken cancellation) =>
         RunAsync([new(sql, [])], DistDbConnection.ToTimeout((_connection ?? throw Completed()).DefaultTimeout), cancellation);
 
-    private Ask Step(ReadOnlyMemory<byte> body, TimeSpan timeout) =>
+    private ServerRequest Step(ReadOnlyMemory<byte> body, TimeSpan timeout) =>
         new(_path)
         {
             Body = _ => body,

@@ -101,7 +101,7 @@ internal sealed class Execution
             return result;
         }
 
-        var ask = new Ask("/query")
+        var request = new ServerRequest("/query")
         {
             Body = timeoutMs => RequestJson.Query(statement, counters, database, id, consistency, seen, timeoutMs),
             MayWrite = id is not null,
@@ -110,7 +110,8 @@ internal sealed class Execution
         };
         try
         {
-            return await AskAsync(ask, (_, response, limit) => ReadHeadAsync(response, seen, limit), cancellation).ConfigureAwait(false);
+            return await SendAsync(request, (_, response, limit) => ReadHeadAsync(response, seen, limit), cancellation)
+                .ConfigureAwait(false);
         }
         catch (DistDbException e) when (e.Code == "timeout" && e.SqliteErrorCode == 0 && statement.MayRead && seen > 0)
         {
@@ -148,31 +149,31 @@ internal sealed class Execution
     {
         var id = NewId();
         var (database, seen, counters) = (_connection.Database, Cluster.Index, _connection.Counters);
-        var ask = new Ask("/query")
+        var request = new ServerRequest("/query")
         {
             Body = timeoutMs => RequestJson.Transaction(_statements, counters, database, id, timeoutMs),
             MayWrite = true,
             Id = id,
             Timeout = _timeout,
         };
-        var answer = await AskAsync(ask, AnswerReader.ReadAllAsync, cancellation).ConfigureAwait(false);
+        var answer = await SendAsync(request, AnswerReader.ReadAllAsync, cancellation).ConfigureAwait(false);
         Cluster.RecordLogEnd(answer.Index, seen);
         _connection.Record(answer.Counters);
         return answer.Results;
     }
 
     /// <summary>Sends a request, and updates the connection's counters if it fails.</summary>
-    private async Task<T> AskAsync<T>(
-        Ask ask,
+    private async Task<T> SendAsync<T>(
+        ServerRequest request,
         Func<Uri, HttpResponseMessage, CancellationToken, Task<T>> read,
         CancellationToken cancellation
     )
     {
         try
         {
-            return await Cluster.AskAsync(ask, read, cancellation).ConfigureAwait(false);
+            return await Cluster.SendAsync(request, read, cancellation).ConfigureAwait(false);
         }
-        catch (Exception e) when (ask.MayWrite && e is DistDbException or OperationCanceledException)
+        catch (Exception e) when (request.MayWrite && e is DistDbException or OperationCanceledException)
         {
             _connection.Record(e is DistDbException failure ? failure.Counters : SessionCounters.Unknown);
             throw;

@@ -56,7 +56,7 @@ internal sealed class TransactionCommit(Cluster cluster, Uri server, string path
     /// <exception cref="DistDbException">The transaction was not committed.</exception>
     private async Task<Exception?> SendAsync(CancellationToken cancellation)
     {
-        var commit = new Ask(path)
+        var commit = new ServerRequest(path)
         {
             Body = _ => RequestJson.End("commit", _id),
             MayWrite = true,
@@ -108,7 +108,7 @@ internal sealed class TransactionCommit(Cluster cluster, Uri server, string path
     /// <summary>Sends a write without changes that has the commit's key, to any node.</summary>
     private async Task<bool> WasCommittedAsync(CancellationToken cancellation)
     {
-        var write = new Ask("/query")
+        var write = new ServerRequest("/query")
         {
             Body = timeoutMs => RequestJson.Transaction([BoundStatement.Nothing], counters: null, database, _id, timeoutMs),
             MayWrite = true,
@@ -118,7 +118,7 @@ internal sealed class TransactionCommit(Cluster cluster, Uri server, string path
         };
         try
         {
-            await cluster.AskAsync(write, AnswerReader.ReadAllAsync, cancellation).ConfigureAwait(false);
+            await cluster.SendAsync(write, AnswerReader.ReadAllAsync, cancellation).ConfigureAwait(false);
             return false;
         }
         catch (DistDbException e) when (e.Code == "id_reused")

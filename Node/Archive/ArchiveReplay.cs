@@ -86,10 +86,10 @@ internal sealed class ArchiveReplay : IDisposable
             return;
         }
 
-        var stamp = new EntryContext(archived.Entry.Index.Value, batch.TimeMs, batch.Seed);
+        var context = new EntryContext(archived.Entry.Index.Value, batch.TimeMs, batch.Seed);
         UseSqliteOf(archived);
-        ApplyToStaging(archived, batch, stamp, plan);
-        if (_database is not null && Replay(archived, batch, stamp, _name, _database))
+        ApplyToStaging(archived, batch, context, plan);
+        if (_database is not null && Replay(archived, batch, context, _name, _database))
         {
             Count(_database);
         }
@@ -99,24 +99,24 @@ internal sealed class ArchiveReplay : IDisposable
         {
             case CreateDatabaseOperation create when create.Name == _name && _database is null && _name != DatabaseName.Main.Value:
                 ForeignKeys = create.ForeignKeys;
-                _database = Open(stamp);
+                _database = Open(context);
                 EntryCount++;
                 break;
             case DropDatabaseOperation drop when drop.Name == _name && _database is not null:
                 _database.Dispose();
                 _database = null;
-                _droppedAt = stamp.Index;
+                _droppedAt = context.Index;
                 DatabaseFile.Delete(_path);
                 EntryCount++;
                 break;
             case UseSqliteOperation when _database is not null:
-                _database.Begin(stamp);
+                _database.Begin(context);
                 _ = _database.Recompute();
                 _database.Commit();
                 EntryCount++;
                 break;
             case LoadDatabaseOperation load when load.Name == _name:
-                Load(load, stamp);
+                Load(load, context);
                 EntryCount++;
                 break;
         }
@@ -164,7 +164,7 @@ internal sealed class ArchiveReplay : IDisposable
         _staging.Clear();
     }
 
-    private void ApplyToStaging(ArchivedEntry archived, WriteBatch batch, EntryContext stamp, ArchivePlan plan)
+    private void ApplyToStaging(ArchivedEntry archived, WriteBatch batch, EntryContext context, ArchivePlan plan)
     {
         foreach (
             var name in batch
@@ -178,9 +178,9 @@ internal sealed class ArchiveReplay : IDisposable
                 staging = _staging[name] = DatabaseWriter.Open(DatabaseFile.PathIn(_stagingFolder!, name), _options);
             }
 
-            if (stamp.Index > staging.AppliedIndex)
+            if (context.Index > staging.AppliedIndex)
             {
-                Replay(archived, batch, stamp, name, staging);
+                Replay(archived, batch, context, name, staging);
             }
         }
     }
@@ -212,7 +212,7 @@ internal sealed class ArchiveReplay : IDisposable
     }
 
     /// <summary>Executes an entry's writes to one database. False if there are none.</summary>
-    private static bool Replay(ArchivedEntry archived, WriteBatch batch, EntryContext stamp, string name, DatabaseWriter writer)
+    private static bool Replay(ArchivedEntry archived, WriteBatch batch, EntryContext context, string name, DatabaseWriter writer)
     {
         var ordinals = Enumerable
             .Range(0, batch.Writes.Count)
@@ -225,7 +225,7 @@ internal sealed class ArchiveReplay : IDisposable
 
         if (archived.Overruled is null)
         {
-            writer.Begin(stamp);
+            writer.Begin(context);
             ordinals.ForEach(i => writer.Replay(batch.Writes[i], i, collectRows: false));
             writer.Commit();
             return true;
@@ -235,10 +235,10 @@ internal sealed class ArchiveReplay : IDisposable
         // without that write.
         while (true)
         {
-            writer.Begin(stamp);
+            writer.Begin(context);
             var lost = ordinals.FindIndex(i =>
             {
-                _ = writer.ReplayOverruling(batch.Writes[i], i, collectRows: false);
+                _ = writer.Apply(batch.Writes[i], i, collectRows: false);
                 return writer.TransactionLost;
             });
             if (lost < 0)
@@ -253,19 +253,19 @@ internal sealed class ArchiveReplay : IDisposable
     }
 
     /// <summary>Replaces the database's content by a file, or creates the database from it.</summary>
-    private void Load(LoadDatabaseOperation load, EntryContext stamp)
+    private void Load(LoadDatabaseOperation load, EntryContext context)
     {
         var path = DatabaseFile.PathIn(_stagingFolder!, load.Staging);
         if (!_staging.Remove(load.Staging, out var staging))
         {
-            throw IsIncomplete(stamp.Index);
+            throw IsIncomplete(context.Index);
         }
 
         using (staging)
         {
             if (StagedFile.Measure(path, _options.Library) != load.ByteCount)
             {
-                throw IsIncomplete(stamp.Index);
+                throw IsIncomplete(context.Index);
             }
 
             if (_database is null)
@@ -280,16 +280,16 @@ internal sealed class ArchiveReplay : IDisposable
         }
 
         DatabaseFile.Delete(path);
-        _database = Open(stamp);
+        _database = Open(context);
     }
 
     /// <summary>Opens the database file and sets its applied entry.</summary>
-    private DatabaseWriter Open(EntryContext stamp)
+    private DatabaseWriter Open(EntryContext context)
     {
         var writer = DatabaseWriter.Open(_path, _options, keepsHistory: false, ForeignKeys);
         try
         {
-            writer.Begin(stamp);
+            writer.Begin(context);
             writer.Commit();
             return writer;
         }

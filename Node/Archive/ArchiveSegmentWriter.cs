@@ -112,7 +112,7 @@ internal sealed class ArchiveSegmentWriter : IDisposable
         _insert.Parameters[2].Value = (long)entry.Kind;
         _insert.Parameters[3].Value = Checksum.OfEntry(entry);
         _insert.Parameters[4].Value = entry.Data.ToArray();
-        _insert.Parameters[5].Value = overruled is { } observation ? unchecked((long)observation) : DBNull.Value;
+        _insert.Parameters[5].Value = overruled is { } effect ? unchecked((long)effect) : DBNull.Value;
         _insert.ExecuteNonQuery();
         if (entry.Kind == EntryKind.Command && LogCommandCodec.TimeOf(entry.Data.Span) is { } timeMs)
         {

@@ -41,7 +41,7 @@ internal sealed class LogArchiver(
     private bool _isBegun;
     private long _begunAt;
     private long? _failedAt;
-    private long? _failureToldAt;
+    private long? _failureLoggedAt;
     private long _archivedIndex;
     private LogEnd? _writtenEnd;
 
@@ -104,9 +104,9 @@ internal sealed class LogArchiver(
         {
             GiveUpPiece();
             _failedAt = time.GetTimestamp();
-            if (_failureToldAt is not { } toldAt || time.GetElapsedTime(toldAt) >= _failureReportInterval)
+            if (_failureLoggedAt is not { } toldAt || time.GetElapsedTime(toldAt) >= _failureReportInterval)
             {
-                _failureToldAt = _failedAt;
+                _failureLoggedAt = _failedAt;
                 Failed(e.Message);
             }
         }
@@ -217,9 +217,9 @@ internal sealed class LogArchiver(
         ArchivedIndex = _piece!.Close();
         _piece = null;
         _failedAt = null;
-        if (_failureToldAt is not null)
+        if (_failureLoggedAt is not null)
         {
-            _failureToldAt = null;
+            _failureLoggedAt = null;
             Recovered();
         }
     }

@@ -55,7 +55,7 @@ internal sealed class BackupBucket(ObjectLocation location, string node, Func<Ob
         return await _lock.TryEnterAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    public async Task<(string Path, long Bytes)> WriteAsync(BackupArchive archive, BackupName name, CancellationToken cancellationToken)
+    public async Task<(string Path, long Bytes)> WriteAsync(BackupWriter archive, BackupName name, CancellationToken cancellationToken)
     {
         var upload = new ObjectUpload(Store, name.ToString(), archive.Bytes, _outageMax);
         await using var _ = upload.ConfigureAwait(false);

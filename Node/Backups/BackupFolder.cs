@@ -41,7 +41,7 @@ internal sealed class BackupFolder(string path, BackupKeys? keys = null) : IBack
         }
     }
 
-    public async Task<(string Path, long Bytes)> WriteAsync(BackupArchive archive, BackupName name, CancellationToken cancellationToken)
+    public async Task<(string Path, long Bytes)> WriteAsync(BackupWriter archive, BackupName name, CancellationToken cancellationToken)
     {
         var target = PathOf(name.ToString());
         var draft = target + DraftSuffix;

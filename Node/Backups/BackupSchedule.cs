@@ -9,7 +9,7 @@ namespace DistDb.Node.Backups;
 /// <param name="options">The interval and the backups to keep.</param>
 /// <param name="target">Where to store the backups; disposed with this object.</param>
 /// <param name="isReady">Whether the node is ready, so that its data is worth a backup.</param>
-/// <param name="collect">Creates backups of all databases in a folder, like <see cref="BackupArchive.CollectAsync"/>.</param>
+/// <param name="collect">Creates backups of all databases in a folder, like <see cref="BackupWriter.CollectAsync"/>.</param>
 /// <param name="workFolder">A folder for temporary files; created if necessary.</param>
 /// <param name="time">The clock.</param>
 /// <param name="logger">Logs backups and failures.</param>
@@ -17,7 +17,7 @@ internal sealed partial class BackupSchedule(
     BackupScheduleOptions options,
     IBackupTarget target,
     Func<bool> isReady,
-    Func<string, CancellationToken, Task<(BackupArchive? Archive, Failure? Failure)>> collect,
+    Func<string, CancellationToken, Task<(BackupWriter? Archive, Failure? Failure)>> collect,
     string workFolder,
     TimeProvider time,
     ILogger<BackupSchedule> logger
@@ -32,7 +32,7 @@ internal sealed partial class BackupSchedule(
     /// <summary>Longest single delay. Timers are limited to a few weeks.</summary>
     private static readonly TimeSpan _waitMax = TimeSpan.FromDays(1);
 
-    private static readonly TimeSpan _readyLookInterval = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan _readyPollInterval = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan _retryIntervalMax = TimeSpan.FromMinutes(5);
 
     private readonly ILogger _logger = logger;
@@ -135,7 +135,7 @@ internal sealed partial class BackupSchedule(
     {
         for (var look = 0; AwaitsRestore() || (look < ReadyLooksMax && !isReady()); look++)
         {
-            await Task.Delay(_readyLookInterval, time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(_readyPollInterval, time, cancellationToken).ConfigureAwait(false);
         }
 
         var folder = Path.Combine(workFolder, Guid.NewGuid().ToString("n"));

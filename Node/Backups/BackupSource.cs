@@ -112,7 +112,7 @@ internal sealed record BackupSource(string Location, string? Older = null)
         try
         {
             var tar = await new BackupSource(location).FetchAsync(Path.Combine(folder, "tar"), null, cancellation).ConfigureAwait(false);
-            await ArchiveReader.ExtractAsync(tar, folder, name => name == DatabaseName.Main.Value, cancellation).ConfigureAwait(false);
+            await BackupReader.ExtractAsync(tar, folder, name => name == DatabaseName.Main.Value, cancellation).ConfigureAwait(false);
             return BackupFile.Describe(DatabaseFile.PathIn(folder, DatabaseName.Main.Value))?.ClusterId;
         }
         catch (InvalidDataException)

@@ -25,7 +25,7 @@ internal interface IBackupTarget
     /// <param name="name">The name.</param>
     /// <param name="cancellationToken">Cancels the operation and deletes what was written.</param>
     /// <returns>The backup's path or URL, and its size.</returns>
-    Task<(string Path, long Bytes)> WriteAsync(BackupArchive archive, BackupName name, CancellationToken cancellationToken);
+    Task<(string Path, long Bytes)> WriteAsync(BackupWriter archive, BackupName name, CancellationToken cancellationToken);
 
     /// <summary>Deletes backups, and what is left of unfinished ones of processes that crashed.</summary>
     Task DeleteAsync(IEnumerable<BackupName> backups, CancellationToken cancellationToken);

@@ -33,7 +33,7 @@ internal sealed record WriteBatch(long TimeMs, ulong Seed, IReadOnlyList<LoggedW
 }
 
 /// <summary>A write in a batch, with its effect on the leader.</summary>
-internal sealed record LoggedWrite(WriteCommand Command, WriteEffect Observation)
+internal sealed record LoggedWrite(WriteCommand Command, WriteEffect Effect)
 {
     /// <summary>
     /// A summary for the query history; null for an <see cref="Operation"/>, or if the batch is not recorded in the history.

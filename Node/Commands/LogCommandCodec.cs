@@ -471,8 +471,8 @@ internal static class LogCommandCodec
         foreach (var write in batch.Writes)
         {
             WriteCommand(writer, write.Command);
-            writer.WriteSigned(write.Observation.RowsAffected);
-            writer.WriteSigned(write.Observation.LastInsertId);
+            writer.WriteSigned(write.Effect.RowsAffected);
+            writer.WriteSigned(write.Effect.LastInsertId);
             if (batch.History is not null)
             {
                 writer.WriteText(write.Summary?.Operation ?? "");

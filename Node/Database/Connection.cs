@@ -301,10 +301,10 @@ internal sealed unsafe class Connection : IDisposable
     public void Interrupt() => Sqlite.sqlite3_interrupt(_handle);
 
     /// <summary>Sets the time and the random numbers for the next statements of the calling thread on this connection.</summary>
-    public void SeedEntry(EntryContext stamp, int ordinal)
+    public void SeedEntry(EntryContext entry, int ordinal)
     {
-        EntryTimeVfs.SetClock(stamp.TimeMs);
-        _random!.Seed(stamp.Seed, ordinal);
+        EntryTimeVfs.SetClock(entry.TimeMs);
+        _random!.Seed(entry.Seed, ordinal);
     }
 
     /// <summary>Creates an internal statement. Dispose it before the connection.</summary>

@@ -172,15 +172,15 @@ internal sealed class DatabaseSet : IDisposable
 
     /// <summary>Begins a log entry.</summary>
     /// <inheritdoc cref="DatabaseWriter.Begin" path="/exception"/>
-    public void Begin(EntryContext stamp)
+    public void Begin(EntryContext entry)
     {
         if (_entry is not null)
         {
             throw new InvalidOperationException($"Entry {_entry.Context.Index} is still open.");
         }
 
-        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(stamp.Index, AppliedIndex, nameof(stamp));
-        _entry = new(stamp, _databases, _list, _loader);
+        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(entry.Index, AppliedIndex, nameof(entry));
+        _entry = new(entry, _databases, _list, _loader);
         _entry.Begin();
     }
 
@@ -243,17 +243,16 @@ internal sealed class DatabaseSet : IDisposable
     public IReadOnlyList<StatementResult>? Replay(LoggedWrite write, int ordinal, bool collectRows) =>
         Entry.Replay(write, ordinal, collectRows);
 
-    /// <inheritdoc cref="DatabaseWriter.ReplayOverruling"/>
+    /// <inheritdoc cref="DatabaseWriter.Apply"/>
     /// <returns>Succeeded or failed; null if the write was already executed before a crash.</returns>
-    public WriteOutcome? ReplayOverruling(LoggedWrite write, int ordinal, bool collectRows) =>
-        Entry.ReplayOverruling(write, ordinal, collectRows);
+    public WriteOutcome? Apply(LoggedWrite write, int ordinal, bool collectRows) => Entry.Apply(write, ordinal, collectRows);
 
     /// <inheritdoc cref="DatabaseWriter.SetOverruled"/>
-    public void SetOverruled(ulong observation)
+    public void SetOverruled(ulong effect)
     {
         if (Entry.IsMainBehind)
         {
-            Main.SetOverruled(observation);
+            Main.SetOverruled(effect);
         }
     }
 

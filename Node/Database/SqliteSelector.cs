@@ -72,7 +72,7 @@ internal sealed class SqliteSelector(DatabaseCache databases, DatabaseList list)
             });
         }
 
-        Recompute(_mainName, writer => writer.ReplayOverruling(new(command, default), ordinal: 0, collectRows: false));
+        Recompute(_mainName, writer => writer.Apply(new(command, default), ordinal: 0, collectRows: false));
         return report;
 
         void Recompute(string name, Action<DatabaseWriter> write)

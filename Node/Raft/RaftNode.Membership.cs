@@ -32,13 +32,13 @@ internal sealed partial class RaftNode
         {
             if (_log.Memberships.IsInitial)
             {
-                return !_isHeldBack;
+                return !_isVotingSuspended;
             }
 
             return Membership.Find(Id) switch
             {
                 null => false,
-                { LogId: 0, IsVoter: var isVoter } => isVoter && !_isHeldBack,
+                { LogId: 0, IsVoter: var isVoter } => isVoter && !_isVotingSuspended,
                 { LogId: var recorded } => recorded == _logId,
             };
         }
@@ -48,10 +48,10 @@ internal sealed partial class RaftNode
     /// Allows a node with a new log to vote. Until then it abstains: the log may be new because the old one was lost, together with the
     /// votes and confirmations that the node gave.
     /// </summary>
-    public void Release()
+    public void AllowVoting()
     {
         CheckNotBusy();
-        _isHeldBack = false;
+        _isVotingSuspended = false;
         if (Leader is null && Role == Role.Follower)
         {
             ShortenElectionTimer();

@@ -29,7 +29,7 @@ internal sealed partial class RaftNode
     private LogIndex _commitHandedOut;
     private LogIndex? _snapshotWanted;
     private NodeId[] _voters = [];
-    private bool _isHeldBack;
+    private bool _isVotingSuspended;
     private bool _readyTaken;
 
     // Ticks since the last message from a leader, or since an election began. On a leader, ticks since the last check for a majority.
@@ -40,8 +40,8 @@ internal sealed partial class RaftNode
     /// <param name="id">This node.</param>
     /// <param name="logId">The id of <paramref name="store"/>; see <see cref="Member.LogId"/>.</param>
     /// <param name="initial">The membership until a configuration entry is in the log; empty for a node that joins a cluster.</param>
-    /// <param name="isHeldBack">Whether the log is new and it is not known yet whether the cluster is new as well; see
-    /// <see cref="Release"/>.</param>
+    /// <param name="isVotingSuspended">Whether the log is new and it is not known yet whether the cluster is new as well; see
+    /// <see cref="AllowVoting"/>.</param>
     /// <param name="hardState">The last written state, or default.</param>
     /// <param name="store">The log on disk.</param>
     /// <param name="commitIndex">An index known to be committed, such as the last one that was applied durably; zero if none.</param>
@@ -51,7 +51,7 @@ internal sealed partial class RaftNode
         NodeId id,
         ulong logId,
         Membership initial,
-        bool isHeldBack,
+        bool isVotingSuspended,
         HardState hardState,
         ILogStore store,
         LogIndex commitIndex,
@@ -61,7 +61,7 @@ internal sealed partial class RaftNode
     {
         Id = id;
         _logId = logId;
-        _isHeldBack = isHeldBack;
+        _isVotingSuspended = isVotingSuspended;
         _log = new(store, initial);
         Membership = _log.Memberships.Current;
         _voters = [.. Membership.Voters];
@@ -112,7 +112,7 @@ internal sealed partial class RaftNode
     /// Whether another node should preferably be leader. This node then starts elections later, by the longest timeout of the others, so
     /// that one of them starts first if possible. It still votes, and becomes leader if no other node does.
     /// </summary>
-    public bool IsHesitant { get; set; }
+    public bool HasLowPriority { get; set; }
 
     /// <summary>
     /// Whether there is no connection to <see cref="Leader"/>. Its process has probably ended, so this node waits for it only a third of
@@ -131,7 +131,7 @@ internal sealed partial class RaftNode
 
     private bool IsSingleVoter => _voters.Length == 1;
 
-    private int ElectionTimeoutTicks => Patience(_electionTimeout) + (IsHesitant ? _options.ElectionTimeoutTicksMax : 0);
+    private int ElectionTimeoutTicks => Shortened(_electionTimeout) + (HasLowPriority ? _options.ElectionTimeoutTicksMax : 0);
 
     /// <summary>Advances the time by one tick.</summary>
     public void Tick()
@@ -317,9 +317,9 @@ internal sealed partial class RaftNode
 
     /// <summary>Whether this node is the leader, or received a message from a leader within the shortest election timeout.</summary>
     private bool HasActiveLeader =>
-        Role == Role.Leader || (Leader is not null && _electionElapsed < Patience(_options.ElectionTimeoutTicksMin));
+        Role == Role.Leader || (Leader is not null && _electionElapsed < Shortened(_options.ElectionTimeoutTicksMin));
 
-    private int Patience(int ticks) => Leader is not null && IsLeaderDisconnected ? ticks / 3 : ticks;
+    private int Shortened(int ticks) => Leader is not null && IsLeaderDisconnected ? ticks / 3 : ticks;
 
     private void BecomeFollower(Term term, NodeId? leader)
     {

@@ -30,7 +30,7 @@ internal sealed class ClusterNode : BackgroundService
     private readonly ReadService _reads;
     private readonly WriteService _writer;
     private readonly TokenDirectory _tokens;
-    private readonly ClientTransactions _transactions;
+    private readonly TransactionRegistry _transactions;
     private readonly RequestedVerification _verification;
     private readonly NodeReadiness _readiness;
     private readonly SqliteUpgrade _sqlite;
@@ -38,7 +38,7 @@ internal sealed class ClusterNode : BackgroundService
     private readonly TableStatistics _statistics;
     private readonly ReadRecorder? _recorder;
     private readonly ILogger _logger;
-    private volatile bool _isToldToStop;
+    private volatile bool _isStopRequested;
 
     /// <summary>Opens this node's files. Nothing runs until the service starts.</summary>
     /// <exception cref="NodeLockedException">Another process uses the folder.</exception>
@@ -285,7 +285,7 @@ internal sealed class ClusterNode : BackgroundService
         CancellationToken cancellationToken
     ) => _reads.DescribeAsync(database, sql, Deadline.After(RequestTimeout), cancellationToken);
 
-    /// <inheritdoc cref="ClientTransactions.Open"/>
+    /// <inheritdoc cref="TransactionRegistry.Open"/>
     public ClientTransaction? OpenTransaction(TransactionOptions options, out Failure? failure) => _transactions.Open(options, out failure);
 
     /// <inheritdoc cref="TokenDirectory.ChangeAsync"/>
@@ -366,7 +366,7 @@ internal sealed class ClusterNode : BackgroundService
 
     public override Task StopAsync(CancellationToken cancellationToken)
     {
-        _isToldToStop = true;
+        _isStopRequested = true;
         return base.StopAsync(cancellationToken);
     }
 
@@ -381,7 +381,7 @@ internal sealed class ClusterNode : BackgroundService
             Task.WaitAny(execution);
         }
 
-        _replica.Close(isOrderly: _isToldToStop && _loops.HasEndedWell);
+        _replica.Close(isOrderly: _isStopRequested && _loops.HasEndedWell);
     }
 
     protected override Task ExecuteAsync(CancellationToken stoppingToken) => _loops.RunAsync(Sweep, stoppingToken);

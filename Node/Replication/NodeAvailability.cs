@@ -40,7 +40,7 @@ internal sealed class NodeAvailability(
     public bool IsMember => directory.Membership.Find(self)?.LogId == storage.LogId;
 
     /// <summary>Whether this node asks an existing cluster to add it.</summary>
-    public bool IsJoining => !IsMember && (cluster.IsJoining || (cluster.HasSeeds && storage.IsHeldBack && transport.HasMetCluster));
+    public bool IsJoining => !IsMember && (cluster.IsJoining || (cluster.HasSeeds && storage.IsVotingSuspended && transport.HasMetCluster));
 
     /// <summary>Whether <see cref="Stop"/> was called.</summary>
     public bool IsStopping => _stopping.IsCancellationRequested;

@@ -28,7 +28,7 @@ internal sealed partial class NodeReadiness(
     /// <summary>A node that is more entries behind than this is not ready.</summary>
     private const long LagMax = 1000;
 
-    private long _catchUpToldAtMs;
+    private long _catchUpLoggedAtMs;
     private long? _unreadySinceMs;
     private IReadOnlyDictionary<string, string> _reportedFaults = new Dictionary<string, string>();
     private bool _saidReady;
@@ -114,19 +114,19 @@ internal sealed partial class NodeReadiness(
     private void ReportProgress()
     {
         var now = Environment.TickCount64;
-        if (now - _catchUpToldAtMs < ProgressReportMs)
+        if (now - _catchUpLoggedAtMs < ProgressReportMs)
         {
             return;
         }
 
         if (receiver.Progress is { } snapshot)
         {
-            _catchUpToldAtMs = now;
+            _catchUpLoggedAtMs = now;
             LogSnapshotProgress(snapshot.Arrived >> 20, snapshot.Total >> 20);
         }
         else if (raft.CommitIndex - applied.Index > LagMax)
         {
-            _catchUpToldAtMs = now;
+            _catchUpLoggedAtMs = now;
             LogCatchUp(applied.Index, raft.CommitIndex);
         }
     }

@@ -36,7 +36,7 @@ internal sealed class PeerIntroduction(
             SqliteLibraries = [.. options.SqliteLibraries.Select(l => l.Fingerprint)],
             Extensions = databases.Extensions.Fingerprint,
             Version = BuildVersion.Current,
-            IsTrusted = health.Current.IsVerified,
+            IsVerified = health.Current.IsVerified,
             Incarnation = incarnation,
             ClockMs = options.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds(),
         };

@@ -17,7 +17,7 @@ internal sealed partial class PeerMessageRouter(
     RaftLoop raft,
     WriteLoop writes,
     PendingWrites pending,
-    TransactionClient leaderCalls,
+    LeaderConnection leaderCalls,
     SnapshotReceiver receiver,
     SnapshotSender sender,
     MembershipManager manager,
@@ -48,8 +48,8 @@ internal sealed partial class PeerMessageRouter(
             case WriteRefused refused:
                 pending.Refused(refused.Id, refused.Term, refused.Failure);
                 break;
-            case WriteRemembered remembered:
-                pending.Remembered(remembered.Id, remembered.Term, remembered.Index, remembered.Results);
+            case WriteDuplicate remembered:
+                pending.Duplicate(remembered.Id, remembered.Term, remembered.Index, remembered.Results);
                 break;
             case SnapshotRequest when !repair.MayGiveSnapshotTo(from):
                 // The peer retries, here or with another node.

@@ -233,7 +233,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
     public PendingWrites Pending { get; }
 
     /// <summary>The requests of this node's interactive transactions to the leader.</summary>
-    public TransactionClient LeaderCalls { get; }
+    public LeaderConnection LeaderCalls { get; }
 
     public WriteLoop Writes { get; }
 
@@ -345,7 +345,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
             Id,
             Log.LogId,
             cluster.InitialMembership,
-            Log.IsHeldBack,
+            Log.IsVotingSuspended,
             Log.HardState,
             Log,
             LogIndex.Max(isWithoutDatabases ? LogIndex.Zero : new(Databases.MainIndex), Log.BaseIndex),

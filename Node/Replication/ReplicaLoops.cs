@@ -97,7 +97,7 @@ internal sealed partial class ReplicaLoops(Replica replica, ReplicationOptions o
 
         // If the whole cluster stops, its archive then covers all times until now.
         await (replica.Archiver?.ConfirmEndAsync(replica.Raft, CancellationToken.None) ?? Task.CompletedTask).ConfigureAwait(false);
-        using var timeoutSource = new CancellationTokenSource(options.HandOverTimeout);
+        using var timeoutSource = new CancellationTokenSource(options.TransferTimeout);
         try
         {
             await replica.Raft.TransferLeadershipAsync().WaitAsync(timeoutSource.Token).ConfigureAwait(false);
@@ -106,7 +106,7 @@ internal sealed partial class ReplicaLoops(Replica replica, ReplicationOptions o
         }
         catch (OperationCanceledException)
         {
-            LogHandOverIncomplete(replica.Pending.Count);
+            LogTransferIncomplete(replica.Pending.Count);
         }
     }
 
@@ -138,5 +138,5 @@ internal sealed partial class ReplicaLoops(Replica replica, ReplicationOptions o
     private partial void LogBroken(Exception exception);
 
     [LoggerMessage(EventId = 405, Level = LogLevel.Information, Message = "Stopping with {Count} unfinished writes.")]
-    private partial void LogHandOverIncomplete(int count);
+    private partial void LogTransferIncomplete(int count);
 }

@@ -172,7 +172,7 @@ internal sealed record ReplicationOptions
     public TimeSpan TransactionRepeatMax { get; init; } = TimeSpan.FromSeconds(2);
 
     /// <summary>How long an orderly stop waits for another node to take over leadership. Default 1 s.</summary>
-    public TimeSpan HandOverTimeout { get; init; } = TimeSpan.FromSeconds(1);
+    public TimeSpan TransferTimeout { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>The clock for the time of log entries. Default: the machine's clock.</summary>
     public TimeProvider TimeProvider { get; init; } = TimeProvider.System;

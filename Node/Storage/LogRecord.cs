@@ -68,7 +68,7 @@ internal readonly record struct LogRecord(LogState? State, IReadOnlyList<Entry> 
             Node: new(reader.ReadInt32()),
             LogId: reader.ReadUInt64(),
             ClusterId: reader.ReadBoolean() ? new Guid(reader.ReadBytes(16)) : null,
-            IsHeldBack: reader.ReadBoolean(),
+            IsVotingSuspended: reader.ReadBoolean(),
             HardState: new(new(reader.ReadInt64()), reader.ReadBoolean() ? new NodeId(reader.ReadInt32()) : null),
             BaseIndex: new(reader.ReadInt64()),
             BaseTerm: new(reader.ReadInt64()),
@@ -81,7 +81,7 @@ internal readonly record struct LogRecord(LogState? State, IReadOnlyList<Entry> 
         writer.Write(state.LogId);
         writer.Write(state.ClusterId is not null);
         writer.Write(state.ClusterId?.ToByteArray() ?? []);
-        writer.Write(state.IsHeldBack);
+        writer.Write(state.IsVotingSuspended);
         writer.Write(state.HardState.Term.Value);
         writer.Write(state.HardState.VotedFor is not null);
         if (state.HardState.VotedFor is { } vote)

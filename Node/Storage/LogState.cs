@@ -7,7 +7,7 @@ namespace DistDb.Node.Storage;
 /// <param name="Node">The node that owns the log.</param>
 /// <param name="LogId">See <see cref="RaftStorage.LogId"/>.</param>
 /// <param name="ClusterId">Null if it is not known yet.</param>
-/// <param name="IsHeldBack">See <see cref="RaftStorage.IsHeldBack"/>.</param>
+/// <param name="IsVotingSuspended">See <see cref="RaftStorage.IsVotingSuspended"/>.</param>
 /// <param name="HardState">Term and vote.</param>
 /// <param name="BaseIndex">The last compacted entry; 0 for none.</param>
 /// <param name="BaseTerm">Its term.</param>
@@ -16,7 +16,7 @@ internal sealed record LogState(
     NodeId Node,
     ulong LogId,
     Guid? ClusterId = null,
-    bool IsHeldBack = true,
+    bool IsVotingSuspended = true,
     HardState HardState = default,
     LogIndex BaseIndex = default,
     Term BaseTerm = default,

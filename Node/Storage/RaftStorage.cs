@@ -52,8 +52,8 @@ internal sealed class RaftStorage : ILogStore, IDisposable
     /// <summary>The cluster that the log belongs to, or null if it is not known yet.</summary>
     public Guid? ClusterId => State.ClusterId;
 
-    /// <summary>Whether the log is new and its node may not vote yet; see <see cref="RaftNode.Release"/>.</summary>
-    public bool IsHeldBack => State.IsHeldBack;
+    /// <summary>Whether the log is new and its node may not vote yet; see <see cref="RaftNode.AllowVoting"/>.</summary>
+    public bool IsVotingSuspended => State.IsVotingSuspended;
 
     public Membership? BaseMembership => State.BaseMembership;
 
@@ -148,7 +148,7 @@ internal sealed class RaftStorage : ILogStore, IDisposable
     /// </summary>
     /// <exception cref="RaftStorageException">The disk failed; either everything or nothing was written.</exception>
     public void AppendAsNewCluster(Guid id, HardState hardState, IReadOnlyList<Entry> entries) =>
-        Write(new(State with { ClusterId = id, IsHeldBack = false, HardState = hardState }, entries));
+        Write(new(State with { ClusterId = id, IsVotingSuspended = false, HardState = hardState }, entries));
 
     /// <summary>Deletes old entries that exceed the configured size of the log and whose effects are durable in the databases.</summary>
     /// <param name="durable">Entries after this one are never deleted.</param>
@@ -197,7 +197,7 @@ internal sealed class RaftStorage : ILogStore, IDisposable
     /// Records that the node may vote from now on. On disk when this returns. Call it on the thread of <see cref="Append"/>.
     /// </summary>
     /// <exception cref="RaftStorageException">The disk failed.</exception>
-    public void Release() => Write(new(State with { IsHeldBack = false }, []));
+    public void AllowVoting() => Write(new(State with { IsVotingSuspended = false }, []));
 
     /// <summary>
     /// Writes the file again if it was deleted. The open file still contains everything, so no data is lost. On disk when this returns,

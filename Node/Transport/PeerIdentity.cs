@@ -47,9 +47,9 @@ internal sealed record PeerIdentity
 
     /// <summary>
     /// Whether its data is verified, so that peers know this from the first message on. Later changes are reported by
-    /// <see cref="NodeReport.IsTrusted"/>.
+    /// <see cref="NodeReport.IsVerified"/>.
     /// </summary>
-    public bool IsTrusted { get; init; }
+    public bool IsVerified { get; init; }
 
     /// <summary>The node's clock at the beginning of the connection, in milliseconds since 1970.</summary>
     public long ClockMs { get; init; }
@@ -138,7 +138,7 @@ internal sealed record PeerIdentity
         }
 
         writer.WriteText(Version);
-        writer.WriteBool(IsTrusted);
+        writer.WriteBool(IsVerified);
         writer.WriteFixed64(Incarnation);
         writer.WriteSigned(ClockMs);
         writer.WriteBool(IsReadReplica);
@@ -173,7 +173,7 @@ internal sealed record PeerIdentity
             Sqlite = reader.ReadText(),
             SqliteLibraries = ReadList(ref reader),
             Version = reader.ReadText(),
-            IsTrusted = reader.ReadBool(),
+            IsVerified = reader.ReadBool(),
             Incarnation = reader.ReadFixed64(),
             ClockMs = reader.ReadSigned(),
             IsReadReplica = reader.ReadBool(),

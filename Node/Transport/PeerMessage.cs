@@ -51,14 +51,14 @@ internal sealed record WriteRefused(WriteId Id, Term Term, Failure Failure) : Pe
 /// <param name="Term">The leader's term.</param>
 /// <param name="Index">The log index of the earlier write.</param>
 /// <param name="Results">The results of the earlier write.</param>
-internal sealed record WriteRemembered(WriteId Id, Term Term, LogIndex Index, IReadOnlyList<StatementResult> Results) : PeerMessage;
+internal sealed record WriteDuplicate(WriteId Id, Term Term, LogIndex Index, IReadOnlyList<StatementResult> Results) : PeerMessage;
 
 /// <summary>A node's periodic status report to its peers. Also shows that the node is alive.</summary>
 /// <param name="ClockMs">Its clock, in milliseconds since 1970.</param>
-/// <param name="IsTrusted">Whether its data has been verified against the other replicas since its start, so that it may execute
+/// <param name="IsVerified">Whether its data has been verified against the other replicas since its start, so that it may execute
 /// writes.</param>
 /// <param name="Status">Its response of <c>GET /status</c> as UTF-8 JSON.</param>
-internal sealed record NodeReport(long ClockMs, bool IsTrusted, ReadOnlyMemory<byte> Status) : PeerMessage;
+internal sealed record NodeReport(long ClockMs, bool IsVerified, ReadOnlyMemory<byte> Status) : PeerMessage;
 
 /// <summary>Requests a snapshot that includes at least the given index, because the sender cannot continue its log.</summary>
 internal sealed record SnapshotRequest(LogIndex MinIndex) : PeerMessage;
@@ -126,10 +126,10 @@ internal sealed record VerifyFindings(LogIndex Index, ReadOnlyMemory<byte> Diffe
 /// The effect of a log entry on a node. Sent to all other nodes while any of them has found a different effect than the recorded one.
 /// </summary>
 /// <param name="Index">The entry.</param>
-/// <param name="Observation">0 if the effect was the one that the leader recorded; otherwise a digest of the actual effect.</param>
+/// <param name="Effect">0 if the effect was the one that the leader recorded; otherwise a digest of the actual effect.</param>
 /// <param name="IsQuestion">Whether the sender does not know yet which effect is right and needs the votes of all nodes. Repeated until it
 /// does.</param>
-internal sealed record ReplayVote(LogIndex Index, ulong Observation, bool IsQuestion) : PeerMessage;
+internal sealed record ReplayVote(LogIndex Index, ulong Effect, bool IsQuestion) : PeerMessage;
 
 /// <summary>Requests a membership change from the leader. Repeated until the change is in the log or rejected.</summary>
 /// <param name="Number">The sender's id for the request, returned in a rejection.</param>

@@ -25,7 +25,7 @@ namespace DistDb.Node.Transport;
 /// 20 ForwardedWrite         term oldest-pending remaining-ms result-bytes-max command
 ///                           trace:bytes (empty, or trace-id:16 span-id:8 flags:1) is-queued:bool predecessor
 /// 21 WriteRefused           write-id term failure
-/// 22 WriteRemembered        write-id term index results
+/// 22 WriteDuplicate        write-id term index results
 /// 23 NodeReport             clock-ms is-trusted:bool status:bytes
 /// 24 SnapshotRequest        min-index
 /// 25 SnapshotOffer          id:8 bytes index term made-in count count x (name:text byte-count) sha256:bytes
@@ -76,7 +76,7 @@ internal static class PeerMessageCodec
                 writer.WriteSigned(m.Term.Value);
                 WriteFailure(writer, m.Failure);
                 break;
-            case WriteRemembered m:
+            case WriteDuplicate m:
                 writer.WriteByte(22);
                 WriteId(writer, m.Id);
                 writer.WriteSigned(m.Term.Value);
@@ -86,7 +86,7 @@ internal static class PeerMessageCodec
             case NodeReport m:
                 writer.WriteByte(23);
                 writer.WriteSigned(m.ClockMs);
-                writer.WriteBool(m.IsTrusted);
+                writer.WriteBool(m.IsVerified);
                 writer.WriteBytes(m.Status.Span);
                 break;
             case SnapshotRequest m:
@@ -153,7 +153,7 @@ internal static class PeerMessageCodec
             case ReplayVote m:
                 writer.WriteByte(34);
                 writer.WriteSigned(m.Index.Value);
-                writer.WriteFixed64(m.Observation);
+                writer.WriteFixed64(m.Effect);
                 writer.WriteBool(m.IsQuestion);
                 break;
             case MembershipRequest m:
@@ -432,7 +432,7 @@ internal static class PeerMessageCodec
             case 21:
                 return new WriteRefused(ReadId(ref reader), new(reader.ReadSigned()), ReadFailure(ref reader));
             case 22:
-                return new WriteRemembered(
+                return new WriteDuplicate(
                     ReadId(ref reader),
                     new(reader.ReadSigned()),
                     new(reader.ReadSigned()),

@@ -83,7 +83,7 @@ internal static class ChangesTool
             while (true)
             {
                 await cluster
-                    .AskAsync(
+                    .SendAsync(
                         node => cluster.Client.FollowAsync(node, path, _lastId, TakeAsync, cancellation),
                         cancellation,
                         _hasFollowed ? _timeout : default

@@ -58,8 +58,8 @@ internal static class CompactTool
                     Database = name,
                 }
             );
-            var space = await cluster.AskAsync(n => cluster.Client.QueryAsync(n, query, cancellation), cancellation).ConfigureAwait(false);
-            await cluster.AskAsync(n => cluster.Client.ExecAsync(n, vacuum, cancellation), cancellation).ConfigureAwait(false);
+            var space = await cluster.SendAsync(n => cluster.Client.QueryAsync(n, query, cancellation), cancellation).ConfigureAwait(false);
+            await cluster.SendAsync(n => cluster.Client.ExecAsync(n, vacuum, cancellation), cancellation).ConfigureAwait(false);
             var unused = space.Rows[0][0].Integer;
             var line =
                 settings.Json ? new JsonObject { ["database"] = name, ["unused_bytes"] = unused }.ToJsonString()
@@ -74,7 +74,7 @@ internal static class CompactTool
     /// <summary>The databases that accept writes.</summary>
     private static async Task<IEnumerable<string>> ListAsync(ClusterConnection cluster, CancellationToken cancellation)
     {
-        var all = await cluster.AskAsync(node => cluster.Client.GetDatabasesAsync(node, cancellation), cancellation).ConfigureAwait(false);
+        var all = await cluster.SendAsync(node => cluster.Client.GetDatabasesAsync(node, cancellation), cancellation).ConfigureAwait(false);
         return all.Databases.Where(d => d.Problem is null && d.Name != DatabaseName.HistoryQuery.Value).Select(d => d.Name);
     }
 }

@@ -29,7 +29,7 @@ internal static class DoctorTool
                 var settings = connection.Read(parsed);
                 using var cluster = await ClusterConnection.OpenAsync(settings, cancellation).ConfigureAwait(false);
                 var status = await cluster
-                    .AskAsync(node => cluster.Client.GetClusterAsync(node, cancellation), cancellation)
+                    .SendAsync(node => cluster.Client.GetClusterAsync(node, cancellation), cancellation)
                     .ConfigureAwait(false);
                 var checks = ClusterDiagnosis.Of(status);
                 var output = parsed.InvocationConfiguration.Output;

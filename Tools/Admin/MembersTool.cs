@@ -94,13 +94,13 @@ internal static class MembersTool
     private static async Task<int> RunAsync(
         ParseResult parsed,
         ConnectionOptions connection,
-        Func<ClusterClient, Uri, Task<MembersAnswer>> ask,
+        Func<ClusterClient, Uri, Task<MembersAnswer>> send,
         CancellationToken cancellation
     )
     {
         var settings = connection.Read(parsed);
         using var cluster = await ClusterConnection.OpenAsync(settings, cancellation).ConfigureAwait(false);
-        var answer = await cluster.AskAsync(node => ask(cluster.Client, node), cancellation).ConfigureAwait(false);
+        var answer = await cluster.SendAsync(node => send(cluster.Client, node), cancellation).ConfigureAwait(false);
         var output = parsed.InvocationConfiguration.Output;
         if (settings.Json)
         {

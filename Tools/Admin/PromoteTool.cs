@@ -30,7 +30,7 @@ internal static class PromoteTool
                 using var cluster = await ClusterConnection.OpenAsync(settings, cancellation).ConfigureAwait(false);
                 var output = parsed.InvocationConfiguration.Output;
                 var answer = await cluster
-                    .AskAsync(node => cluster.Client.PromoteAsync(node, parsed.GetValue(id), cancellation), cancellation)
+                    .SendAsync(node => cluster.Client.PromoteAsync(node, parsed.GetValue(id), cancellation), cancellation)
                     .ConfigureAwait(false);
                 await output
                     .WriteLineAsync(

@@ -35,7 +35,7 @@ internal static class SettingsTool
                 var options = connection.Read(parsed);
                 using var cluster = await ClusterConnection.OpenAsync(options, cancellation).ConfigureAwait(false);
                 var settings = await cluster
-                    .AskAsync(
+                    .SendAsync(
                         node =>
                             parsed.GetValue(schemaChanges) is { } policy
                                 ? cluster.Client.SetSettingsAsync(node, new(policy), cancellation)

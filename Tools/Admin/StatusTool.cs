@@ -41,14 +41,14 @@ internal static class StatusTool
                 return parsed.GetValue(watch)
                     ? await WatchAsync(cluster, settings, TimeSpan.FromSeconds(parsed.GetValue(interval)), output, cancellation)
                         .ConfigureAwait(false)
-                    : Show(await AskAsync(cluster, cancellation).ConfigureAwait(false), settings, output);
+                    : Show(await SendAsync(cluster, cancellation).ConfigureAwait(false), settings, output);
             }
         );
         return command;
     }
 
-    private static Task<ClusterStatus> AskAsync(ClusterConnection cluster, CancellationToken cancellation) =>
-        cluster.AskAsync(node => cluster.Client.GetClusterAsync(node, cancellation), cancellation);
+    private static Task<ClusterStatus> SendAsync(ClusterConnection cluster, CancellationToken cancellation) =>
+        cluster.SendAsync(node => cluster.Client.GetClusterAsync(node, cancellation), cancellation);
 
     private static int Show(ClusterStatus status, ConnectionSettings settings, TextWriter output)
     {
@@ -123,7 +123,7 @@ internal static class StatusTool
             {
                 try
                 {
-                    show(await AskAsync(cluster, cancellation).ConfigureAwait(false));
+                    show(await SendAsync(cluster, cancellation).ConfigureAwait(false));
                     await Task.Delay(interval, cancellation).ConfigureAwait(false);
                 }
                 catch (NodeException e)

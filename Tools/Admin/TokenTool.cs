@@ -108,7 +108,7 @@ internal static class TokenTool
                 RunAsync(
                     parsed,
                     connection,
-                    cluster => cluster.AskAsync(node => cluster.Client.GetTokensAsync(node, cancellation), cancellation),
+                    cluster => cluster.SendAsync(node => cluster.Client.GetTokensAsync(node, cancellation), cancellation),
                     ApiJsonContext.Default.TokensAnswer,
                     (output, answer, isCsv) => ShowAll(answer).Write(output, isCsv),
                     cancellation
@@ -129,7 +129,10 @@ internal static class TokenTool
                     parsed,
                     connection,
                     cluster =>
-                        cluster.AskAsync(node => cluster.Client.RevokeTokenAsync(node, parsed.GetValue(name)!, cancellation), cancellation),
+                        cluster.SendAsync(
+                            node => cluster.Client.RevokeTokenAsync(node, parsed.GetValue(name)!, cancellation),
+                            cancellation
+                        ),
                     ApiJsonContext.Default.RevokedTokenAnswer,
                     (output, answer, _) => output.WriteLine($"The token \"{answer.Name}\" was revoked at entry {answer.Index}."),
                     cancellation
@@ -143,7 +146,7 @@ internal static class TokenTool
     private static async Task<int> RunAsync<T>(
         ParseResult parsed,
         ConnectionOptions connection,
-        Func<ClusterConnection, Task<T>> ask,
+        Func<ClusterConnection, Task<T>> send,
         JsonTypeInfo<T> type,
         Action<TextWriter, T, bool> show,
         CancellationToken cancellation,
@@ -153,7 +156,7 @@ internal static class TokenTool
         var settings = connection.Read(parsed);
         settings = change?.Invoke(settings) ?? settings;
         using var cluster = await ClusterConnection.OpenAsync(settings, cancellation).ConfigureAwait(false);
-        var answer = await ask(cluster).ConfigureAwait(false);
+        var answer = await send(cluster).ConfigureAwait(false);
         var output = parsed.InvocationConfiguration.Output;
         if (settings.Json)
         {

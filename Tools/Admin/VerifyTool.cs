@@ -45,7 +45,7 @@ internal static class VerifyTool
                 var output = parsed.InvocationConfiguration.Output;
                 var request = new VerifyRequest { Repair = parsed.GetValue(repair) };
                 var answer = await cluster
-                    .AskAsync(node => cluster.Client.VerifyAsync(node, request, cancellation), cancellation)
+                    .SendAsync(node => cluster.Client.VerifyAsync(node, request, cancellation), cancellation)
                     .ConfigureAwait(false);
                 if (settings.Json)
                 {

@@ -134,7 +134,7 @@ internal static class BackupTool
         try
         {
             return await TransferProgress
-                .ShowAsync(error, $"Backing up {database ?? "all databases"}", progress => cluster.AskAsync(
+                .ShowAsync(error, $"Backing up {database ?? "all databases"}", progress => cluster.SendAsync(
                         node =>
                             cluster.Client.GetBackupAsync(
                                 node,

@@ -187,7 +187,7 @@ internal sealed class CsvImport(ClusterConnection cluster, string database, stri
             """;
         var request = NodeRequest.Query(Sql, SqlValue.From(table)) with { Database = database, Consistency = "strong" };
         var answer = await cluster
-            .AskAsync(node => cluster.Client.QueryAsync(node, request, cancellation), cancellation, _timeout)
+            .SendAsync(node => cluster.Client.QueryAsync(node, request, cancellation), cancellation, _timeout)
             .ConfigureAwait(false);
         if (answer.Rows.Count == 0)
         {
@@ -212,6 +212,6 @@ internal sealed class CsvImport(ClusterConnection cluster, string database, stri
     private Task<long> DoAsync(NodeRequest request, CancellationToken cancellation)
     {
         var step = request with { Database = database, Id = string.Create(CultureInfo.InvariantCulture, $"import-{_id}-{_step++}") };
-        return cluster.AskAsync(node => cluster.Client.ExecAsync(node, step, cancellation), cancellation, _timeout);
+        return cluster.SendAsync(node => cluster.Client.ExecAsync(node, step, cancellation), cancellation, _timeout);
     }
 }

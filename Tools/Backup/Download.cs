@@ -200,7 +200,7 @@ internal sealed class Download(string target, bool mayOverwrite, bool isArchive,
     {
         try
         {
-            await ArchiveReader.ExtractAsync(path, folder: null, _ => true, cancellation).ConfigureAwait(false);
+            await BackupReader.ExtractAsync(path, folder: null, _ => true, cancellation).ConfigureAwait(false);
             return null;
         }
         catch (InvalidDataException e)

@@ -40,7 +40,7 @@ internal sealed class Replay(
         using var cluster = await ClusterConnection.OpenAsync(settings, cancellation).ConfigureAwait(false);
         var nowMs = TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
         var read = NodeRequest.Query("SELECT 1") with { Consistency = "strong" };
-        var rows = await cluster.AskAsync(node => cluster.Client.QueryAsync(node, read, cancellation), cancellation).ConfigureAwait(false);
+        var rows = await cluster.SendAsync(node => cluster.Client.QueryAsync(node, read, cancellation), cancellation).ConfigureAwait(false);
         var status = await cluster.Client.GetStatusAsync(cluster.Current, cancellation).ConfigureAwait(false);
         LogEnd? end = status.ClusterId is { } id ? new(id, rows.Index, nowMs) : null;
         (Target, _endAfterLast) = Target.TimeMs is null ? (Target, end) : (Target with { CurrentEnd = end }, null);

@@ -127,7 +127,7 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
         try
         {
             // A database that was created after the backup is rolled forward from the entry of main.
-            listed = await ArchiveReader
+            listed = await BackupReader
                 .ExtractAsync(path, _folder.FullName, name => only is null || name == only || name == _main, cancellation)
                 .ConfigureAwait(false);
         }

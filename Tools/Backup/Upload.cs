@@ -19,7 +19,9 @@ internal sealed class Upload(ConnectionSettings settings, InvocationConfiguratio
         using var cluster = await ClusterConnection.OpenAsync(settings, cancellation, BackupTool.TransferTimeout).ConfigureAwait(false);
 
         // Find the master first instead of trying each node: repeating a completed restore would overwrite newer writes.
-        var status = await cluster.AskAsync(node => cluster.Client.GetClusterAsync(node, cancellation), cancellation).ConfigureAwait(false);
+        var status = await cluster
+            .SendAsync(node => cluster.Client.GetClusterAsync(node, cancellation), cancellation)
+            .ConfigureAwait(false);
         var master = status.Nodes.FirstOrDefault(n => n.Id == status.Master)?.Address is { } address
             ? new Uri(address)
             : throw new ToolException("The master's address is not known yet. Nothing was sent; try again in a moment.", ExitCode.Failure);

@@ -123,7 +123,9 @@ internal static class BenchTool
         CancellationToken cancellation
     )
     {
-        var status = await cluster.AskAsync(node => cluster.Client.GetClusterAsync(node, cancellation), cancellation).ConfigureAwait(false);
+        var status = await cluster
+            .SendAsync(node => cluster.Client.GetClusterAsync(node, cancellation), cancellation)
+            .ConfigureAwait(false);
         var nodes = NodesOf(status, plan.Through);
         return new(
             nodes,

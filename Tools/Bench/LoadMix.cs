@@ -170,7 +170,7 @@ internal sealed class LoadTable
                 Database = database,
                 Id = RandomNumberGenerator.GetHexString(24, lowercase: true),
             };
-            return cluster.AskAsync(node => cluster.Client.ExecAsync(node, request, cancellation), cancellation, timeout);
+            return cluster.SendAsync(node => cluster.Client.ExecAsync(node, request, cancellation), cancellation, timeout);
         }
     }
 
@@ -183,7 +183,7 @@ internal sealed class LoadTable
             Database = _ownsDatabase ? "main" : Database,
             Id = RandomNumberGenerator.GetHexString(24, lowercase: true),
         };
-        return cluster.AskAsync(node => cluster.Client.ExecAsync(node, request, cancellation), cancellation, timeout);
+        return cluster.SendAsync(node => cluster.Client.ExecAsync(node, request, cancellation), cancellation, timeout);
     }
 
     /// <summary>Builds a request for an operation on one or two rows.</summary>

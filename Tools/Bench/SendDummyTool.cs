@@ -70,7 +70,7 @@ internal static class SendDummyTool
                 using var connection = await ClusterConnection.OpenAsync(settings, cancellation).ConfigureAwait(false);
                 var limit = TimeSpan.FromSeconds(parsed.GetValue(retryFor));
                 var cluster = await connection
-                    .AskAsync(node => connection.Client.GetClusterAsync(node, cancellation), cancellation)
+                    .SendAsync(node => connection.Client.GetClusterAsync(node, cancellation), cancellation)
                     .ConfigureAwait(false);
                 var targets = Targets(cluster, parsed.GetValue(to));
                 await CreateTableAsync(connection, cluster, limit, cancellation).ConfigureAwait(false);
@@ -134,7 +134,7 @@ internal static class SendDummyTool
     {
         var client = connection.Client;
         var look = NodeRequest.Query("SELECT 1 FROM sqlite_master WHERE type = 'table' AND name = 'users'");
-        var existing = await connection.AskAsync(node => client.QueryAsync(node, look, cancellation), cancellation).ConfigureAwait(false);
+        var existing = await connection.SendAsync(node => client.QueryAsync(node, look, cancellation), cancellation).ConfigureAwait(false);
         if (existing.Rows.Count > 0)
         {
             return;
@@ -146,7 +146,7 @@ internal static class SendDummyTool
         try
         {
             await Failover
-                .AskAsync([new(master.Address)], 0, limit, node => client.ExecAsync(node, create, cancellation), cancellation)
+                .SendAsync([new(master.Address)], 0, limit, node => client.ExecAsync(node, create, cancellation), cancellation)
                 .ConfigureAwait(false);
         }
         catch (NodeException e)
@@ -241,7 +241,7 @@ internal static class SendDummyTool
                 try
                 {
                     await Failover
-                        .AskAsync(targets, i, limit, node => client.ExecAsync(node, insert, cancellation), cancellation)
+                        .SendAsync(targets, i, limit, node => client.ExecAsync(node, insert, cancellation), cancellation)
                         .ConfigureAwait(false);
                     Interlocked.Increment(ref _inserted);
                 }

@@ -92,16 +92,16 @@ internal sealed class ClusterConnection : IDisposable
     /// Sends a request to the current node and, if it fails, to the others; requests that require the master go to the master reported by a
     /// node. Only for requests that are safe to repeat (see <see cref="Failover"/>).
     /// </summary>
-    /// <param name="ask">Sends the request to a node.</param>
+    /// <param name="send">Sends the request to a node.</param>
     /// <param name="cancellation">Cancels the operation.</param>
     /// <param name="timeout">How long to retry if no node responds.</param>
     /// <exception cref="NodeException">The request failed on all nodes, or permanently.</exception>
-    public async Task<T> AskAsync<T>(Func<Uri, Task<T>> ask, CancellationToken cancellation, TimeSpan timeout = default)
+    public async Task<T> SendAsync<T>(Func<Uri, Task<T>> send, CancellationToken cancellation, TimeSpan timeout = default)
     {
         try
         {
             var first = Math.Max(0, _nodes.FindIndex(node => node.Authority == Current.Authority));
-            var (node, answer) = await Failover.AskAsync(_nodes, first, timeout, ask, cancellation).ConfigureAwait(false);
+            var (node, answer) = await Failover.SendAsync(_nodes, first, timeout, send, cancellation).ConfigureAwait(false);
             if (node != Current)
             {
                 Current = node;
@@ -112,7 +112,7 @@ internal sealed class ClusterConnection : IDisposable
         }
         catch (NodeProblemException e) when (e is { Code: "not_master", Master: not null })
         {
-            return await AskMasterAsync(e, ask, timeout, cancellation).ConfigureAwait(false);
+            return await AskMasterAsync(e, send, timeout, cancellation).ConfigureAwait(false);
         }
     }
 
@@ -120,14 +120,14 @@ internal sealed class ClusterConnection : IDisposable
 
     private static async Task<T> AskMasterAsync<T>(
         NodeProblemException refusal,
-        Func<Uri, Task<T>> ask,
+        Func<Uri, Task<T>> send,
         TimeSpan timeout,
         CancellationToken cancellation
     )
     {
         try
         {
-            return (await Failover.AskAsync([refusal.Master!], 0, timeout, ask, cancellation).ConfigureAwait(false)).Answer;
+            return (await Failover.SendAsync([refusal.Master!], 0, timeout, send, cancellation).ConfigureAwait(false)).Answer;
         }
         catch (NodeUnreachableException e)
         {

@@ -13,33 +13,33 @@ internal static class Failover
     /// <param name="nodes">At least one node.</param>
     /// <param name="first">Index of the node to try first, modulo the number of nodes.</param>
     /// <param name="timeout">How long to retry after the first round; zero for no retries.</param>
-    /// <param name="ask">Sends the request.</param>
+    /// <param name="send">Sends the request.</param>
     /// <param name="cancellation">Cancels the operation.</param>
     /// <returns>The node that responded, and its response.</returns>
     /// <exception cref="NodeException">The first permanent failure; otherwise the last node's error response, or the first node's
     /// connection error.</exception>
-    public static async Task<(Uri Node, T Answer)> AskAsync<T>(
+    public static async Task<(Uri Node, T Answer)> SendAsync<T>(
         IReadOnlyList<Uri> nodes,
         int first,
         TimeSpan timeout,
-        Func<Uri, Task<T>> ask,
+        Func<Uri, Task<T>> send,
         CancellationToken cancellation
     )
     {
         var start = TimeProvider.System.GetTimestamp();
-        NodeException? telling = null;
+        NodeException? reported = null;
         for (var attempt = 0; ; attempt++)
         {
             var node = nodes[(first + attempt) % nodes.Count];
             NodeException failure;
             try
             {
-                return (node, await ask(node).ConfigureAwait(false));
+                return (node, await send(node).ConfigureAwait(false));
             }
             catch (NodeException e) when (e.IsTransient)
             {
                 failure = e;
-                telling = telling is null || e is NodeProblemException ? e : telling;
+                reported = reported is null || e is NodeProblemException ? e : reported;
             }
 
             if (attempt + 1 < nodes.Count)
@@ -50,7 +50,7 @@ internal static class Failover
             var pause = Pause(attempt / nodes.Count, failure);
             if (TimeProvider.System.GetElapsedTime(start) + pause > timeout)
             {
-                throw telling;
+                throw reported;
             }
 
             await Task.Delay(pause, cancellation).ConfigureAwait(false);

@@ -157,7 +157,7 @@ internal sealed class ShellCommands
     {
         var cluster = _session.Cluster;
         var answer = await _session
-            .AskAsync(node => cluster.Client.GetDatabasesAsync(node, cancellation), cancellation)
+            .SendAsync(node => cluster.Client.GetDatabasesAsync(node, cancellation), cancellation)
             .ConfigureAwait(false);
         _session.Show(
             ["database", "bytes", "tables", "foreign_keys"],
@@ -200,7 +200,7 @@ internal sealed class ShellCommands
     {
         var cluster = _session.Cluster;
         var answer = await _session
-            .AskAsync(node => cluster.Client.GetClusterAsync(node, cancellation), cancellation)
+            .SendAsync(node => cluster.Client.GetClusterAsync(node, cancellation), cancellation)
             .ConfigureAwait(false);
         await cluster.LearnAsync(cancellation).ConfigureAwait(false);
         _session.Show(
@@ -224,7 +224,7 @@ internal sealed class ShellCommands
     {
         var cluster = _session.Cluster;
         var answer = await _session
-            .AskAsync(node => cluster.Client.GetMembersAsync(node, cancellation), cancellation)
+            .SendAsync(node => cluster.Client.GetMembersAsync(node, cancellation), cancellation)
             .ConfigureAwait(false);
         var chosen = answer.Members.FirstOrDefault(member => member.Id.ToString(CultureInfo.InvariantCulture) == arguments[0])
             ?? throw new ShellException(

@@ -100,7 +100,7 @@ internal sealed class ShellSession(ClusterConnection cluster, TextWriter output,
 
     /// <summary>Runs a query of the shell itself and prints its rows.</summary>
     public Task ShowAsync(string sql, CancellationToken cancellation, params SqlValue[] parameters) =>
-        SendAsync(NodeRequest.Query(sql, parameters), cancellation);
+        ExecuteAsync(NodeRequest.Query(sql, parameters), cancellation);
 
     /// <summary>Prints rows that do not come from a query.</summary>
     public void Show(IReadOnlyList<string> columns, IEnumerable<SqlValue[]> rows)
@@ -120,7 +120,7 @@ internal sealed class ShellSession(ClusterConnection cluster, TextWriter output,
     public Task<RowsAnswer> QueryAsync(string sql, CancellationToken cancellation, params SqlValue[] parameters)
     {
         var request = Fill(NodeRequest.Query(sql, parameters));
-        return AskAsync(node => cluster.Client.QueryAsync(node, request, cancellation), cancellation);
+        return SendAsync(node => cluster.Client.QueryAsync(node, request, cancellation), cancellation);
     }
 
     /// <summary>
@@ -135,7 +135,7 @@ internal sealed class ShellSession(ClusterConnection cluster, TextWriter output,
             MinIndex = request.Command != "exec" ? _index : 0,
         };
 
-    public Task<T> AskAsync<T>(Func<Uri, Task<T>> ask, CancellationToken cancellation) => cluster.AskAsync(ask, cancellation, _timeout);
+    public Task<T> SendAsync<T>(Func<Uri, Task<T>> send, CancellationToken cancellation) => cluster.SendAsync(send, cancellation, _timeout);
 
     /// <summary>Prints a message, but only at an interactive prompt.</summary>
     public void Note(string text)
@@ -208,7 +208,7 @@ internal sealed class ShellSession(ClusterConnection cluster, TextWriter output,
         IReadOnlyList<TransactionResult> results;
         try
         {
-            results = await AskAsync(node => cluster.Client.RunTransactionAsync(node, request, cancellation), cancellation)
+            results = await SendAsync(node => cluster.Client.RunTransactionAsync(node, request, cancellation), cancellation)
                 .ConfigureAwait(false);
         }
         catch (NodeProblemException e) when (e.Statement is { } position && position < statements.Count)
@@ -253,7 +253,7 @@ internal sealed class ShellSession(ClusterConnection cluster, TextWriter output,
                         ForeignKeys = _hasForeignKeys || IsOfDatabase(statement),
                     }
                     : NodeRequest.Run(statement.Text);
-            await SendAsync(request with { Id = NewId() }, cancellation).ConfigureAwait(false);
+            await ExecuteAsync(request with { Id = NewId() }, cancellation).ConfigureAwait(false);
         }
         finally
         {
@@ -261,7 +261,7 @@ internal sealed class ShellSession(ClusterConnection cluster, TextWriter output,
         }
     }
 
-    private async Task SendAsync(NodeRequest request, CancellationToken cancellation)
+    private async Task ExecuteAsync(NodeRequest request, CancellationToken cancellation)
     {
         var counters = _counters;
         request = Fill(request) with { Counters = counters };
@@ -271,7 +271,7 @@ internal sealed class ShellSession(ClusterConnection cluster, TextWriter output,
         StatementAnswer answer;
         try
         {
-            answer = await AskAsync(node => RunOnAsync(node, request, printer, cancellation), cancellation).ConfigureAwait(false);
+            answer = await SendAsync(node => RunOnAsync(node, request, printer, cancellation), cancellation).ConfigureAwait(false);
         }
         finally
         {

@@ -149,7 +149,7 @@ internal sealed class SqlDump(ShellSession session, TextWriter output) : IRowsSi
         do
         {
             var request = session.Fill(NodeRequest.Query(Select(first)));
-            await session.AskAsync(node => RunOnAsync(node, request, cancellation), cancellation).ConfigureAwait(false);
+            await session.SendAsync(node => RunOnAsync(node, request, cancellation), cancellation).ConfigureAwait(false);
             Begin();
             EndInsert();
             first += TablesOfSelect;

@@ -76,7 +76,7 @@ internal sealed class ReplicaReader(ClusterClient client)
         var outcomes = await Task.WhenAll(
                 replicas
                     .Where(replica => replica.Failure is null)
-                    .Select(replica => AskAsync(replica, request(replica) with { MinIndex = HighestIndex }, cancellation))
+                    .Select(replica => SendAsync(replica, request(replica) with { MinIndex = HighestIndex }, cancellation))
             )
             .ConfigureAwait(false);
         var answers = outcomes.Where(outcome => outcome.Answer is not null).Select(outcome => (outcome.Replica, outcome.Answer!)).ToArray();
@@ -92,7 +92,7 @@ internal sealed class ReplicaReader(ClusterClient client)
         return new(answers, refusals, refusals.Length == 0 && answers.All(other => other.Item2.HasSameContent(answers[0].Item2)), false);
     }
 
-    private async Task<(Replica Replica, RowsAnswer? Answer, NodeProblemException? Problem)> AskAsync(
+    private async Task<(Replica Replica, RowsAnswer? Answer, NodeProblemException? Problem)> SendAsync(
         Replica replica,
         NodeRequest request,
         CancellationToken cancellation

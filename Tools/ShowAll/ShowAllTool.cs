@@ -133,7 +133,7 @@ internal static class ShowAllTool
 
         using var connection = await ClusterConnection.OpenAsync(settings, cancellation).ConfigureAwait(false);
         var cluster = await connection
-            .AskAsync(node => connection.Client.GetClusterAsync(node, cancellation), cancellation)
+            .SendAsync(node => connection.Client.GetClusterAsync(node, cancellation), cancellation)
             .ConfigureAwait(false);
         if (count is { } expected && cluster.Nodes.Count != expected)
         {

@@ -369,14 +369,14 @@ public sealed class PointInTimeTests : IDisposable
     /// <returns>The number of successful writes.</returns>
     private int Write(params WriteCommand[] commands)
     {
-        var stamp = new EntryContext(_set.AppliedIndex + 1, _timeMs, ((ulong)_timeMs * 31) + (ulong)_set.AppliedIndex);
-        _set.Begin(stamp);
+        var context = new EntryContext(_set.AppliedIndex + 1, _timeMs, ((ulong)_timeMs * 31) + (ulong)_set.AppliedIndex);
+        _set.Begin(context);
         List<LoggedWrite> done = [];
         foreach (var command in commands)
         {
             if (_set.Execute(command, done.Count, new(MayChangeSchema: true), Timeout.InfiniteTimeSpan) is WriteOutcome.Succeeded succeeded)
             {
-                done.Add(new(command, succeeded.Observation));
+                done.Add(new(command, succeeded.Effect));
             }
 
             if (_set.TransactionLost)
@@ -392,16 +392,16 @@ public sealed class PointInTimeTests : IDisposable
             return 0;
         }
 
-        var batch = new WriteBatch(stamp.TimeMs, stamp.Seed, done);
+        var batch = new WriteBatch(context.TimeMs, context.Seed, done);
         _set.Commit(batch);
         _log.Add(EntryKind.Command, LogCommandCodec.Encode(batch));
         return done.Count;
     }
 
     /// <summary>Logs a write with a given effect of the leader, without applying it to the databases.</summary>
-    private void Record(WriteEffect observation, WriteCommand command, ulong? overruled)
+    private void Record(WriteEffect effect, WriteCommand command, ulong? overruled)
     {
-        _log.Add(EntryKind.Command, LogCommandCodec.Encode(new WriteBatch(_timeMs, 1, [new(command, observation)])));
+        _log.Add(EntryKind.Command, LogCommandCodec.Encode(new WriteBatch(_timeMs, 1, [new(command, effect)])));
         if (overruled is { } digest)
         {
             _overruled[_log.LastIndex.Value] = digest;

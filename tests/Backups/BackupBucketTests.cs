@@ -108,7 +108,7 @@ public sealed class BackupBucketTests : IAsyncLifetime
     private async Task WriteAsync(BackupBucket target, BackupName name)
     {
         await File.WriteAllTextAsync(DatabaseFile.PathIn(_folder.FullName, "main"), "content");
-        var archive = await BackupArchive.OfAsync([new("main", name.Index, 0, null, true)], _folder.FullName, CancellationToken.None);
+        var archive = await BackupWriter.OfAsync([new("main", name.Index, 0, null, true)], _folder.FullName, CancellationToken.None);
         var (path, bytes) = await target.WriteAsync(archive, name, CancellationToken.None);
         path.Should().Be("s3://bucket/folder/" + name);
         bytes.Should().Be(_server.Read("folder/" + name).Length);

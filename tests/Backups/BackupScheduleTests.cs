@@ -322,7 +322,7 @@ public sealed class BackupScheduleTests : IDisposable
         return schedule;
     }
 
-    private async Task<(BackupArchive? Archive, Failure? Failure)> CollectAsync(string folder, CancellationToken cancellationToken)
+    private async Task<(BackupWriter? Archive, Failure? Failure)> CollectAsync(string folder, CancellationToken cancellationToken)
     {
         if (_exception is not null)
         {
@@ -341,7 +341,7 @@ public sealed class BackupScheduleTests : IDisposable
             backups.Add(new(name, _index, 0, _cluster, true));
         }
 
-        return (await BackupArchive.OfAsync(backups, folder, cancellationToken), null);
+        return (await BackupWriter.OfAsync(backups, folder, cancellationToken), null);
     }
 
     /// <summary>Waits until the schedule has logged the given number of messages and is waiting for its next run.</summary>

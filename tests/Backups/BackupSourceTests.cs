@@ -80,7 +80,7 @@ public sealed class BackupSourceTests : IDisposable
             foreach (var bad in (byte[][])[flipped, good[..i]])
             {
                 await File.WriteAllBytesAsync(path, bad);
-                if (await Record.ExceptionAsync(() => ArchiveReader.ExtractAsync(path, folder, _ => true, default)) is { } error)
+                if (await Record.ExceptionAsync(() => BackupReader.ExtractAsync(path, folder, _ => true, default)) is { } error)
                 {
                     error.Should().BeOfType<InvalidDataException>();
                 }
@@ -100,6 +100,6 @@ public sealed class BackupSourceTests : IDisposable
         var backup = new BackupDescription("main", index, 0, cluster, ForeignKeys: true);
         BackupFile.Write(Path.Combine(folder, "empty"), DatabaseFile.PathIn(folder, "main"), backup);
         await using var file = File.Create(PathOf(name));
-        await (await BackupArchive.OfAsync([backup], folder, default)).WriteToAsync(file, default);
+        await (await BackupWriter.OfAsync([backup], folder, default)).WriteToAsync(file, default);
     }
 }

@@ -74,12 +74,12 @@ public sealed class MembershipTests(ITestOutputHelper output)
             refused.Detail.Should().Contain("is the master");
 
             var leader = await cluster.FindLeaderAsync();
-            var heir = cluster.Nodes.First(n => n != leader);
-            (await heir.PostAsync("/cluster/promote", $$"""{"id": {{heir.Id}}}""")).Status.Should().Be(200);
-            var answer = await heir.DeleteAsync($"/cluster/members/{leader.Id}");
+            var candidate = cluster.Nodes.First(n => n != leader);
+            (await candidate.PostAsync("/cluster/promote", $$"""{"id": {{candidate.Id}}}""")).Status.Should().Be(200);
+            var answer = await candidate.DeleteAsync($"/cluster/members/{leader.Id}");
             answer.Status.Should().Be(200, answer.Text);
             (await leader.WaitForExitAsync()).Should().Be(1);
-            (await heir.ExecAsync("CREATE TABLE t (a)")).Status.Should().Be(200);
+            (await candidate.ExecAsync("CREATE TABLE t (a)")).Status.Should().Be(200);
         });
 
     [Fact]

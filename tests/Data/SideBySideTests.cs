@@ -369,16 +369,16 @@ public sealed class SideBySideTests(SharedCluster shared) : IClassFixture<Shared
         return new(ours);
     }
 
-    private static async Task Same<T>(Pair pair, Func<IDbConnection, Task<IEnumerable<T>>> ask)
+    private static async Task Same<T>(Pair pair, Func<IDbConnection, Task<IEnumerable<T>>> send)
     {
-        var theirs = (await ask(pair.Theirs)).Select(row => Flat(row)).ToList();
-        var ours = (await ask(pair.Ours)).Select(row => Flat(row)).ToList();
+        var theirs = (await send(pair.Theirs)).Select(row => Flat(row)).ToList();
+        var ours = (await send(pair.Ours)).Select(row => Flat(row)).ToList();
         ours.Should().Equal(theirs);
         theirs.Should().NotBeEmpty();
     }
 
-    private static Task Same(Pair pair, Func<IDbConnection, Task<object?[]>> ask) =>
-        Same(pair, async connection => (IEnumerable<object?>)await ask(connection));
+    private static Task Same(Pair pair, Func<IDbConnection, Task<object?[]>> send) =>
+        Same(pair, async connection => (IEnumerable<object?>)await send(connection));
 
     private static string Flat(object? row) =>
         row switch
@@ -552,7 +552,7 @@ public sealed class SideBySideTests(SharedCluster shared) : IClassFixture<Shared
 
         public IEnumerable<DbConnection> Both => [Theirs, Ours];
 
-        public (T Theirs, T Ours) Each<T>(Func<DbConnection, T> ask) => (ask(Theirs), ask(Ours));
+        public (T Theirs, T Ours) Each<T>(Func<DbConnection, T> send) => (send(Theirs), send(Ours));
 
         public void Dispose()
         {

@@ -184,7 +184,7 @@ public sealed class ChangeFeedTests : IDisposable
     {
         _database.Do("CREATE TABLE t(id INTEGER PRIMARY KEY, u UNIQUE)", "INSERT INTO t VALUES (1, 1)");
         var from = _database.Writer.AppliedIndex;
-        _database.Writer.Begin(_database.NextStamp());
+        _database.Writer.Begin(_database.NextEntry());
         var ordinal = 0;
         WriteOutcome Write(WriteCommand command)
         {
@@ -209,7 +209,7 @@ public sealed class ChangeFeedTests : IDisposable
             .BeOfType<WriteOutcome.Failed>();
         Write(_database.Command(TestDatabase.Sql("INSERT INTO t VALUES (7, 7)"))).Should().BeOfType<WriteOutcome.Succeeded>();
         _database.Writer.Commit();
-        _database.Writer.Begin(_database.NextStamp());
+        _database.Writer.Begin(_database.NextEntry());
         Write(_database.Command(TestDatabase.Sql("INSERT INTO t VALUES (8, 8)")));
         _database.Writer.Rollback();
 
@@ -274,7 +274,7 @@ public sealed class ChangeFeedTests : IDisposable
     {
         _database.Do("CREATE TABLE t(id INTEGER PRIMARY KEY, s)");
         var from = _database.Writer.AppliedIndex;
-        _database.Writer.Begin(_database.NextStamp());
+        _database.Writer.Begin(_database.NextEntry());
         Execute("WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 2500) INSERT INTO t SELECT i, 's' FROM n", 0, "first");
         Execute("INSERT INTO t VALUES (5000, zeroblob(600000)), (5001, 'end')", 1, "second");
         _database.Writer.Commit();
@@ -367,7 +367,7 @@ public sealed class ChangeFeedTests : IDisposable
         Reading(_database, 0).Pieces.Should().HaveCount(2);
         _database.Execute(
             _database.Command(TestDatabase.Sql("INSERT INTO t VALUES (2)")),
-            stamp: _database.NextStamp() with
+            entry: _database.NextEntry() with
             {
                 ChangesBytesMax = 0,
             }
@@ -383,19 +383,19 @@ public sealed class ChangeFeedTests : IDisposable
     public void Cached_statements_record_changes_after_the_change_feed_is_enabled()
     {
         using var database = new TestDatabase { ChangesBytesMax = null };
-        var off = database.NextStamp() with { ChangesBytesMax = 0 };
-        database.Execute(database.Command(TestDatabase.Sql("CREATE TABLE t(id INTEGER PRIMARY KEY)")), stamp: off);
-        database.Execute(database.Command(TestDatabase.Sql("DELETE FROM t")), stamp: database.NextStamp() with { ChangesBytesMax = 0 });
+        var off = database.NextEntry() with { ChangesBytesMax = 0 };
+        database.Execute(database.Command(TestDatabase.Sql("CREATE TABLE t(id INTEGER PRIMARY KEY)")), entry: off);
+        database.Execute(database.Command(TestDatabase.Sql("DELETE FROM t")), entry: database.NextEntry() with { ChangesBytesMax = 0 });
         database.Execute(
             database.Command(TestDatabase.Sql("INSERT INTO t VALUES (1), (2)")),
-            stamp: database.NextStamp() with
+            entry: database.NextEntry() with
             {
                 ChangesBytesMax = Plenty,
             }
         );
         database.Execute(
             database.Command(TestDatabase.Sql("DELETE FROM t")),
-            stamp: database.NextStamp() with
+            entry: database.NextEntry() with
             {
                 ChangesBytesMax = Plenty,
             }

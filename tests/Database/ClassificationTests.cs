@@ -109,7 +109,7 @@ public sealed class ClassificationTests : IDisposable
     {
         _database.Query(sql).Should().Be(new ReadOutcome.NotARead(IsSchema: true, ReturnsRows: false));
         _database.Fail(_database.Command(Sql(sql)), maySchema: false).Code.Should().Be(FailureCode.NotMaster);
-        _database.Execute(sql).Should().BeOfType<WriteOutcome.Succeeded>().Subject.Observation.RowsAffected.Should().Be(0);
+        _database.Execute(sql).Should().BeOfType<WriteOutcome.Succeeded>().Subject.Effect.RowsAffected.Should().Be(0);
     }
 
     [Theory]

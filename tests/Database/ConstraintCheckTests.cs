@@ -34,8 +34,8 @@ public sealed class ConstraintCheckTests : IDisposable
         for (var i = 0; i < 30; i++)
         {
             var command = _database.Command(TestDatabase.Sql($"ALTER TABLE t ADD COLUMN c{i} CHECK (random() % 4 <> 0)"));
-            var stamp = _database.NextStamp() with { Seed = (ulong)i };
-            other.Execute(command, stamp: stamp).Should().BeOfType(_database.Execute(command, stamp: stamp).GetType());
+            var entry = _database.NextEntry() with { Seed = (ulong)i };
+            other.Execute(command, entry: entry).Should().BeOfType(_database.Execute(command, entry: entry).GetType());
         }
     }
 

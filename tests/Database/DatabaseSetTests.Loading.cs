@@ -32,8 +32,8 @@ public sealed partial class DatabaseSetTests
         Index(target).Should().Be(_set.AppliedIndex);
         Do(target, "INSERT INTO t SELECT s FROM v");
         Rows(target).Should().Be(4);
-        Once("main", "INSERT INTO old VALUES (2)", "main's").Should().BeOfType<WriteOutcome.Remembered>("what was done was done");
-        Once("a", "INSERT INTO old VALUES (2)", "a's").Should().BeOfType<WriteOutcome.Remembered>();
+        Once("main", "INSERT INTO old VALUES (2)", "main's").Should().BeOfType<WriteOutcome.Duplicate>("what was done was done");
+        Once("a", "INSERT INTO old VALUES (2)", "a's").Should().BeOfType<WriteOutcome.Duplicate>();
 
         var wanted = Digests();
         _set.Dispose();
@@ -78,7 +78,7 @@ public sealed partial class DatabaseSetTests
         Log("main", "CREATE TABLE old(a)");
         var load = Stage("main", "CREATE TABLE t(a)");
         var before = Digests();
-        _set.Begin(NextStamp());
+        _set.Begin(NextEntry());
         Execute(load).Should().BeOfType<WriteOutcome.Succeeded>();
         _set.Rollback();
         Digests().Should().Equal(before);
@@ -94,7 +94,7 @@ public sealed partial class DatabaseSetTests
         Create("a");
         Log(target, "CREATE TABLE old(a)");
         var load = Stage(target, "CREATE TABLE t(a)");
-        _set.Begin(NextStamp());
+        _set.Begin(NextEntry());
         Execute(target, "INSERT INTO nowhere VALUES (1)").Should().BeOfType<WriteOutcome.Failed>();
         Execute(load).Should().BeOfType<WriteOutcome.Succeeded>();
         _set.Commit();

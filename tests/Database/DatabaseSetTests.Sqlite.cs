@@ -105,7 +105,7 @@ public sealed partial class DatabaseSetTests
         Directory.Delete(_folder.FullName, recursive: true);
         _set = new(_folder.FullName, new() { Library = Prerequisites.InstalledSqlite });
         _set.Open(0);
-        _set.Begin(NextStamp());
+        _set.Begin(NextEntry());
         _set.SetClusterId(Guid.NewGuid(), Prerequisites.InstalledSqlite.Fingerprint);
         _set.Commit();
     }

@@ -108,7 +108,7 @@ public sealed partial class DatabaseSetTests : IDisposable
     {
         Create("books");
         Do("books", "CREATE TABLE t(a)");
-        _set.Begin(NextStamp());
+        _set.Begin(NextEntry());
         Execute("books", "INSERT INTO t VALUES (1)");
         Execute(new CreateDatabaseOperation("films", false));
         _set.Rollback();
@@ -125,7 +125,7 @@ public sealed partial class DatabaseSetTests : IDisposable
         Do("a", "CREATE TABLE t(a UNIQUE)");
         Do("b", "CREATE TABLE t(a)");
         var before = Index("b");
-        _set.Begin(NextStamp());
+        _set.Begin(NextEntry());
         Execute("a", "INSERT INTO t VALUES (1)").Should().BeOfType<WriteOutcome.Succeeded>();
         Execute("a", "INSERT INTO t VALUES (1)").Should().BeOfType<WriteOutcome.Failed>();
         Execute("b", "INSERT INTO nowhere VALUES (1)").Should().BeOfType<WriteOutcome.Failed>();
@@ -237,11 +237,11 @@ public sealed partial class DatabaseSetTests : IDisposable
     public void Missing_history_is_recreated_only_if_allowed()
     {
         Create("a");
-        var stamp = NextStamp();
+        var entry = NextEntry();
         var command = Command("main", "CREATE TABLE t(a)") with { Client = "10.0.0.1" };
-        _set.Begin(stamp);
+        _set.Begin(entry);
         _set.Execute(command, 0, new(MayChangeSchema: true), Timeout.InfiniteTimeSpan).Should().BeOfType<WriteOutcome.Succeeded>();
-        _set.Commit(new(stamp.TimeMs, stamp.Seed, [new(command, default)]) { History = new(100, 100_000, new Dictionary<int, string>()) });
+        _set.Commit(new(entry.TimeMs, entry.Seed, [new(command, default)]) { History = new(100, 100_000, new Dictionary<int, string>()) });
         _set.Dispose();
         var history = PathOf("history_query");
         File.Delete(history);
@@ -430,7 +430,7 @@ public sealed partial class DatabaseSetTests : IDisposable
         Do("a", "CREATE TABLE t(a)");
         Do("main", "CREATE TABLE t(a)");
         Once("a", "INSERT INTO t VALUES (1) RETURNING a", "k").Should().BeOfType<WriteOutcome.Succeeded>();
-        var again = Once("a", "INSERT INTO t VALUES (1) RETURNING a", "k").Should().BeOfType<WriteOutcome.Remembered>().Subject;
+        var again = Once("a", "INSERT INTO t VALUES (1) RETURNING a", "k").Should().BeOfType<WriteOutcome.Duplicate>().Subject;
         again.Results.Single().Rows!.Rows.Single()[0].Should().Be(SqlValue.From(1));
         Once("main", "INSERT INTO t VALUES (2)", "k").Should().BeOfType<WriteOutcome.Succeeded>();
         Once("a", "INSERT INTO t VALUES (2)", "k")
@@ -452,7 +452,7 @@ public sealed partial class DatabaseSetTests : IDisposable
     {
         var create = new WriteCommand { Operation = new CreateDatabaseOperation("a", false), IdempotencyKey = "k" };
         Once(create).Should().BeOfType<WriteOutcome.Succeeded>();
-        Once(create).Should().BeOfType<WriteOutcome.Remembered>();
+        Once(create).Should().BeOfType<WriteOutcome.Duplicate>();
         Once(create with { Operation = new CreateDatabaseOperation("b", false) })
             .Should()
             .BeOfType<WriteOutcome.Failed>()
@@ -514,7 +514,7 @@ public sealed partial class DatabaseSetTests : IDisposable
 
     private string PathOf(string name) => Path.Combine(_folder.FullName, name + ".db");
 
-    private EntryContext NextStamp() => new(_set.AppliedIndex + 1, TestDatabase.StartMs + _set.AppliedIndex, (ulong)_set.AppliedIndex * 31);
+    private EntryContext NextEntry() => new(_set.AppliedIndex + 1, TestDatabase.StartMs + _set.AppliedIndex, (ulong)_set.AppliedIndex * 31);
 
     private WriteCommand Command(string database, string sql, string? key = null) =>
         new()
@@ -535,7 +535,7 @@ public sealed partial class DatabaseSetTests : IDisposable
 
     private WriteOutcome Once(WriteCommand command, bool maySchema = true)
     {
-        _set.Begin(NextStamp());
+        _set.Begin(NextEntry());
         var outcome = _set.Execute(command, 0, new(maySchema), Timeout.InfiniteTimeSpan);
         if (outcome is WriteOutcome.Succeeded)
         {
@@ -576,17 +576,17 @@ public sealed partial class DatabaseSetTests : IDisposable
     /// <summary>Executes a write like the leader and logs it.</summary>
     private void Log(WriteCommand command)
     {
-        var stamp = NextStamp();
+        var entry = NextEntry();
         var outcome = Once(command).Should().BeOfType<WriteOutcome.Succeeded>().Subject;
-        _log.Add((stamp, new(stamp.TimeMs, stamp.Seed, [new(command, outcome.Observation)])));
+        _log.Add((entry, new(entry.TimeMs, entry.Seed, [new(command, outcome.Effect)])));
     }
 
     /// <summary>Applies the log entries that the files do not contain yet.</summary>
     private void Replay()
     {
-        foreach (var (stamp, batch) in _log.Where(e => e.Stamp.Index > _set.AppliedIndex).ToList())
+        foreach (var (entry, batch) in _log.Where(e => e.Stamp.Index > _set.AppliedIndex).ToList())
         {
-            _set.Begin(stamp);
+            _set.Begin(entry);
             _set.Replay(batch.Writes[0], 0, collectRows: false);
             _set.Commit();
         }

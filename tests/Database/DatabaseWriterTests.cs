@@ -24,7 +24,7 @@ public sealed class DatabaseWriterTests : IDisposable
         var outcome = _database.Execute("INSERT INTO t(a) VALUES (?), (?)", SqlValue.From("x"), SqlValue.From("y"));
 
         var succeeded = outcome.Should().BeOfType<WriteOutcome.Succeeded>().Subject;
-        succeeded.Observation.Should().Be(new WriteEffect(2, 2));
+        succeeded.Effect.Should().Be(new WriteEffect(2, 2));
         succeeded.Results.Should().ContainSingle().Which.Should().Be(new StatementResult(2, 2, null));
         _database.Rows("SELECT a FROM t ORDER BY id").Rows.Select(row => row[0].Text).Should().Equal("x", "y");
 
@@ -38,7 +38,7 @@ public sealed class DatabaseWriterTests : IDisposable
     public void Readers_do_not_see_uncommitted_or_rolled_back_entries()
     {
         _database.Do("CREATE TABLE t(a)");
-        _database.Writer.Begin(_database.NextStamp());
+        _database.Writer.Begin(_database.NextEntry());
         _database.Writer.Execute(_database.Command(Sql("INSERT INTO t VALUES (1)")), 0, _all, Timeout.InfiniteTimeSpan);
         _database.Value("SELECT count(*) FROM t").Integer.Should().Be(0);
         _database.Writer.Rollback();
@@ -51,7 +51,7 @@ public sealed class DatabaseWriterTests : IDisposable
     {
         _database.Do("CREATE TABLE t(a INTEGER PRIMARY KEY)", "INSERT INTO t VALUES (5)");
         var writer = _database.Writer;
-        writer.Begin(_database.NextStamp());
+        writer.Begin(_database.NextEntry());
         Run("INSERT INTO t VALUES (1)", 0).Should().BeOfType<WriteOutcome.Succeeded>();
         var failed = writer
             .Execute(
@@ -91,7 +91,7 @@ public sealed class DatabaseWriterTests : IDisposable
         results[3].Rows!.Columns.Should().Equal("id", "a");
         results[3].Rows!.Types.Should().Equal("INTEGER", "TEXT");
         results[3].Rows!.Rows.Select(row => row[1].Text).Should().Equal("x!", "y!");
-        ((WriteOutcome.Succeeded)outcome).Observation.Should().Be(new WriteEffect(4, 2));
+        ((WriteOutcome.Succeeded)outcome).Effect.Should().Be(new WriteEffect(4, 2));
     }
 
     [Theory]
@@ -106,8 +106,8 @@ public sealed class DatabaseWriterTests : IDisposable
             "INSERT INTO t VALUES (5)"
         );
         var writer = _database.Writer;
-        var stamp = _database.NextStamp();
-        writer.Begin(stamp);
+        var entry = _database.NextEntry();
+        writer.Begin(entry);
         Run("INSERT INTO t VALUES (1)", 0).Should().BeOfType<WriteOutcome.Succeeded>();
         Run(sql, 1).Should().BeOfType<WriteOutcome.Failed>().Subject.Failure.Code.Should().Be(FailureCode.Constraint);
         writer.TransactionLost.Should().BeTrue();
@@ -115,7 +115,7 @@ public sealed class DatabaseWriterTests : IDisposable
 
         writer.Rollback();
         writer.TransactionLost.Should().BeFalse();
-        writer.Begin(stamp);
+        writer.Begin(entry);
         Run("INSERT INTO t VALUES (1)", 0).Should().BeOfType<WriteOutcome.Succeeded>();
         writer.Commit();
         _database.Rows("SELECT a FROM t ORDER BY a").Rows.Select(row => row[0].Integer).Should().Equal(1, 5);
@@ -126,7 +126,7 @@ public sealed class DatabaseWriterTests : IDisposable
     {
         _database.Do("CREATE TABLE t(a)");
         var writer = _database.Writer;
-        writer.Begin(_database.NextStamp());
+        writer.Begin(_database.NextEntry());
         var endless = _database.Command(
             Sql("INSERT INTO t WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c) SELECT n FROM c WHERE n < 0")
         );
@@ -146,7 +146,7 @@ public sealed class DatabaseWriterTests : IDisposable
     {
         _database.Do("CREATE TABLE t(a)");
         var writer = _database.Writer;
-        writer.Begin(_database.NextStamp());
+        writer.Begin(_database.NextEntry());
         writer
             .Execute(_database.Command(Sql("INSERT INTO t VALUES (randomblob(20000000))")), 0, _all, TimeSpan.FromMilliseconds(1))
             .Should()
@@ -158,7 +158,7 @@ public sealed class DatabaseWriterTests : IDisposable
         if (writer.TransactionLost)
         {
             writer.Rollback();
-            writer.Begin(_database.NextStamp());
+            writer.Begin(_database.NextEntry());
         }
 
         writer.Commit();
@@ -170,7 +170,7 @@ public sealed class DatabaseWriterTests : IDisposable
     {
         _database.Do("CREATE TABLE t(a)");
         var writer = _database.Writer;
-        writer.Begin(_database.NextStamp());
+        writer.Begin(_database.NextEntry());
         Run("INSERT INTO t VALUES (1)", 0).Should().BeOfType<WriteOutcome.Succeeded>();
         var endless = _database.Transaction(
             Sql("INSERT INTO t VALUES (2)"),
@@ -193,7 +193,7 @@ public sealed class DatabaseWriterTests : IDisposable
     {
         _database.Do("CREATE TABLE p(id INTEGER PRIMARY KEY)", "CREATE TABLE c(p REFERENCES p DEFERRABLE INITIALLY DEFERRED)");
         var writer = _database.Writer;
-        writer.Begin(_database.NextStamp());
+        writer.Begin(_database.NextEntry());
         Run("INSERT INTO c VALUES (7)", 0)
             .Should()
             .BeOfType<WriteOutcome.Failed>()
@@ -217,7 +217,7 @@ public sealed class DatabaseWriterTests : IDisposable
     {
         var id = Guid.NewGuid();
         _database.Writer.ClusterId.Should().BeNull();
-        _database.Writer.Begin(_database.NextStamp());
+        _database.Writer.Begin(_database.NextEntry());
         _database.Writer.SetClusterId(id);
         _database
             .Writer.Execute(new() { Operation = new PromoteOperation(3) }, 0, new(MayChangeSchema: false), Timeout.InfiniteTimeSpan)
@@ -228,7 +228,7 @@ public sealed class DatabaseWriterTests : IDisposable
         _database.Writer.ClusterId.Should().BeNull();
         _database.Writer.MasterNode.Should().Be(0);
 
-        _database.Writer.Begin(_database.NextStamp());
+        _database.Writer.Begin(_database.NextEntry());
         _database.Writer.SetClusterId(id);
         _database
             .Writer.Execute(new() { Operation = new PromoteOperation(3) }, 0, new(MayChangeSchema: false), Timeout.InfiniteTimeSpan)
@@ -325,7 +325,7 @@ public sealed class DatabaseWriterTests : IDisposable
         _database.Do("CREATE TABLE t(a)");
         _database.Do("INSERT INTO t VALUES (1)");
         var writer = _database.Writer;
-        writer.Begin(_database.NextStamp());
+        writer.Begin(_database.NextEntry());
 
         // Larger than the cache, so SQLite writes thousands of pages before the commit.
         var write = _database.Command(Sql("INSERT INTO t VALUES (zeroblob(20000000))"));
@@ -382,7 +382,7 @@ public sealed class DatabaseWriterTests : IDisposable
         }
 
         using var writer = DatabaseWriter.Open(damaged, new());
-        writer.Begin(_database.NextStamp());
+        writer.Begin(_database.NextEntry());
         var execute = () => writer.Execute(_database.Command(Sql("INSERT INTO u VALUES (2)")), 0, _all, Timeout.InfiniteTimeSpan);
         execute.Should().Throw<StorageFailedException>().WithMessage($"*{damaged}*malformed*").Which.SqliteCode.Should().Be(11);
         var index = writer.AppliedIndex;
@@ -411,7 +411,7 @@ public sealed class DatabaseWriterTests : IDisposable
         _database.Do(create, "INSERT INTO f VALUES ('two')");
 
         // The same between other writes in one entry.
-        LeaderEntry entry = new(_database.Writer, _database.NextStamp());
+        LeaderEntry entry = new(_database.Writer, _database.NextEntry());
         var other = create.Replace(" f ", " g ", StringComparison.Ordinal);
         entry.Execute("INSERT INTO f VALUES ('three')");
         entry.Execute(

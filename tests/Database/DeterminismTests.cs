@@ -31,8 +31,8 @@ public sealed class DeterminismTests : IDisposable
             .Should()
             .BeOfType<WriteOutcome.Succeeded>();
         _database.Do($"CREATE TRIGGER g AFTER INSERT ON t BEGIN UPDATE t SET triggered = {expression} WHERE id = new.id; END");
-        var stamp = new EntryContext(_database.Writer.AppliedIndex + 1, StartMs, 1);
-        _database.Execute(_database.Command(Sql($"INSERT INTO t(direct) VALUES ({expression})")), stamp: stamp);
+        var entry = new EntryContext(_database.Writer.AppliedIndex + 1, StartMs, 1);
+        _database.Execute(_database.Command(Sql($"INSERT INTO t(direct) VALUES ({expression})")), entry: entry);
         _database
             .Rows("SELECT direct || '', fallback || '', triggered || '' FROM t")
             .Rows.Single()
@@ -145,7 +145,7 @@ public sealed class DeterminismTests : IDisposable
         _database.Restart();
         _database.Do(Look);
         var writer = _database.Writer;
-        writer.Begin(_database.NextStamp());
+        writer.Begin(_database.NextEntry());
         writer.Execute(_database.Command(Sql("INSERT INTO t VALUES (8), (9), (1)")), 0, new(false), Timeout.InfiniteTimeSpan);
         writer.Execute(_database.Command(Sql(Look)), 0, new(false), Timeout.InfiniteTimeSpan);
         writer.Commit();
@@ -199,7 +199,7 @@ public sealed class DeterminismTests : IDisposable
         // The plan of the writer's connection determines the results of INSERT ... SELECT and LIMIT.
         string Plan()
         {
-            _database.Writer.Begin(_database.NextStamp());
+            _database.Writer.Begin(_database.NextEntry());
             var outcome = _database.Writer.Execute(
                 _database.Transaction(Sql("EXPLAIN QUERY PLAN SELECT * FROM t WHERE a = 1 AND b = 1")),
                 0,
@@ -213,7 +213,7 @@ public sealed class DeterminismTests : IDisposable
         var before = Plan();
         _database.Fail(_database.Transaction(Sql("ANALYZE"), Sql("SELECT nosuch"))).Code.Should().Be(FailureCode.SqlError);
         Plan().Should().Be(before);
-        _database.Writer.Begin(_database.NextStamp());
+        _database.Writer.Begin(_database.NextEntry());
         _database.Writer.Execute(_database.Command(Sql("ANALYZE")), 0, new(true), Timeout.InfiniteTimeSpan);
         _database.Writer.Rollback();
         Plan().Should().Be(before);
@@ -234,7 +234,7 @@ public sealed class DeterminismTests : IDisposable
     public void Full_text_rows_survive_a_schema_change_in_the_same_entry()
     {
         _database.Do("CREATE VIRTUAL TABLE f USING fts5(body)", "CREATE VIRTUAL TABLE f4 USING fts4(body)");
-        LeaderEntry entry = new(_database.Writer, _database.NextStamp());
+        LeaderEntry entry = new(_database.Writer, _database.NextEntry());
         foreach (
             var sql in (string[])
                 [

@@ -261,7 +261,7 @@ public sealed class HistoryBufferTests : IDisposable
         var writes = Enumerable
             .Range(0, count)
             .Select(i => (WriteOutcome.Succeeded)_immediate.Execute(command, i, new(MayChangeSchema: true), Timeout.InfiniteTimeSpan))
-            .Select(outcome => new LoggedWrite(command, outcome.Observation));
+            .Select(outcome => new LoggedWrite(command, outcome.Effect));
         var batch = new WriteBatch(context.TimeMs, context.Seed, [.. writes]) { History = _settings };
         _immediate.Commit(batch);
         _log.Add((context, batch));

@@ -23,7 +23,7 @@ public sealed class IdempotencyTests : IDisposable
         var first = Execute("k", "INSERT INTO t(a) VALUES (1) RETURNING id, a").Should().BeOfType<WriteOutcome.Succeeded>().Subject;
         var index = _database.Writer.AppliedIndex;
         _database.Restart();
-        var again = Execute("k", "INSERT INTO t(a) VALUES (1) RETURNING id, a").Should().BeOfType<WriteOutcome.Remembered>().Subject;
+        var again = Execute("k", "INSERT INTO t(a) VALUES (1) RETURNING id, a").Should().BeOfType<WriteOutcome.Duplicate>().Subject;
         again.Index.Should().Be(index);
         again.Results.Single().Should().Be(first.Results.Single() with { Rows = again.Results.Single().Rows });
         again.Results.Single().Rows!.Columns.Should().Equal("id", "a");
@@ -36,13 +36,13 @@ public sealed class IdempotencyTests : IDisposable
     public void Duplicate_write_in_the_same_entry_is_detected()
     {
         var writer = _database.Writer;
-        writer.Begin(_database.NextStamp());
+        writer.Begin(_database.NextEntry());
         var command = _database.Command(Sql("INSERT INTO t(a) VALUES (1)"), "k");
         writer.Execute(command, 0, new(false), Timeout.InfiniteTimeSpan).Should().BeOfType<WriteOutcome.Succeeded>();
         writer
             .Execute(command, 1, new(false), Timeout.InfiniteTimeSpan)
             .Should()
-            .BeOfType<WriteOutcome.Remembered>()
+            .BeOfType<WriteOutcome.Duplicate>()
             .Subject.Index.Should()
             .Be(writer.AppliedIndex + 1);
         writer.Commit();
@@ -75,9 +75,9 @@ public sealed class IdempotencyTests : IDisposable
     public void Keys_expire_after_one_day_of_log_time()
     {
         Execute("k", "INSERT INTO t(a) VALUES (1)", StartMs).Should().BeOfType<WriteOutcome.Succeeded>();
-        Execute("k", "INSERT INTO t(a) VALUES (1)", StartMs + _dayMs).Should().BeOfType<WriteOutcome.Remembered>();
+        Execute("k", "INSERT INTO t(a) VALUES (1)", StartMs + _dayMs).Should().BeOfType<WriteOutcome.Duplicate>();
         Execute("k", "INSERT INTO t(a) VALUES (9)", StartMs + _dayMs + 1).Should().BeOfType<WriteOutcome.Succeeded>();
-        Execute("k", "INSERT INTO t(a) VALUES (9)", StartMs + _dayMs + 2).Should().BeOfType<WriteOutcome.Remembered>();
+        Execute("k", "INSERT INTO t(a) VALUES (9)", StartMs + _dayMs + 2).Should().BeOfType<WriteOutcome.Duplicate>();
     }
 
     [Fact]
@@ -88,13 +88,13 @@ public sealed class IdempotencyTests : IDisposable
             Execute($"old-{i}", $"INSERT INTO t(a) VALUES ({i})", StartMs + i);
         }
 
-        Remembered().Should().Be(200);
+        Duplicate().Should().Be(200);
         for (var i = 0; i < 4; i++)
         {
             Execute($"new-{i}", $"INSERT INTO t(a) VALUES (-{i + 1})", StartMs + (2 * _dayMs) + i);
         }
 
-        Remembered().Should().Be(4);
+        Duplicate().Should().Be(4);
     }
 
     [Fact]
@@ -138,7 +138,7 @@ public sealed class IdempotencyTests : IDisposable
         totals.Count.Should().Be(1);
         totals.Bytes.Should().BeGreaterThan(1);
         Execute("l", "INSERT INTO t(a) VALUES (1)").Should().BeOfType<WriteOutcome.Failed>();
-        _database.Writer.Begin(_database.NextStamp());
+        _database.Writer.Begin(_database.NextEntry());
         _database
             .Writer.Execute(_database.Command(Sql("INSERT INTO t(a) VALUES (2)"), "m"), 0, new(false), Timeout.InfiniteTimeSpan)
             .Should()
@@ -160,9 +160,9 @@ public sealed class IdempotencyTests : IDisposable
     }
 
     private WriteOutcome Execute(string key, string sql, long? timeMs = null) =>
-        _database.Execute(_database.Command(Sql(sql), key), stamp: new(_database.Writer.AppliedIndex + 1, timeMs ?? StartMs, 1));
+        _database.Execute(_database.Command(Sql(sql), key), entry: new(_database.Writer.AppliedIndex + 1, timeMs ?? StartMs, 1));
 
-    private long Remembered() => Read("SELECT count(*) FROM _distdb_requests");
+    private long Duplicate() => Read("SELECT count(*) FROM _distdb_requests");
 
     private (long Count, long Bytes) Totals() =>
         (Read("SELECT count FROM _distdb_request_totals"), Read("SELECT bytes FROM _distdb_request_totals"));

@@ -28,7 +28,7 @@ internal sealed class LeaderEntry
         var outcome = _writer.Execute(command, Writes.Count, new(MayChangeSchema: true), Timeout.InfiniteTimeSpan);
         if (outcome is WriteOutcome.Succeeded succeeded)
         {
-            Writes.Add(new(command, succeeded.Observation));
+            Writes.Add(new(command, succeeded.Effect));
         }
 
         if (_writer.TransactionLost)

@@ -21,16 +21,13 @@ public sealed class RandomSchemaTests(ITestOutputHelper output)
             {
                 var because = $"seed {seed}: {(sql.Length > 300 ? sql[..300] + "..." : sql)}";
                 var command = leader.Command(TestDatabase.Sql(sql));
-                var stamp = leader.NextStamp();
-                switch (leader.Execute(command, stamp: stamp))
+                var entry = leader.NextEntry();
+                switch (leader.Execute(command, entry: entry))
                 {
                     case WriteOutcome.Succeeded done:
                         acceptedCount++;
-                        replica.Writer.Begin(stamp);
-                        replica
-                            .Writer.Invoking(w => w.Replay(new(command, done.Observation), 0, collectRows: false))
-                            .Should()
-                            .NotThrow(because);
+                        replica.Writer.Begin(entry);
+                        replica.Writer.Invoking(w => w.Replay(new(command, done.Effect), 0, collectRows: false)).Should().NotThrow(because);
                         replica.Writer.Commit();
                         break;
                     case WriteOutcome.Failed { Failure: var failure }:

@@ -16,7 +16,7 @@ public sealed class ReplayTests : IDisposable
     [Fact]
     public void Replay_with_the_same_effect_as_on_the_leader_returns_results()
     {
-        _database.Writer.Begin(_database.NextStamp());
+        _database.Writer.Begin(_database.NextEntry());
         Replay("INSERT INTO t(a) VALUES (5) RETURNING a", new(1, 1), collectRows: true)
             .Single()
             .Rows!.Rows.Single()
@@ -36,7 +36,7 @@ public sealed class ReplayTests : IDisposable
     [InlineData("DELETE FROM _distdb_requests", 0, 0, "reserved")]
     public void Replay_with_a_different_effect_is_a_divergence(string sql, int rows, int id, string how)
     {
-        _database.Writer.Begin(_database.NextStamp());
+        _database.Writer.Begin(_database.NextEntry());
         this.Invoking(test => test.Replay(sql, new(rows, id), false))
             .Should()
             .Throw<ReplayMismatchException>()
@@ -52,13 +52,13 @@ public sealed class ReplayTests : IDisposable
     public void Replayed_idempotency_key_is_known_after_becoming_leader()
     {
         var command = _database.Command(Sql("INSERT INTO t(a) VALUES (5) RETURNING id"), "k");
-        _database.Writer.Begin(_database.NextStamp());
+        _database.Writer.Begin(_database.NextEntry());
         _database.Writer.Replay(new(command, new(1, 1)), 0, collectRows: false);
         _database.Writer.Commit();
         _database
             .Execute(command)
             .Should()
-            .BeOfType<WriteOutcome.Remembered>()
+            .BeOfType<WriteOutcome.Duplicate>()
             .Subject.Results.Single()
             .Rows!.Rows.Single()
             .Single()
@@ -86,11 +86,11 @@ public sealed class ReplayTests : IDisposable
     public void Overruled_write_has_its_local_effect_and_leaves_no_trace_if_it_fails()
     {
         _database.Do("INSERT INTO t(a) VALUES (1)");
-        _database.Writer.Begin(_database.NextStamp());
+        _database.Writer.Begin(_database.NextEntry());
         Overrule("UPDATE t SET a = a + 10", new(0, 0), 0)
             .Should()
             .BeOfType<WriteOutcome.Succeeded>()
-            .Which.Observation.RowsAffected.Should()
+            .Which.Effect.RowsAffected.Should()
             .Be(1);
         Overrule("INSERT INTO t VALUES (2, 2), (3, 11)", new(2, 3), 1)
             .Should()
@@ -110,13 +110,13 @@ public sealed class ReplayTests : IDisposable
     public void Overruled_write_that_rolls_back_its_entry_sets_TransactionLost()
     {
         _database.Do("INSERT INTO t(a) VALUES (1)");
-        var stamp = _database.NextStamp();
-        _database.Writer.Begin(stamp);
+        var entry = _database.NextEntry();
+        _database.Writer.Begin(entry);
         Overrule("INSERT INTO t(a) VALUES (2)", new(1, 2), 0);
         Overrule("INSERT OR ROLLBACK INTO t(a) VALUES (1)", new(1, 3), 1).Should().BeOfType<WriteOutcome.Failed>();
         _database.Writer.TransactionLost.Should().BeTrue();
         _database.Writer.Rollback();
-        _database.Writer.Begin(stamp);
+        _database.Writer.Begin(entry);
         Overrule("INSERT INTO t(a) VALUES (2)", new(1, 2), 0);
         _database.Writer.Commit();
         _database.Value("SELECT group_concat(a) FROM t").Text.Should().Be("1,2");
@@ -140,20 +140,20 @@ public sealed class ReplayTests : IDisposable
         _database.Do("CREATE TABLE more(a)");
     }
 
-    private WriteOutcome Overrule(string sql, WriteEffect observation, int ordinal) =>
-        _database.Writer.ReplayOverruling(new(_database.Command(Sql(sql)), observation), ordinal, collectRows: false);
+    private WriteOutcome Overrule(string sql, WriteEffect effect, int ordinal) =>
+        _database.Writer.Apply(new(_database.Command(Sql(sql)), effect), ordinal, collectRows: false);
 
     private ulong Digest(string sql, WriteEffect recorded, int ordinal = 0)
     {
-        _database.Writer.Begin(_database.NextStamp());
+        _database.Writer.Begin(_database.NextEntry());
         var digest = this.Invoking(_ => _database.Writer.Replay(new(_database.Command(Sql(sql)), recorded), ordinal, false))
             .Should()
             .Throw<ReplayMismatchException>()
-            .Which.Observation;
+            .Which.Effect;
         _database.Writer.Rollback();
         return digest;
     }
 
-    private IReadOnlyList<StatementResult> Replay(string sql, WriteEffect observation, bool collectRows) =>
-        _database.Writer.Replay(new(_database.Command(Sql(sql)), observation), 0, collectRows);
+    private IReadOnlyList<StatementResult> Replay(string sql, WriteEffect effect, bool collectRows) =>
+        _database.Writer.Replay(new(_database.Command(Sql(sql)), effect), 0, collectRows);
 }

@@ -24,7 +24,7 @@ public sealed class ReplicaEqualityTests(ITestOutputHelper output)
         output.WriteLine($"seed {seed}: {counts}");
         counts.Failed.Should().BeGreaterThan(Writes / 40);
         counts.Lost.Should().BeGreaterThan(5);
-        counts.Remembered.Should().BeGreaterThan(5);
+        counts.Duplicate.Should().BeGreaterThan(5);
         counts.Succeeded.Should().BeGreaterThan(Writes / 2);
 
         // One replica runs without interruption. The other one is killed once and then restarted repeatedly, in other time zones.
@@ -74,8 +74,8 @@ public sealed class ReplicaEqualityTests(ITestOutputHelper output)
         while (true)
         {
             timeMs += random.Next(1, 5_000_000);
-            var stamp = new EntryContext(writer.AppliedIndex + 1, timeMs, (ulong)random.NextInt64(), ChangesBytesMax);
-            LeaderEntry entry = new(writer, stamp);
+            var context = new EntryContext(writer.AppliedIndex + 1, timeMs, (ulong)random.NextInt64(), ChangesBytesMax);
+            LeaderEntry entry = new(writer, context);
             var size = random.Next(1, 40);
             for (var i = 0; i < size && writes.MoveNext(); i++)
             {
@@ -84,8 +84,8 @@ public sealed class ReplicaEqualityTests(ITestOutputHelper output)
                     case WriteOutcome.Succeeded:
                         counts.Succeeded++;
                         break;
-                    case WriteOutcome.Remembered:
-                        counts.Remembered++;
+                    case WriteOutcome.Duplicate:
+                        counts.Duplicate++;
                         break;
                     case WriteOutcome.Failed:
                         counts.Failed++;
@@ -106,7 +106,7 @@ public sealed class ReplicaEqualityTests(ITestOutputHelper output)
             }
 
             writer.Commit();
-            LogFile.Append(file, new(stamp.TimeMs, stamp.Seed, entry.Writes) { ChangesBytesMax = ChangesBytesMax });
+            LogFile.Append(file, new(context.TimeMs, context.Seed, entry.Writes) { ChangesBytesMax = ChangesBytesMax });
         }
     }
 
@@ -116,10 +116,10 @@ public sealed class ReplicaEqualityTests(ITestOutputHelper output)
 
         public int Failed { get; set; }
 
-        public int Remembered { get; set; }
+        public int Duplicate { get; set; }
 
         public int Lost { get; set; }
 
-        public int Total => Succeeded + Failed + Remembered;
+        public int Total => Succeeded + Failed + Duplicate;
     }
 }

@@ -134,7 +134,7 @@ public sealed class SharedCommitTests : IDisposable
             (command, i) =>
                 new LoggedWrite(
                     command,
-                    ((WriteOutcome.Succeeded)_leader.Execute(command, i, new(MayChangeSchema: true), Timeout.InfiniteTimeSpan)).Observation
+                    ((WriteOutcome.Succeeded)_leader.Execute(command, i, new(MayChangeSchema: true), Timeout.InfiniteTimeSpan)).Effect
                 )
         );
         var batch = new WriteBatch(context.TimeMs, context.Seed, [.. writes]) { History = new(50, 20, new Dictionary<int, string>()) };

@@ -22,10 +22,7 @@ public sealed class SizeLimitTests : IDisposable
             string[] log = [$"CREATE {table}", "INSERT INTO t VALUES (1, 2, 3)", "CREATE TABLE large AS SELECT zeroblob(3000000)"];
             foreach (var (ordinal, sql) in log.Index())
             {
-                follower
-                    .ReplayOverruling(new(Write(sql), default), ordinal, collectRows: false)
-                    .Should()
-                    .BeOfType<WriteOutcome.Succeeded>();
+                follower.Apply(new(Write(sql), default), ordinal, collectRows: false).Should().BeOfType<WriteOutcome.Succeeded>();
             }
 
             follower.Commit();

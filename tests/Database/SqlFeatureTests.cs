@@ -64,7 +64,7 @@ public sealed class SqlFeatureTests : IDisposable
     public void Functions_allowed_in_writes_do_not_depend_on_the_replica()
     {
         _leader.Do("CREATE TABLE seen(f, n, value)");
-        Replicate(_leader.Command(Sql("CREATE TABLE seen(f, n, value)")), default, stamp: new(1, StartMs, 1));
+        Replicate(_leader.Command(Sql("CREATE TABLE seen(f, n, value)")), default, entry: new(1, StartMs, 1));
         var functions = _leader
             .Rows("SELECT DISTINCT name, narg FROM pragma_function_list WHERE name NOT LIKE '->%'")
             .Rows.Select(row => (Name: row[0].Text, Count: (int)row[1].Integer))
@@ -77,11 +77,11 @@ public sealed class SqlFeatureTests : IDisposable
             // -1 means any number of arguments.
             var arguments = string.Join(", ", Enumerable.Range(1, count < 0 ? 2 : count).Select(i => $"'{i}'"));
             var command = _leader.Command(Sql($"INSERT INTO seen SELECT '{name}', {count}, \"{name}\"({arguments})"));
-            var stamp = _leader.NextStamp();
-            switch (_leader.Execute(command, maySchema: false, stamp: stamp))
+            var entry = _leader.NextEntry();
+            switch (_leader.Execute(command, maySchema: false, entry: entry))
             {
-                case WriteOutcome.Succeeded { Observation: var observation }:
-                    Replicate(command, observation, stamp);
+                case WriteOutcome.Succeeded { Effect: var effect }:
+                    Replicate(command, effect, entry);
                     called++;
                     break;
                 case WriteOutcome.Failed { Failure.Code: FailureCode.Forbidden }:
@@ -170,7 +170,7 @@ public sealed class SqlFeatureTests : IDisposable
         var command = step.IsTransaction
             ? _leader.Transaction([.. step.Statements.Select(sql => Sql(sql))])
             : _leader.Command(Sql(step.Statements[0]));
-        var stamp = _leader.NextStamp();
+        var entry = _leader.NextEntry();
         if (step.Fails)
         {
             _leader.Fail(command).Code.Should().BeOneOf([FailureCode.SqlError, FailureCode.Constraint], because);
@@ -183,18 +183,18 @@ public sealed class SqlFeatureTests : IDisposable
             refused.Code.Should().Be(FailureCode.NotMaster, $"{because} gave {refused.Detail}");
         }
 
-        var outcome = _leader.Execute(command, maySchema: step.IsSchema, stamp: stamp);
-        Replicate(command, outcome.Should().BeOfType<WriteOutcome.Succeeded>($"{because} gave {outcome}").Subject.Observation, stamp);
+        var outcome = _leader.Execute(command, maySchema: step.IsSchema, entry: entry);
+        Replicate(command, outcome.Should().BeOfType<WriteOutcome.Succeeded>($"{because} gave {outcome}").Subject.Effect, entry);
     }
 
-    private void Replicate(WriteCommand command, WriteEffect observation, EntryContext stamp)
+    private void Replicate(WriteCommand command, WriteEffect effect, EntryContext entry)
     {
-        var entry = LogCommandCodec.Encode(new WriteBatch(stamp.TimeMs, stamp.Seed, [new(command, observation)]));
+        var entry = LogCommandCodec.Encode(new WriteBatch(entry.TimeMs, entry.Seed, [new(command, effect)]));
         _restless.Restart();
         foreach (var replica in (TestDatabase[])[_steady, _restless])
         {
             var logged = (WriteBatch)LogCommandCodec.Decode(entry);
-            replica.Writer.Begin(stamp);
+            replica.Writer.Begin(entry);
             replica.Writer.Replay(logged.Writes.Single(), 0, collectRows: false);
             replica.Writer.Commit();
         }

@@ -97,12 +97,12 @@ public sealed class SqlFunctionTests
         function.Name == call.Name && (function.Count < 0 || function.Count == call.Count);
 
     /// <summary>Stores the results of all calls in one write and returns the stored values.</summary>
-    private static List<string> Results(TestDatabase database, IReadOnlyList<string> calls, EntryContext stamp)
+    private static List<string> Results(TestDatabase database, IReadOnlyList<string> calls, EntryContext entry)
     {
         var statements = calls.Select(call => Sql($"INSERT INTO seen SELECT ?, {call}", SqlValue.From(call)));
         var write = database.Transaction([Sql("DELETE FROM seen"), .. statements]);
         var index = database.Writer.AppliedIndex + 1;
-        var outcome = database.Execute(write, maySchema: false, stamp: new(index, stamp.TimeMs, stamp.Seed));
+        var outcome = database.Execute(write, maySchema: false, entry: new(index, entry.TimeMs, entry.Seed));
         outcome.Should().BeOfType<WriteOutcome.Succeeded>($"{outcome}");
         return [.. database.Rows("SELECT call || ' = ' || quote(value) FROM seen ORDER BY rowid").Rows.Select(row => row[0].Text)];
     }

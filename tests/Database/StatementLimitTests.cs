@@ -53,13 +53,13 @@ public sealed class StatementLimitTests : IDisposable
         using var leader = new TestDatabase();
         leader.Do("CREATE TABLE t(a)", "INSERT INTO t VALUES (1)");
         var command = leader.Command(Sql($"INSERT INTO t {query}"));
-        var observed = leader.Execute(command).Should().BeOfType<WriteOutcome.Succeeded>().Subject.Observation;
+        var observed = leader.Execute(command).Should().BeOfType<WriteOutcome.Succeeded>().Subject.Effect;
 
-        _db.Writer.Begin(_db.NextStamp());
-        _db.Writer.ReplayOverruling(new(command, observed), ordinal: 0, collectRows: false)
+        _db.Writer.Begin(_db.NextEntry());
+        _db.Writer.Apply(new(command, observed), ordinal: 0, collectRows: false)
             .Should()
             .BeOfType<WriteOutcome.Succeeded>($"only leaders report \"{reason}\"")
-            .Which.Observation.Should()
+            .Which.Effect.Should()
             .Be(observed);
     }
 

@@ -60,13 +60,13 @@ internal sealed class TestDatabase : IDisposable
             IsTransaction = true,
         };
 
-    public EntryContext NextStamp(long afterMs = 1) =>
+    public EntryContext NextEntry(long afterMs = 1) =>
         new(Writer.AppliedIndex + 1, Math.Max(StartMs, Writer.AppliedTimeMs + afterMs), (ulong)Writer.AppliedIndex * 77, ChangesBytesMax);
 
     /// <summary>Executes a write as a separate entry and commits it if successful.</summary>
-    public WriteOutcome Execute(WriteCommand command, bool maySchema = true, TimeSpan? limit = null, EntryContext? stamp = null)
+    public WriteOutcome Execute(WriteCommand command, bool maySchema = true, TimeSpan? limit = null, EntryContext? entry = null)
     {
-        Writer.Begin(stamp ?? NextStamp());
+        Writer.Begin(entry ?? NextEntry());
         var outcome = Writer.Execute(command, 0, new(maySchema), limit ?? Timeout.InfiniteTimeSpan);
         if (outcome is WriteOutcome.Succeeded)
         {

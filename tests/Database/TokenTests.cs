@@ -55,7 +55,7 @@ public sealed class TokenTests : IDisposable
                     [_db.Command(TestDatabase.Sql(sql)), _db.Transaction(TestDatabase.Sql("SELECT 1"), TestDatabase.Sql(sql))]
             )
             {
-                _db.Writer.Begin(_db.NextStamp());
+                _db.Writer.Begin(_db.NextEntry());
                 var outcome = _db.Writer.Execute(command, 0, new(MayChangeSchema: true, role), Timeout.InfiniteTimeSpan);
                 _db.Writer.Rollback();
                 if (role >= needed)
@@ -121,7 +121,7 @@ public sealed class TokenTests : IDisposable
     public void Rolled_back_token_is_not_stored()
     {
         Do(Create("admin", TokenRole.Admin));
-        _db.Writer.Begin(_db.NextStamp());
+        _db.Writer.Begin(_db.NextEntry());
         Execute(Create("app", TokenRole.Read)).Should().BeOfType<WriteOutcome.Succeeded>();
         _db.Writer.Tokens.Find(Hash("app")).Should().BeNull("it is not committed");
         _db.Writer.Rollback();
@@ -178,14 +178,14 @@ public sealed class TokenTests : IDisposable
 
     private void Do(Operation operation)
     {
-        _db.Writer.Begin(_db.NextStamp());
+        _db.Writer.Begin(_db.NextEntry());
         Execute(operation).Should().BeOfType<WriteOutcome.Succeeded>();
         _db.Writer.Commit();
     }
 
     private Failure Fail(Operation operation, TokenRole role = TokenRole.Admin)
     {
-        _db.Writer.Begin(_db.NextStamp());
+        _db.Writer.Begin(_db.NextEntry());
         var outcome = Execute(operation, role);
         _db.Writer.Rollback();
         return outcome.Should().BeOfType<WriteOutcome.Failed>().Subject.Failure;

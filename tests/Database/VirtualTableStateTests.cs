@@ -93,7 +93,7 @@ public sealed class VirtualTableStateTests : IDisposable
     [Fact]
     public void Failed_write_keeps_an_entry_that_only_reads_virtual_tables()
     {
-        LeaderEntry entry = new(_leader.Writer, _leader.NextStamp());
+        LeaderEntry entry = new(_leader.Writer, _leader.NextEntry());
         entry.Execute("INSERT INTO t SELECT a FROM f5").Should().BeOfType<WriteOutcome.Succeeded>();
         entry.Execute(Write("INSERT INTO t VALUES (1)", Failing)).Should().BeOfType<WriteOutcome.Failed>();
         entry.LostCount.Should().Be(0);
@@ -167,7 +167,7 @@ public sealed class VirtualTableStateTests : IDisposable
     /// <summary>Executes writes as one entry on the leader, and those that succeed on the replicas.</summary>
     private void Append(params WriteCommand[] commands)
     {
-        LeaderEntry entry = new(_leader.Writer, _leader.NextStamp());
+        LeaderEntry entry = new(_leader.Writer, _leader.NextEntry());
         foreach (var command in commands)
         {
             entry.Execute(command);

@@ -14,14 +14,14 @@ public sealed class AbstentionTests
     [Fact]
     public void New_logs_must_not_vote_until_released()
     {
-        var node = new TestNode(isHeldBack: true);
+        var node = new TestNode(isVotingSuspended: true);
         node.Ask<PreVoteResponse>(PreVoteRequest(A, 1)).Granted.Should().BeFalse();
         node.Ask<RequestVoteResponse>(VoteRequest(A, 1)).Granted.Should().BeFalse();
         node.Tick(1000).Should().BeEmpty();
         node.Receive(new TimeoutNow(A, Me, new(1))).Should().BeEmpty();
         node.Raft.Role.Should().Be(Role.Follower);
 
-        node.Raft.Release();
+        node.Raft.AllowVoting();
 
         node.Ask<PreVoteResponse>(PreVoteRequest(A, 2)).Granted.Should().BeTrue();
         node.Ask<RequestVoteResponse>(VoteRequest(A, 2)).Granted.Should().BeTrue();
@@ -32,7 +32,7 @@ public sealed class AbstentionTests
     [Fact]
     public void A_node_that_must_not_vote_still_accepts_entries()
     {
-        var node = new TestNode(isHeldBack: true);
+        var node = new TestNode(isVotingSuspended: true);
 
         node.Ask<AppendEntriesAccepted>(Append(A, 1, 0, 0, Entries(1, 1), round: 3)).MayVote.Should().BeFalse();
         node.Ask<AppendEntriesRejected>(Append(A, 1, 9, 1, [])).MayVote.Should().BeFalse();
@@ -77,7 +77,7 @@ public sealed class AbstentionTests
     [Fact]
     public void A_node_with_a_new_log_votes_once_the_configuration_contains_its_log()
     {
-        var node = new TestNode(isHeldBack: true);
+        var node = new TestNode(isVotingSuspended: true);
         node.Ask<AppendEntriesAccepted>(Append(A, 1, 0, 0, [Configuration(1, 1, Voters(3).With(Voter(Me, 0)))])).MayVote.Should().BeFalse();
 
         node.Ask<AppendEntriesAccepted>(Append(A, 1, 1, 1, [Configuration(2, 1, Voters(3).With(Learner(Me, MyLog)))], commit: 2))

@@ -106,7 +106,7 @@ public sealed class ElectionTests
         for (var seed = 1; seed <= 20; seed++)
         {
             var node = InRole(role, seed);
-            node.Raft.IsHesitant = isHesitant;
+            node.Raft.HasLowPriority = isHesitant;
             for (var i = 0; i < 5 && node.Raft.Role == role; i++)
             {
                 var due = node.Raft.TicksUntilDue;
@@ -360,7 +360,7 @@ public sealed class ElectionTests
         for (var seed = 0; seed < 50; seed++)
         {
             var node = new TestNode(seed: seed);
-            node.Raft.IsHesitant = true;
+            node.Raft.HasLowPriority = true;
             node.Receive(Append(A, 0, 0, 0, []));
             node.Tick(DefaultOptions.ElectionTimeoutTicksMin + DefaultOptions.ElectionTimeoutTicksMax - 1).Should().BeEmpty();
             node.Ask<PreVoteResponse>(PreVoteRequest(A, 1)).Granted.Should().BeTrue();

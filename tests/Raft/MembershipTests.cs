@@ -352,7 +352,7 @@ public sealed class MembershipTests
         node.Ask<AppendEntriesAccepted>(Append(_e, 2, 0, 0, Entries(1, 2))).MatchIndex.Should().Be(new LogIndex(1));
         node.Raft.Leader.Should().Be(_e);
 
-        var joining = new TestNode(initial: Membership.Empty, isHeldBack: true);
+        var joining = new TestNode(initial: Membership.Empty, isVotingSuspended: true);
         joining.Ask<AppendEntriesAccepted>(Append(A, 7, 0, 0, Entries(1, 7))).MatchIndex.Should().Be(new LogIndex(1));
     }
 

@@ -31,7 +31,7 @@ internal sealed class TestNode
     /// <param name="options">Options, if different from <see cref="DefaultOptions"/>.</param>
     /// <param name="seed">Seed for the election timeouts.</param>
     /// <param name="initial">Initial configuration, if it does not only contain voters.</param>
-    /// <param name="isHeldBack">Whether the log is new and must not vote yet.</param>
+    /// <param name="isVotingSuspended">Whether the log is new and must not vote yet.</param>
     /// <param name="entries">Entries on disk, if their terms are not sufficient.</param>
     /// <param name="upstream">The node from which it fetches entries as a learner.</param>
     public TestNode(
@@ -44,7 +44,7 @@ internal sealed class TestNode
         RaftOptions? options = null,
         int seed = 1,
         Membership? initial = null,
-        bool isHeldBack = false,
+        bool isVotingSuspended = false,
         Entry[]? entries = null,
         NodeId? upstream = null
     )
@@ -52,7 +52,7 @@ internal sealed class TestNode
         Disk.InstallBase(new(logBase.Index), new(logBase.Term));
         Disk.Write(new HardState(new(term), votedFor), entries ?? Entries(logBase.Index + 1, log ?? []));
         initial ??= Membership.OfVoters(Enumerable.Range(0, voterCount).Select(i => new NodeId(i)));
-        Raft = new(Me, MyLog, initial, isHeldBack, Disk.HardState, Disk, new(commit), options ?? DefaultOptions, new(seed))
+        Raft = new(Me, MyLog, initial, isVotingSuspended, Disk.HardState, Disk, new(commit), options ?? DefaultOptions, new(seed))
         {
             Upstream = upstream,
         };

@@ -67,7 +67,7 @@ public sealed class ClusterRecoveryTests : IDisposable
         summary.NewClusterId.Should().NotBeNull().And.NotBe(_oldCluster);
         summary.LastIndex.Should().Be(new LogIndex(5), "it tells what was there before");
         using var log = OpenLog();
-        (log.ClusterId, log.LogId, log.IsHeldBack).Should().Be((summary.NewClusterId, logId, false));
+        (log.ClusterId, log.LogId, log.IsVotingSuspended).Should().Be((summary.NewClusterId, logId, false));
         log.HardState.Should().Be(new HardState(new(9), new NodeId(1)));
         log.LastIndex.Should().Be(new LogIndex(8));
         log.TermAt(new(5)).Should().Be(new Term(3), "what was there stays");

@@ -120,14 +120,14 @@ public sealed class QuarantineTests : IDisposable
         using (var log = RaftStorage.Open(_folder.RaftLogPath, _folder.Node, new()))
         {
             log.Append(new(new(5), null), [new(new(1), new(5), EntryKind.NoOp, default)]);
-            log.Release();
+            log.AllowVoting();
             before = log.LogId;
         }
 
         Quarantine.SetAside(_folder, _now);
         using var after = RaftStorage.Open(_folder.RaftLogPath, _folder.Node, new());
         after.LogId.Should().NotBe(before);
-        (after.LastIndex, after.IsHeldBack, after.HardState).Should().Be((LogIndex.Zero, true, default(HardState)));
+        (after.LastIndex, after.IsVotingSuspended, after.HardState).Should().Be((LogIndex.Zero, true, default(HardState)));
     }
 
     private void WriteFiles()

@@ -175,7 +175,7 @@ public sealed class AvailabilityTests
         await using var cluster = await TestCluster.StartAsync(_ =>
             TestCluster.Options with
             {
-                HandOverTimeout = TimeSpan.FromSeconds(60),
+                TransferTimeout = TimeSpan.FromSeconds(60),
             }
         );
         await cluster.CrashAsync(1);

@@ -43,7 +43,7 @@ public sealed class DivergenceResolverTests
     public void Overruled_results_are_available_when_the_entry_is_applied()
     {
         _own.Begin(new(5), new() { [3] = 33 });
-        _own.Differ(new(_entry, Other, "", DateTimeOffset.UnixEpoch, IsOfCommit: false));
+        _own.OnDivergence(new(_entry, Other, "", DateTimeOffset.UnixEpoch, IsOfCommit: false));
         _applied.Advance(_entry);
         _own.OverruledAt(_entry).Should().Be(Other, "the archive may look at this very moment");
         _own.Overruled();
@@ -82,7 +82,7 @@ public sealed class DivergenceResolverTests
     [Fact]
     public void Votes_on_overruled_entries_contain_the_observed_result()
     {
-        Differ();
+        OnDivergence();
         _own.At(_entry).Should().Be(Other);
         _applied.Advance(_entry);
         _own.Overruled();
@@ -101,7 +101,7 @@ public sealed class DivergenceResolverTests
     [Fact]
     public void A_diverging_node_requests_votes_until_there_is_a_majority()
     {
-        Differ();
+        OnDivergence();
         _opinions.Sweep(0).Should().ContainSingle().Which.Majority.Should().BeNull();
         _sent.Should().HaveCount(3).And.OnlyContain(s => s.Opinion == new ReplayVote(_entry, Other, IsQuestion: true));
         _opinions.Sweep(100);
@@ -119,7 +119,7 @@ public sealed class DivergenceResolverTests
     [Fact]
     public void Only_the_latest_vote_of_each_voter_counts_until_it_expires()
     {
-        Differ();
+        OnDivergence();
         _opinions.Receive(_one, new(_entry, Recorded, IsQuestion: false), 0);
         _opinions.Receive(_one, new(_entry, Other + 1, IsQuestion: false), 10);
         _opinions.Receive(_two, new(_entry, Recorded, IsQuestion: false), 6000);
@@ -189,5 +189,5 @@ public sealed class DivergenceResolverTests
     private IEnumerable<(LogIndex Index, ulong Own, ulong? Majority)> Positions(long nowMs) =>
         _opinions.Sweep(nowMs).Select(q => (q.Index, q.Own, q.Majority));
 
-    private void Differ() => _own.Differ(new(_entry, Other, "", DateTimeOffset.UtcNow, IsOfCommit: false));
+    private void OnDivergence() => _own.OnDivergence(new(_entry, Other, "", DateTimeOffset.UtcNow, IsOfCommit: false));
 }

@@ -77,7 +77,7 @@ public sealed class IdempotencyTests
         var first = Done(await cluster.InsertAsync(0, "x", id: "key"));
         var again = cluster.InsertAsync(2, "x", id: "key");
         await cluster.UntilAsync(
-            () => cluster.Network.Delivered.Any(m => m.To == 2 && m.Message is WriteRemembered),
+            () => cluster.Network.Delivered.Any(m => m.To == 2 && m.Message is WriteDuplicate),
             "the leader's answer has arrived"
         );
         again.IsCompleted.Should().BeFalse();

@@ -114,7 +114,7 @@ public sealed class PendingWritesTests
         _pending.AppliedTerm(new(4));
         Lead(2, term: 4);
         _pending.Refused(new(0, Incarnation, 1), new(3), _refusal);
-        _pending.Remembered(new(0, Incarnation, 1), new(3), new(7), []);
+        _pending.Duplicate(new(0, Incarnation, 1), new(3), new(7), []);
         write.IsCompleted.Should().BeFalse();
         _pending.Refused(new(0, Incarnation, 1), new(4), _refusal);
         (await write).Should().Be(new WriteResult.NotDone(_refusal));
@@ -127,7 +127,7 @@ public sealed class PendingWritesTests
         Lead(1, term: 3);
         var write = Submit();
         _pending.Refused(new(0, Incarnation - 1, 1), new(3), _refusal);
-        _pending.Remembered(new(0, Incarnation - 1, 1), new(3), new(7), []);
+        _pending.Duplicate(new(0, Incarnation - 1, 1), new(3), new(7), []);
         _pending.Dropped(new(0, Incarnation - 1, 1), new(3));
         write.IsCompleted.Should().BeFalse();
         _pending.IsAwaited(new(0, Incarnation - 1, 1)).Should().BeFalse();

@@ -434,7 +434,7 @@ public sealed class TransactionTests
         await using var cluster = await TestCluster.StartAsync();
         using var reader = await BeginAsync(cluster[1], TransactionMode.Immediate);
         await RunAsync(reader, "SELECT count(*) FROM w");
-        var answers = cluster.Network.Drop(m => m.Message is WriteRemembered or WriteRefused);
+        var answers = cluster.Network.Drop(m => m.Message is WriteDuplicate or WriteRefused);
         var commit = reader.CommitAsync(_limit, default);
         await cluster.UntilAsync(() => answers.Count > 0, "the answer was lost");
         answers.Remove();

@@ -88,7 +88,7 @@ public sealed class VerificationTests
         var waiting = cluster.InsertAsync(2, "later");
         cluster[0].Report(default);
         await cluster.UntilAsync(
-            () => cluster.Network.Delivered.Any(l => l is { From: 0, To: 2, Message: NodeReport { IsTrusted: false } }),
+            () => cluster.Network.Delivered.Any(l => l is { From: 0, To: 2, Message: NodeReport { IsVerified: false } }),
             "node 0 is not better"
         );
         held.Release();
@@ -175,7 +175,7 @@ public sealed class VerificationTests
             .Select(l => l.Message)
             .OfType<NodeReport>()
             .Should()
-            .OnlyContain(report => !report.IsTrusted);
+            .OnlyContain(report => !report.IsVerified);
         strong.IsCompleted.Should().BeFalse();
 
         held.Release();

@@ -204,7 +204,7 @@ internal sealed class SafetyChecker(int nodeCount, Membership initial, NodeId? r
     public static bool IsSound(SimulatedNode node, Membership membership) =>
         membership.Find(node.Id) switch
         {
-            { IsVoter: true, LogId: 0 } => !node.IsHeldBack,
+            { IsVoter: true, LogId: 0 } => !node.IsVotingSuspended,
             { IsVoter: true, LogId: var logId } => logId == node.LogId,
             _ => false,
         };

@@ -90,7 +90,7 @@ internal sealed class SimulatedIntegrity(
             Discard();
         }
 
-        node.Core!.IsHesitant = !Health.IsVerified && Reachable.Any(n => n.Integrity.Health.IsVerified);
+        node.Core!.HasLowPriority = !Health.IsVerified && Reachable.Any(n => n.Integrity.Health.IsVerified);
         if (Health.IsVerified || ++_waitedTicks < parameters.Options.ElectionTimeoutTicksMin)
         {
             return;

@@ -32,7 +32,7 @@ internal sealed class SimulatedManager(
 
     public void Tick()
     {
-        var isNew = node.IsHeldBack && node.Disk.LatestMembership is null;
+        var isNew = node.IsVotingSuspended && node.Disk.LatestMembership is null;
         if (!isNew && node.Core!.Role != Role.Leader)
         {
             _met.Clear();
@@ -48,7 +48,7 @@ internal sealed class SimulatedManager(
         )
         {
             trace.Add("is released", node.Id);
-            node.Release();
+            node.AllowVoting();
         }
 
         if (node.Core!.Role == Role.Leader)

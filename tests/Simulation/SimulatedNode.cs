@@ -77,7 +77,7 @@ internal sealed class SimulatedNode(
     public ulong ShownLogId { get; private set; }
 
     /// <summary>Whether the node must not vote yet. Stored on disk.</summary>
-    public bool IsHeldBack { get; private set; } = parameters.BeginsHeldBack || !initial.IsVoter(id);
+    public bool IsVotingSuspended { get; private set; } = parameters.BeginsHeldBack || !initial.IsVoter(id);
 
     /// <summary>Whether the node was started as a founding member of the cluster.</summary>
     public bool IsFounder => _initial.IsVoter(id);
@@ -126,11 +126,11 @@ internal sealed class SimulatedNode(
         }
 
         ShownLogId = ShownLogId == 0 || sabotage != Sabotage.VoterForgetsAndVotes ? LogId : ShownLogId;
-        var isHeldBack = IsHeldBack && ShownLogId == LogId;
+        var isVotingSuspended = IsVotingSuspended && ShownLogId == LogId;
         _manager = parameters.ChangesMembers ? new(this, _initial, random, trace, checker, network, sabotage) : null;
         trace.Add("start", id, number: Applied.Value);
         var commit = sabotage == Sabotage.RestartCommitsAll ? Disk.LastIndex : Applied;
-        Core = new(id, ShownLogId, _initial, isHeldBack, Disk.HardState, Disk, commit, parameters.Options, new(random.Next()))
+        Core = new(id, ShownLogId, _initial, isVotingSuspended, Disk.HardState, Disk, commit, parameters.Options, new(random.Next()))
         {
             Upstream = parameters.HasUpstreams ? new((id.Value + random.Next(1, cluster.Count)) % cluster.Count) : null,
         };
@@ -189,7 +189,7 @@ internal sealed class SimulatedNode(
         Disk = new();
         LogFile?.Wipe();
         LogId = NewLogId(random);
-        IsHeldBack = !isReleased;
+        IsVotingSuspended = !isReleased;
         _initial = cluster.Any(n => n.IsFounder && n.HasHistory) ? _initial : Membership.Empty;
         Database.Replace(LogIndex.Zero, state: 0);
         (_installing, _isStateReplaced) = (null, false);
@@ -218,10 +218,10 @@ internal sealed class SimulatedNode(
     }
 
     /// <summary>Allows the node to vote, because its log is new in a new cluster.</summary>
-    public void Release()
+    public void AllowVoting()
     {
-        IsHeldBack = false;
-        Core!.Release();
+        IsVotingSuspended = false;
+        Core!.AllowVoting();
     }
 
     /// <summary>Pauses the node like SIGSTOP. <see cref="Resume"/> then processes everything at once.</summary>

@@ -10,7 +10,7 @@ internal static class LogDescription
     {
         var entries = log.LastIndex > log.BaseIndex ? log.Read(log.BaseIndex.Next, log.LastIndex, int.MaxValue) : [];
         return $"""
-            {log.LogId} {log.ClusterId} {log.IsHeldBack} {log.HardState}
+            {log.LogId} {log.ClusterId} {log.IsVotingSuspended} {log.HardState}
             {log.BaseIndex} {log.TermAt(log.BaseIndex)} {log.BaseMembership} {log.LastIndex} {log.EntryBytes}
             {string.Join(' ', log.ReadConfigurations().Select(e => e.Index))}
             {string.Join('\n', entries.Select(e => $"{e.Index}@{e.Term} {e.Kind} {XxHash3.HashToUInt64(e.Data.Span):x}"))}

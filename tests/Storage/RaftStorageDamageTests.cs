@@ -131,7 +131,7 @@ public sealed class RaftStorageDamageTests : IDisposable
     {
         var random = new Random(10);
         storage.SetClusterId(new Guid("5b0f3d52-8a7e-4c7e-9d3c-0a4f6d7f8e11"));
-        storage.Release();
+        storage.AllowVoting();
         var index = 0;
         while (index < 300)
         {

@@ -169,7 +169,7 @@ public sealed class RaftStorageTests : IDisposable
             .WithMessage("*raft.db*");
         _storage.LastIndex.Value.Should().Be(1);
         _storage.HardState.Term.Value.Should().Be(1);
-        _storage.Invoking(s => s.Release()).Should().Throw<RaftStorageException>().WithMessage("*An earlier write has failed*");
+        _storage.Invoking(s => s.AllowVoting()).Should().Throw<RaftStorageException>().WithMessage("*An earlier write has failed*");
         Reopen();
         _storage.LastIndex.Value.Should().Be(1);
         _storage.HardState.Term.Value.Should().Be(1);
@@ -383,13 +383,13 @@ public sealed class RaftStorageTests : IDisposable
     [Fact]
     public void New_logs_must_not_vote_until_released()
     {
-        _storage.IsHeldBack.Should().BeTrue();
+        _storage.IsVotingSuspended.Should().BeTrue();
         Reopen();
-        _storage.IsHeldBack.Should().BeTrue();
-        _storage.Release();
-        _storage.IsHeldBack.Should().BeFalse();
+        _storage.IsVotingSuspended.Should().BeTrue();
+        _storage.AllowVoting();
+        _storage.IsVotingSuspended.Should().BeFalse();
         Reopen();
-        _storage.IsHeldBack.Should().BeFalse();
+        _storage.IsVotingSuspended.Should().BeFalse();
     }
 
     [Fact]
@@ -467,7 +467,7 @@ public sealed class RaftStorageTests : IDisposable
         _storage = Open();
         _storage.LastIndex.Value.Should().Be(2, "nothing of it happened");
         _storage.HardState.Term.Value.Should().Be(4);
-        _storage.IsHeldBack.Should().BeTrue();
+        _storage.IsVotingSuspended.Should().BeTrue();
 
         _storage.AppendAsNewCluster(
             id,
@@ -475,7 +475,7 @@ public sealed class RaftStorageTests : IDisposable
             [new(new(3), new(5), EntryKind.Configuration, MembershipCodec.Encode(_voters3))]
         );
         Reopen();
-        (_storage.ClusterId, _storage.LogId, _storage.IsHeldBack).Should().Be((id, log, false));
+        (_storage.ClusterId, _storage.LogId, _storage.IsVotingSuspended).Should().Be((id, log, false));
         _storage.HardState.Should().Be(new HardState(new(5), null));
         _storage.LastIndex.Value.Should().Be(3);
         _storage.ReadConfigurations().Should().ContainSingle();

@@ -40,23 +40,23 @@ public sealed class TcpProxyTests : IAsyncLifetime, IDisposable
     public async Task The_proxy_forwards_data_in_both_directions()
     {
         using var client = await ConnectAsync();
-        (await AskAsync(client, 200_000)).Should().Be(200_000);
+        (await SendAsync(client, 200_000)).Should().Be(200_000);
     }
 
     [Fact]
     public async Task A_cut_closes_connections_and_rejects_new_ones()
     {
         using var client = await ConnectAsync();
-        (await AskAsync(client, 1)).Should().Be(1);
+        (await SendAsync(client, 1)).Should().Be(1);
         using (_proxy.Begin(new LinkFaultKind.Cut()))
         {
-            (await AskAsync(client, 1)).Should().Be(0);
+            (await SendAsync(client, 1)).Should().Be(0);
             await FluentActions
                 .Awaiting(async () =>
                 {
                     // The connection breaks while connecting or immediately afterwards.
                     using var second = await ConnectAsync();
-                    if (await AskAsync(second, 1) == 0)
+                    if (await SendAsync(second, 1) == 0)
                     {
                         throw new SocketException((int)SocketError.ConnectionReset);
                     }
@@ -66,18 +66,18 @@ public sealed class TcpProxyTests : IAsyncLifetime, IDisposable
         }
 
         using var third = await ConnectAsync();
-        (await AskAsync(third, 1)).Should().Be(1);
+        (await SendAsync(third, 1)).Should().Be(1);
     }
 
     [Fact]
     public async Task Data_sent_during_a_stall_arrives_afterwards()
     {
         using var client = await ConnectAsync();
-        (await AskAsync(client, 1)).Should().Be(1);
+        (await SendAsync(client, 1)).Should().Be(1);
         var stall = _proxy.Begin(new LinkFaultKind.Stalled());
-        var asking = AskAsync(client, 1);
+        var asking = SendAsync(client, 1);
         using var second = await ConnectAsync();
-        var askingToo = AskAsync(second, 1);
+        var askingToo = SendAsync(second, 1);
         (await Task.WhenAny(asking, askingToo, Task.Delay(200))).Should().NotBe(asking).And.NotBe(askingToo);
         stall.Dispose();
         (await asking).Should().Be(1);
@@ -90,7 +90,7 @@ public sealed class TcpProxyTests : IAsyncLifetime, IDisposable
         using var client = await ConnectAsync();
         using (_proxy.Begin(new LinkFaultKind.LosesReplies()))
         {
-            (await AskAsync(client, 1)).Should().Be(0);
+            (await SendAsync(client, 1)).Should().Be(0);
         }
 
         Volatile.Read(ref _bytesSeen).Should().Be(1);
@@ -101,9 +101,9 @@ public sealed class TcpProxyTests : IAsyncLifetime, IDisposable
     {
         using var first = await ConnectAsync();
         _proxy.Begin(new LinkFaultKind.LosesNextReply());
-        (await AskAsync(first, 1)).Should().Be(0);
+        (await SendAsync(first, 1)).Should().Be(0);
         using var second = await ConnectAsync();
-        (await AskAsync(second, 1)).Should().Be(1);
+        (await SendAsync(second, 1)).Should().Be(1);
         _proxy.LostReplyCount.Should().Be(1);
     }
 
@@ -113,7 +113,7 @@ public sealed class TcpProxyTests : IAsyncLifetime, IDisposable
         using var client = await ConnectAsync();
         using var slow = _proxy.Begin(new LinkFaultKind.Slow(TimeSpan.FromMilliseconds(100), 1_000_000));
         var started = Stopwatch.GetTimestamp();
-        (await AskAsync(client, 100_000)).Should().Be(100_000);
+        (await SendAsync(client, 100_000)).Should().Be(100_000);
         Stopwatch
             .GetElapsedTime(started)
             .Should()
@@ -128,7 +128,7 @@ public sealed class TcpProxyTests : IAsyncLifetime, IDisposable
     }
 
     /// <summary>Sends the given number of bytes and counts how many return before the connection ends.</summary>
-    private async Task<int> AskAsync(Socket socket, int count)
+    private async Task<int> SendAsync(Socket socket, int count)
     {
         var received = 0;
         try

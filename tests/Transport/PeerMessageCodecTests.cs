@@ -83,7 +83,7 @@ public sealed class PeerMessageCodecTests
                 (a with { Command = e.Command }).Should().Be(e);
                 a.Command.Should().BeEquivalentTo(e.Command, options => options.WithStrictOrdering().ComparingByValue<SqlValue>());
                 break;
-            case (WriteRemembered a, WriteRemembered e):
+            case (WriteDuplicate a, WriteDuplicate e):
                 (a with { Results = [] }).Should().Be(e with { Results = [] });
                 a.Results.Should().BeEquivalentTo(e.Results, options => options.WithStrictOrdering().ComparingByValue<SqlValue>());
                 break;
@@ -183,7 +183,7 @@ public sealed class PeerMessageCodecTests
                     Counters = Bool() ? null : new(Bool() ? null : random.Long(), Bool() ? null : random.Long()),
                 }
             ),
-            12 => new WriteRemembered(Id(), term, Index(), random.Results()),
+            12 => new WriteDuplicate(Id(), term, Index(), random.Results()),
             13 => new RaftPeerMessage(new InstallSnapshot(_from, _to, term, Index(), new(random.Long()), random.Long())),
             14 => new SnapshotRequest(Index()),
             15 => new SnapshotOffer(

@@ -63,7 +63,7 @@ internal static class BackupEndpoints
     private static Task<IResult> GetAllAsync(HttpContext context, ClusterNode node, TransferGate gate) =>
         TransferAsync(context, node, gate, async folder =>
         {
-            var (archive, failure) = await BackupArchive
+            var (archive, failure) = await BackupWriter
                 .CollectAsync(node, IsStrong(context.Request), folder, context.RequestAborted)
                 .ConfigureAwait(false);
             if (archive is null)

@@ -33,7 +33,7 @@ internal static class ChangesEndpoint
         HttpContext context,
         ClusterNode node,
         AccessControl door,
-        FollowerGate gate,
+        SubscriberGate gate,
         MemoryBudget budget,
         IHostApplicationLifetime lifetime
     )
@@ -78,8 +78,8 @@ internal static class ChangesEndpoint
         private readonly string _database = request.Database.Value;
         private readonly PipeWriter _body = context.Response.BodyWriter;
         private ChangePosition _position;
-        private ChangePosition _told;
-        private long _toldAt;
+        private ChangePosition _sent;
+        private long _sentAt;
 
         public async Task RunAsync()
         {
@@ -227,7 +227,7 @@ internal static class ChangesEndpoint
             if (!changes.Exists(request.Wants))
             {
                 // Send the position, so that the client can continue from here, but at most once a second.
-                if (Environment.TickCount64 - _toldAt > 1000)
+                if (Environment.TickCount64 - _sentAt > 1000)
                 {
                     SendPosition();
                 }
@@ -260,7 +260,7 @@ internal static class ChangesEndpoint
             json.WriteEndObject();
             json.Flush();
             Write("\n\n");
-            NoteTold();
+            NoteSent();
         }
 
         private async Task WaitAsync(Task next)
@@ -272,7 +272,7 @@ internal static class ChangesEndpoint
                     return;
                 }
 
-                if (_told != _position)
+                if (_sent != _position)
                 {
                     SendPosition();
                     await _body.FlushAsync(end).ConfigureAwait(false);
@@ -299,7 +299,7 @@ internal static class ChangesEndpoint
                 Write(": following\n\n");
             }
 
-            NoteTold();
+            NoteSent();
             await _body.FlushAsync(end).ConfigureAwait(false);
         }
 
@@ -327,10 +327,10 @@ internal static class ChangesEndpoint
         private void SendPosition()
         {
             Write($"id: {_position}\n\n");
-            NoteTold();
+            NoteSent();
         }
 
-        private void NoteTold() => (_told, _toldAt) = (_position, Environment.TickCount64);
+        private void NoteSent() => (_sent, _sentAt) = (_position, Environment.TickCount64);
 
         private async Task CommentAsync(string text)
         {

@@ -70,15 +70,15 @@ internal sealed class ChangeLog : IDisposable
     public bool HasChanges { get; set; }
 
     /// <summary>Begins an entry.</summary>
-    /// <param name="stamp">The entry.</param>
+    /// <param name="entry">The entry.</param>
     /// <param name="appliedIndex">The last entry that changed the file, or 0.</param>
     /// <param name="hasContent">Whether the database has user tables.</param>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public void Begin(EntryContext stamp, long appliedIndex, Func<bool> hasContent)
+    public void Begin(EntryContext entry, long appliedIndex, Func<bool> hasContent)
     {
         _pieceCount = 0;
         _carriedHeader = [];
-        _capture.Begin(isOn: stamp.ChangesBytesMax > 0);
+        _capture.Begin(isOn: entry.ChangesBytesMax > 0);
         if (!_isKnown)
         {
             _ = _readState.Step();
@@ -89,7 +89,7 @@ internal sealed class ChangeLog : IDisposable
             _isKnown = true;
         }
 
-        if (stamp.ChangesBytesMax > 0 && _floor is null or Off)
+        if (entry.ChangesBytesMax > 0 && _floor is null or Off)
         {
             // If the database was always empty, its changes are complete from the beginning.
             _floorIfNew = _floor is null && appliedIndex > 0 && !hasContent() ? 0 : appliedIndex;
@@ -98,19 +98,19 @@ internal sealed class ChangeLog : IDisposable
 
     /// <summary>Stores complete pieces in the open entry. Called between two writes.</summary>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public void StoreCompletePieces(EntryContext stamp)
+    public void StoreCompletePieces(EntryContext entry)
     {
         if (_capture.ChangeCount > PieceChanges || _capture.Changes.Length > PieceBytes)
         {
-            StorePieces(stamp, isEnd: false);
+            StorePieces(entry, isEnd: false);
         }
     }
 
     /// <summary>Stores the remaining changes of the open entry before its commit, and deletes old ones beyond the limit.</summary>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public void End(EntryContext stamp, bool isNew)
+    public void End(EntryContext entry, bool isNew)
     {
-        if (stamp.ChangesBytesMax is not { } bytesMax)
+        if (entry.ChangesBytesMax is not { } bytesMax)
         {
             return;
         }
@@ -129,12 +129,12 @@ internal sealed class ChangeLog : IDisposable
         if (_floor is null or Off)
         {
             // A database created by this entry may have the name of an earlier one.
-            Restart(isNew && !hasChanges ? stamp.Index : _floorIfNew);
+            Restart(isNew && !hasChanges ? entry.Index : _floorIfNew);
         }
 
         if (_capture.HasOverflowed)
         {
-            Restart(stamp.Index);
+            Restart(entry.Index);
             return;
         }
 
@@ -143,7 +143,7 @@ internal sealed class ChangeLog : IDisposable
             return;
         }
 
-        StorePieces(stamp, isEnd: true);
+        StorePieces(entry, isEnd: true);
         HasChanges = true;
         if (_sum - _dropped > bytesMax)
         {
@@ -206,12 +206,12 @@ internal sealed class ChangeLog : IDisposable
         _setFloor.Bind(1, _floor.Value).Run();
     }
 
-    private void StorePieces(EntryContext stamp, bool isEnd)
+    private void StorePieces(EntryContext entry, bool isEnd)
     {
         var changes = _capture.Changes;
         if (isEnd && changes.Length <= PieceBytes && _capture.ChangeCount <= PieceChanges && _pieceCount == 0)
         {
-            Store(stamp, isLast: true, Enumerable.Range(0, _capture.Tables.Count), [], changes);
+            Store(entry, isLast: true, Enumerable.Range(0, _capture.Tables.Count), [], changes);
             return;
         }
 
@@ -236,7 +236,7 @@ internal sealed class ChangeLog : IDisposable
 
             if (count == PieceChanges || (count > 0 && to - start > PieceBytes))
             {
-                Store(stamp, isLast: false, tables, header, changes[start..from]);
+                Store(entry, isLast: false, tables, header, changes[start..from]);
                 header = write;
                 storedCount += count;
                 (start, count) = (from, 0);
@@ -252,7 +252,7 @@ internal sealed class ChangeLog : IDisposable
 
         if (isEnd)
         {
-            Store(stamp, isLast: true, tables, header, changes[start..]);
+            Store(entry, isLast: true, tables, header, changes[start..]);
             return;
         }
 
@@ -260,7 +260,7 @@ internal sealed class ChangeLog : IDisposable
         _capture.DropFirst(start, storedCount);
     }
 
-    private void Store(EntryContext stamp, bool isLast, IEnumerable<int> tables, ReadOnlySpan<byte> header, ReadOnlySpan<byte> changes)
+    private void Store(EntryContext entry, bool isLast, IEnumerable<int> tables, ReadOnlySpan<byte> header, ReadOnlySpan<byte> changes)
     {
         _piece.Clear();
         _piece.WriteByte(ChangeBatch.Layout);
@@ -275,9 +275,9 @@ internal sealed class ChangeLog : IDisposable
         _piece.WriteRaw(changes);
         _sum += _piece.BytesWritten + PieceOverhead;
         _insert
-            .Bind(1, new ChangePosition(stamp.Index, _pieceCount++).Key)
+            .Bind(1, new ChangePosition(entry.Index, _pieceCount++).Key)
             .Bind(2, isLast ? 1 : 0)
-            .Bind(3, stamp.TimeMs)
+            .Bind(3, entry.TimeMs)
             .Bind(4, _sum)
             .Bind(5, _piece.Written.Span)
             .Run();

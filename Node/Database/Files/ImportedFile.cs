@@ -21,7 +21,7 @@ internal sealed class ImportedFile
 {
     private const int PageBytes = 4096;
     private const int HeaderBytes = 100;
-    private const int ProblemsTold = 5;
+    private const int ProblemsListedMax = 5;
     private const int Utf8 = 1;
 
     /// <summary>Returns tables of the file whose columns or primary key differ from those in the scratch file.</summary>
@@ -114,7 +114,7 @@ internal sealed class ImportedFile
             }
 
             var violations = Recompute();
-            if (violations.Count > 0 && RefusalOfRows(string.Join(' ', violations.Take(ProblemsTold)), OtherValues) is { } violated)
+            if (violations.Count > 0 && RefusalOfRows(string.Join(' ', violations.Take(ProblemsListedMax)), OtherValues) is { } violated)
             {
                 return violated;
             }
@@ -198,11 +198,11 @@ internal sealed class ImportedFile
         {
             { Damage: [_, ..] damage } => Refuse(
                 FailureCode.BadRequest,
-                $"SQLite found damage in the file: {string.Join("; ", damage.Take(ProblemsTold))}."
+                $"SQLite found damage in the file: {string.Join("; ", damage.Take(ProblemsListedMax))}."
             ),
             { InvalidRows: [_, ..] rows } => RefusalOfRows(
                 $"Rows {(rows.TrueForAll(IsNullValue) ? "violate NOT NULL" : "are invalid")}: "
-                    + $"{string.Join("; ", rows.Take(ProblemsTold))}.",
+                    + $"{string.Join("; ", rows.Take(ProblemsListedMax))}.",
                 OtherValues
             ),
             _ => null,

@@ -34,7 +34,7 @@ internal sealed class DatabaseWriter : IDisposable
     private readonly InteractiveSession _session;
     private readonly WriteExecutor _writes;
 
-    private EntryContext _stamp;
+    private EntryContext _entry;
     private bool _begun;
 
     // The entry before the open one in this file. It may share the commit.
@@ -139,7 +139,7 @@ internal sealed class DatabaseWriter : IDisposable
     internal bool MayShareCommit => !_schema.IsChangedByEntry && !_schema.HasVirtualTables;
 
     /// <summary>The index of the open entry.</summary>
-    internal long OpenIndex => _stamp.Index;
+    internal long OpenIndex => _entry.Index;
 
     /// <summary>Whether an entry is open.</summary>
     internal bool IsBegun => _begun;
@@ -173,10 +173,10 @@ internal sealed class DatabaseWriter : IDisposable
     /// <exception cref="ArgumentOutOfRangeException">The entry was already applied, or its time is out of range.</exception>
     /// <exception cref="DatabaseTamperedException">Another program has changed the file.</exception>
     /// <exception cref="StorageFailedException">Another process has locked the file, or the storage failed.</exception>
-    public void Begin(EntryContext stamp)
+    public void Begin(EntryContext entry)
     {
         RequireNoEntry();
-        RequireValid(stamp, AppliedIndex);
+        RequireValid(entry, AppliedIndex);
         Suspend();
         if (!_connection.InTransaction)
         {
@@ -191,7 +191,7 @@ internal sealed class DatabaseWriter : IDisposable
             );
         }
 
-        (_previousIndex, _stamp) = (AppliedIndex, stamp);
+        (_previousIndex, _entry) = (AppliedIndex, entry);
         _begun = true;
         _changeLog.HasChanges = false;
         BeginChanges();
@@ -201,12 +201,12 @@ internal sealed class DatabaseWriter : IDisposable
     /// Ends the open entry and begins a later one. Both are committed or rolled back together. Requires <see cref="MayShareCommit"/>.
     /// </summary>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    internal void BeginNext(EntryContext stamp)
+    internal void BeginNext(EntryContext entry)
     {
         RequireEntry();
-        RequireValid(stamp, _stamp.Index);
-        _changeLog.End(_stamp, isNew: _previousIndex == 0);
-        (_previousIndex, _stamp) = (_stamp.Index, stamp);
+        RequireValid(entry, _entry.Index);
+        _changeLog.End(_entry, isNew: _previousIndex == 0);
+        (_previousIndex, _entry) = (_entry.Index, entry);
         BeginChanges();
     }
 
@@ -221,7 +221,7 @@ internal sealed class DatabaseWriter : IDisposable
     public WriteOutcome Execute(WriteCommand command, int ordinal, WriteRights rights, TimeSpan limit)
     {
         RequireEntry();
-        return _writes.Execute(_stamp, command, ordinal, rights, limit);
+        return _writes.Execute(_entry, command, ordinal, rights, limit);
     }
 
     /// <summary>Executes a write from the log.</summary>
@@ -234,16 +234,16 @@ internal sealed class DatabaseWriter : IDisposable
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public IReadOnlyList<StatementResult> Replay(LoggedWrite write, int ordinal, bool collectRows)
     {
-        switch (ReplayOverruling(write, ordinal, collectRows))
+        switch (Apply(write, ordinal, collectRows))
         {
-            case WriteOutcome.Succeeded { Observation: var observation, Results: var results } when observation == write.Observation:
+            case WriteOutcome.Succeeded { Effect: var effect, Results: var results } when effect == write.Effect:
                 return results;
-            case WriteOutcome.Succeeded { Observation: var observation }:
+            case WriteOutcome.Succeeded { Effect: var effect }:
                 throw Differed(
                     ordinal,
-                    $"the leader changed {write.Observation.RowsAffected} rows with last id {write.Observation.LastInsertId}, "
-                        + $"this node {observation.RowsAffected} rows with last id {observation.LastInsertId}",
-                    EffectDigest.Of(ordinal, observation)
+                    $"the leader changed {write.Effect.RowsAffected} rows with last id {write.Effect.LastInsertId}, "
+                        + $"this node {effect.RowsAffected} rows with last id {effect.LastInsertId}",
+                    EffectDigest.Of(ordinal, effect)
                 );
             case WriteOutcome.Failed { Failure: var failure }:
                 throw Differed(
@@ -267,21 +267,21 @@ internal sealed class DatabaseWriter : IDisposable
     /// <returns>Succeeded or failed.</returns>
     /// <exception cref="InvalidOperationException">No entry is open, or SQLite has rolled it back.</exception>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public WriteOutcome ReplayOverruling(LoggedWrite write, int ordinal, bool collectRows)
+    public WriteOutcome Apply(LoggedWrite write, int ordinal, bool collectRows)
     {
         RequireEntry();
-        return _writes.Replay(_stamp, write, ordinal, collectRows);
+        return _writes.Replay(_entry, write, ordinal, collectRows);
     }
 
     /// <summary>
     /// Records, as part of the open entry, that its effect differs from the leader's record, because a majority saw another one.
     /// </summary>
-    /// <param name="observation">The majority's effect, as in <see cref="ReplayMismatchException"/>.</param>
+    /// <param name="effect">The majority's effect, as in <see cref="ReplayMismatchException"/>.</param>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public void SetOverruled(ulong observation)
+    public void SetOverruled(ulong effect)
     {
         RequireEntry();
-        _state.SetOverruled(_stamp.Index, observation);
+        _state.SetOverruled(_entry.Index, effect);
     }
 
     /// <summary>The entries whose effect differs from the leader's record, with that effect.</summary>
@@ -306,7 +306,7 @@ internal sealed class DatabaseWriter : IDisposable
     public void SetSqlite(string fingerprint)
     {
         RequireEntry();
-        _state.SetSqlite(fingerprint, _stamp.Index);
+        _state.SetSqlite(fingerprint, _entry.Index);
     }
 
     /// <summary>
@@ -346,13 +346,13 @@ internal sealed class DatabaseWriter : IDisposable
     public void Commit()
     {
         RequireEntry();
-        _changeLog.End(_stamp, isNew: _previousIndex == 0);
-        _state.StoreApplied(_stamp);
+        _changeLog.End(_entry, isNew: _previousIndex == 0);
+        _state.StoreApplied(_entry);
         _transaction.Commit();
         _changeLog.Ended(isCommitted: true);
         _begun = false;
         _schema.EndEntry(isCommitted: true);
-        _state.OnCommitted(_stamp);
+        _state.OnCommitted(_entry);
         _transaction.Begin();
         _state.ReadIfChanged();
         _tokens.EndEntry(isCommitted: true);
@@ -536,18 +536,18 @@ internal sealed class DatabaseWriter : IDisposable
         _queries.Read();
     }
 
-    private static void RequireValid(EntryContext stamp, long previousIndex)
+    private static void RequireValid(EntryContext entry, long previousIndex)
     {
-        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(stamp.Index, previousIndex, nameof(stamp));
-        ArgumentOutOfRangeException.ThrowIfNegative(stamp.TimeMs, nameof(stamp));
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(stamp.TimeMs, TimeMsMax, nameof(stamp));
+        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(entry.Index, previousIndex, nameof(entry));
+        ArgumentOutOfRangeException.ThrowIfNegative(entry.TimeMs, nameof(entry));
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(entry.TimeMs, TimeMsMax, nameof(entry));
     }
 
     private void RequireNoEntry()
     {
         if (_begun)
         {
-            throw new InvalidOperationException($"Entry {_stamp.Index} is still open.");
+            throw new InvalidOperationException($"Entry {_entry.Index} is still open.");
         }
     }
 
@@ -560,7 +560,7 @@ internal sealed class DatabaseWriter : IDisposable
 
         if (!_connection.InTransaction)
         {
-            throw new InvalidOperationException($"Entry {_stamp.Index} was rolled back by SQLite; call Rollback and begin it again.");
+            throw new InvalidOperationException($"Entry {_entry.Index} was rolled back by SQLite; call Rollback and begin it again.");
         }
     }
 
@@ -570,27 +570,27 @@ internal sealed class DatabaseWriter : IDisposable
     /// </summary>
     private void BeginChanges()
     {
-        var isWanted = _stamp.ChangesBytesMax > 0;
-        if (_stamp.ChangesBytesMax is not null && isWanted != _connection.Capture is not null)
+        var isWanted = _entry.ChangesBytesMax > 0;
+        if (_entry.ChangesBytesMax is not null && isWanted != _connection.Capture is not null)
         {
             _schema.ClearCaches();
             _connection.Capture = isWanted ? _changes : null;
         }
 
-        _changeLog.Begin(_stamp, _previousIndex, HasContent);
+        _changeLog.Begin(_entry, _previousIndex, HasContent);
     }
 
     /// <summary>Discards the stored changes as part of the open entry, because the content was replaced.</summary>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    internal void ReplaceChanges() => _changeLog.Replaced(_stamp.Index);
+    internal void ReplaceChanges() => _changeLog.Replaced(_entry.Index);
 
-    private ReplayMismatchException Differed(int ordinal, string how, ulong observation) =>
+    private ReplayMismatchException Differed(int ordinal, string how, ulong effect) =>
         new(
-            $"The content of {_connection.Path} differs from the leader's. At entry {_stamp.Index}, write "
+            $"The content of {_connection.Path} differs from the leader's. At entry {_entry.Index}, write "
                 + $"{ordinal}: {how}. The entry was not "
                 + $"committed; the file remains at entry {AppliedIndex}.",
-            _stamp.Index,
+            _entry.Index,
             ordinal,
-            observation
+            effect
         );
 }

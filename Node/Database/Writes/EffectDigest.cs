@@ -12,7 +12,7 @@ internal static class EffectDigest
 {
     private const byte Done = 0;
 
-    public static ulong Of(int ordinal, WriteEffect observation) => Of(ordinal, Done, observation.RowsAffected, observation.LastInsertId);
+    public static ulong Of(int ordinal, WriteEffect effect) => Of(ordinal, Done, effect.RowsAffected, effect.LastInsertId);
 
     public static ulong Of(int ordinal, Failure failure) => Of(ordinal, (byte)failure.Code, failure.SqliteCode ?? 0, 0);
 

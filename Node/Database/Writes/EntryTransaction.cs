@@ -144,10 +144,10 @@ internal sealed class EntryTransaction(EntryContext context, DatabaseCache datab
         return results;
     }
 
-    /// <inheritdoc cref="DatabaseSet.ReplayOverruling"/>
-    public WriteOutcome? ReplayOverruling(LoggedWrite write, int ordinal, bool collectRows)
+    /// <inheritdoc cref="DatabaseSet.Apply"/>
+    public WriteOutcome? Apply(LoggedWrite write, int ordinal, bool collectRows)
     {
-        var outcome = FindReplayer(write.Command)?.ReplayOverruling(write, ordinal, collectRows);
+        var outcome = FindReplayer(write.Command)?.Apply(write, ordinal, collectRows);
         if (outcome is not WriteOutcome.Failed)
         {
             NoteReplayed(write.Command);
@@ -334,7 +334,7 @@ internal sealed class EntryTransaction(EntryContext context, DatabaseCache datab
     private void CommitMainDraft(DatabaseWriter draft)
     {
         // Effects of the entry in the database's open transaction are lost with it, so execute them in the draft.
-        _ = draft.ReplayOverruling(new(OperationCommand!, default), ordinal: 0, collectRows: false);
+        _ = draft.Apply(new(OperationCommand!, default), ordinal: 0, collectRows: false);
         CommitMain(draft);
     }
 }

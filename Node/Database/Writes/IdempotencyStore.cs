@@ -46,9 +46,9 @@ internal sealed class IdempotencyStore(
 
     /// <summary>Looks up a write before it is executed.</summary>
     /// <returns>Its first result, an error if the key belongs to another write, or null if the key is new.</returns>
-    public WriteOutcome? Find(WriteCommand command, EntryContext stamp)
+    public WriteOutcome? Find(WriteCommand command, EntryContext entry)
     {
-        _find.Bind(1, command.IdempotencyKey!).Bind(2, OldestKept(stamp));
+        _find.Bind(1, command.IdempotencyKey!).Bind(2, OldestKept(entry));
         if (!_find.Step())
         {
             return null;
@@ -59,7 +59,7 @@ internal sealed class IdempotencyStore(
         var results = _find.Blob(2);
         _find.Reset();
         return sameBody
-            ? new WriteOutcome.Remembered(ResultCodec.Decode(results), index)
+            ? new WriteOutcome.Duplicate(ResultCodec.Decode(results), index)
             : new WriteOutcome.Failed(
                 new(
                     FailureCode.IdReused,
@@ -70,9 +70,9 @@ internal sealed class IdempotencyStore(
 
     /// <summary>Stores a write's result. Deletes the oldest keys beyond the limits, and some expired ones.</summary>
     /// <param name="command">A write that succeeded.</param>
-    /// <param name="stamp">Its entry.</param>
+    /// <param name="entry">Its entry.</param>
     /// <param name="results">The result of <see cref="ResultCodec.Encode"/>.</param>
-    public void Store(WriteCommand command, EntryContext stamp, ReadOnlySpan<byte> results)
+    public void Store(WriteCommand command, EntryContext entry, ReadOnlySpan<byte> results)
     {
         var key = command.IdempotencyKey!;
         var bytesAdded = Encoding.UTF8.GetByteCount(key) + results.Length;
@@ -86,7 +86,7 @@ internal sealed class IdempotencyStore(
         {
             var (oldest, timeMs) = (_findOldest.Text(0), _findOldest.Integer(1));
             _findOldest.Reset();
-            var isPastItsTime = timeMs < OldestKept(stamp) && forgotten < ForgottenAtOnce;
+            var isPastItsTime = timeMs < OldestKept(entry) && forgotten < ForgottenAtOnce;
             if (!isPastItsTime && count < countMax && bytes + bytesAdded <= bytesMax)
             {
                 break;
@@ -96,7 +96,7 @@ internal sealed class IdempotencyStore(
         }
 
         _storeTotals.Bind(1, count + 1).Bind(2, bytes + bytesAdded).Run();
-        _store.Bind(1, key).Bind(2, Fingerprint(command)).Bind(3, stamp.Index).Bind(4, stamp.TimeMs).Bind(5, results).Run();
+        _store.Bind(1, key).Bind(2, Fingerprint(command)).Bind(3, entry.Index).Bind(4, entry.TimeMs).Bind(5, results).Run();
     }
 
     public void Dispose()
@@ -122,7 +122,7 @@ internal sealed class IdempotencyStore(
         }
     }
 
-    private static long OldestKept(EntryContext stamp) => stamp.TimeMs - (long)DatabaseOptions.RequestRetention.TotalMilliseconds;
+    private static long OldestKept(EntryContext entry) => entry.TimeMs - (long)DatabaseOptions.RequestRetention.TotalMilliseconds;
 
     /// <summary>Hash of the client's request, without the write's id and counters, which can differ when a client repeats it.</summary>
     private static byte[] Fingerprint(WriteCommand command)

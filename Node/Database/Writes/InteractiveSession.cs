@@ -142,7 +142,7 @@ internal sealed class InteractiveSession(
         }
 
         transaction.RepeatedFor += Stopwatch.GetElapsedTime(started);
-        if (new WriteEffect(rowsAffected, connection.LastInsertId) == transaction.Observation || transaction.Statements.Count == 0)
+        if (new WriteEffect(rowsAffected, connection.LastInsertId) == transaction.Effect || transaction.Statements.Count == 0)
         {
             return true;
         }

@@ -32,7 +32,7 @@ internal sealed class InteractiveTransaction(TransactionContext context, bool wi
     public bool HasWritten { get; private set; }
 
     /// <summary>The combined effect of its statements, which must be the same when they are repeated.</summary>
-    public WriteEffect Observation { get; private set; }
+    public WriteEffect Effect { get; private set; }
 
     /// <summary>The total time spent on repeating statements.</summary>
     public TimeSpan RepeatedFor { get; internal set; }
@@ -48,7 +48,7 @@ internal sealed class InteractiveTransaction(TransactionContext context, bool wi
     {
         _statements.Add(statement);
         HasWritten |= result is not null;
-        Observation = new(Observation.RowsAffected + (result?.RowsAffected ?? 0), lastInsertId);
+        Effect = new(Effect.RowsAffected + (result?.RowsAffected ?? 0), lastInsertId);
     }
 }
 

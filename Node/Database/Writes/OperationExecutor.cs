@@ -15,7 +15,7 @@ internal sealed class OperationExecutor(ReplicaState state, DatabaseRegistry reg
     /// <summary>Executes an operation as part of the open entry.</summary>
     /// <returns>Why it failed, or null.</returns>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public Failure? Execute(Operation operation, EntryContext stamp, WriteRights rights)
+    public Failure? Execute(Operation operation, EntryContext entry, WriteRights rights)
     {
         if (rights.Role < TokenRole.Admin)
         {
@@ -33,22 +33,22 @@ internal sealed class OperationExecutor(ReplicaState state, DatabaseRegistry reg
             case VerifyOperation or RecordReadsOperation:
                 return null;
             case UseSqliteOperation { Fingerprint: var fingerprint }:
-                state.SetSqlite(fingerprint, stamp.Index);
+                state.SetSqlite(fingerprint, entry.Index);
                 return null;
             case CreateDatabaseOperation or DropDatabaseOperation or LoadDatabaseOperation when !rights.MayChangeSchema:
                 return new(FailureCode.NotMaster, "Only the master may create, replace and drop databases; send this to it.");
             case LoadDatabaseOperation { Name: var name, Staging: var staging, ForeignKeys: var foreignKeys }:
                 if (!Exists(name))
                 {
-                    registry.Add(name, stamp.Index, foreignKeys);
+                    registry.Add(name, entry.Index, foreignKeys);
                 }
 
-                registry.Drop(staging, stamp.Index);
+                registry.Drop(staging, entry.Index);
                 return null;
             case CreateDatabaseOperation { Name: var name, IfNotExists: var isOptional, ForeignKeys: var foreignKeys }:
                 if (!Exists(name))
                 {
-                    registry.Add(name, stamp.Index, foreignKeys);
+                    registry.Add(name, entry.Index, foreignKeys);
                     return null;
                 }
 
@@ -56,7 +56,7 @@ internal sealed class OperationExecutor(ReplicaState state, DatabaseRegistry reg
             case DropDatabaseOperation { Name: var name, IfExists: var isOptional }:
                 if (registry.Contains(name))
                 {
-                    registry.Drop(name, stamp.Index);
+                    registry.Drop(name, entry.Index);
                     queries.DeleteAll(name);
                     tokens.RemoveDatabase(name);
                     return null;
@@ -64,7 +64,7 @@ internal sealed class OperationExecutor(ReplicaState state, DatabaseRegistry reg
 
                 return isOptional ? null : new(FailureCode.NoSuchDatabase, $"The database \"{name}\" does not exist.");
             case CreateTokenOperation create:
-                return tokens.Add(create, stamp.TimeMs);
+                return tokens.Add(create, entry.TimeMs);
             case RevokeTokenOperation { Name: var name }:
                 return tokens.Remove(name);
             case SaveQueryOperation { Query: var query }:

@@ -160,7 +160,7 @@ internal sealed class QueryHistory(Connection connection) : IDisposable
                 database,
                 summary,
                 query,
-                write.Observation.RowsAffected
+                write.Effect.RowsAffected
             );
         }
     }

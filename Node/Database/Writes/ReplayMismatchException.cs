@@ -9,8 +9,8 @@ namespace DistDb.Node.Database.Writes;
 /// <param name="message">The difference, for operators.</param>
 /// <param name="entry">The log entry; it was not committed here.</param>
 /// <param name="ordinal">The write's position in the entry, from 0.</param>
-/// <param name="observation">The <see cref="EffectDigest"/> of the effect on this node; never 0.</param>
-internal sealed class ReplayMismatchException(string message, long entry, int ordinal, ulong observation) : Exception(message)
+/// <param name="effect">The <see cref="EffectDigest"/> of the effect on this node; never 0.</param>
+internal sealed class ReplayMismatchException(string message, long entry, int ordinal, ulong effect) : Exception(message)
 {
     /// <summary>
     /// If SQLite rejected the commit of a database: the error for clients whose writes to it are in the entry. Null if the write itself
@@ -22,5 +22,5 @@ internal sealed class ReplayMismatchException(string message, long entry, int or
 
     public int Ordinal { get; } = ordinal;
 
-    public ulong Observation { get; } = observation;
+    public ulong Effect { get; } = effect;
 }

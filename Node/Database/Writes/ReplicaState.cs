@@ -58,13 +58,13 @@ internal sealed class ReplicaState(Connection connection) : IDisposable
     }
 
     /// <summary>Stores the open entry's index and time, just before its commit.</summary>
-    public void StoreApplied(EntryContext stamp) => _storeApplied.Bind(1, stamp.Index).Bind(2, stamp.TimeMs).Run();
+    public void StoreApplied(EntryContext entry) => _storeApplied.Bind(1, entry.Index).Bind(2, entry.TimeMs).Run();
 
     /// <summary>
     /// Notes that an entry was committed. Separate from <see cref="Read"/>, which needs the lock for the next entry: if another program
     /// prevents that, this entry is committed nevertheless.
     /// </summary>
-    public void OnCommitted(EntryContext stamp) => (AppliedIndex, AppliedTimeMs) = (stamp.Index, stamp.TimeMs);
+    public void OnCommitted(EntryContext entry) => (AppliedIndex, AppliedTimeMs) = (entry.Index, entry.TimeMs);
 
     public void SetClusterId(Guid id)
     {
@@ -105,10 +105,10 @@ internal sealed class ReplicaState(Connection connection) : IDisposable
     }
 
     /// <summary>Stores that an entry's effect differs from the leader's record.</summary>
-    public void SetOverruled(long entry, ulong observation)
+    public void SetOverruled(long entry, ulong effect)
     {
         using var statement = connection.CreateInternal("INSERT OR REPLACE INTO _distdb_overruled VALUES (?1, ?2)");
-        statement.Bind(1, entry).Bind(2, unchecked((long)observation)).Run();
+        statement.Bind(1, entry).Bind(2, unchecked((long)effect)).Run();
     }
 
     /// <summary>The entries whose effect differs from the leader's record, with that effect.</summary>

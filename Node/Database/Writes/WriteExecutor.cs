@@ -30,14 +30,14 @@ internal sealed class WriteExecutor(
     private readonly SizeLimit _size = new(connection, databaseBytesMax);
 
     /// <inheritdoc cref="DatabaseWriter.Execute"/>
-    /// <param name="stamp">The open entry.</param>
-    public WriteOutcome Execute(EntryContext stamp, WriteCommand command, int ordinal, WriteRights rights, TimeSpan limit)
+    /// <param name="entry">The open entry.</param>
+    public WriteOutcome Execute(EntryContext entry, WriteCommand command, int ordinal, WriteRights rights, TimeSpan limit)
     {
         if (command.Operation is { } operation)
         {
             return operations.CheckLimits(operation) is { } exceeded
                 ? new WriteOutcome.Failed(exceeded)
-                : ExecuteOperation(stamp, command, operation, ordinal, rights);
+                : ExecuteOperation(entry, command, operation, ordinal, rights);
         }
 
         if (command.Statements.Count == 0)
@@ -52,10 +52,10 @@ internal sealed class WriteExecutor(
             );
         }
 
-        if (FindRequest(stamp, command) is { } known)
+        if (FindRequest(entry, command) is { } known)
         {
             return
-                known is WriteOutcome.Remembered { Results: var remembered }
+                known is WriteOutcome.Duplicate { Results: var remembered }
                 && RowCollector.BytesOf(remembered) is var size
                 && size > rights.ResultBytesMax
                 ? new WriteOutcome.Failed(NoMemorySetApart(size))
@@ -64,7 +64,7 @@ internal sealed class WriteExecutor(
 
         try
         {
-            return ExecuteStatements(stamp, command, ordinal, rights, limit);
+            return ExecuteStatements(entry, command, ordinal, rights, limit);
         }
         catch (StorageFailedException e) when (WriterTransaction.IsOfWriteAlone(e, rights))
         {
@@ -72,21 +72,21 @@ internal sealed class WriteExecutor(
         }
     }
 
-    /// <inheritdoc cref="DatabaseWriter.ReplayOverruling"/>
-    /// <param name="stamp">The open entry.</param>
-    public WriteOutcome Replay(EntryContext stamp, LoggedWrite write, int ordinal, bool collectRows)
+    /// <inheritdoc cref="DatabaseWriter.Apply"/>
+    /// <param name="entry">The open entry.</param>
+    public WriteOutcome Replay(EntryContext entry, LoggedWrite write, int ordinal, bool collectRows)
     {
         var command = write.Command;
         if (command.Operation is { } operation)
         {
-            return ExecuteOperation(stamp, command, operation, ordinal, new(MayChangeSchema: true)) is WriteOutcome.Failed refused
+            return ExecuteOperation(entry, command, operation, ordinal, new(MayChangeSchema: true)) is WriteOutcome.Failed refused
                 ? refused
-                : new WriteOutcome.Succeeded([], write.Observation);
+                : new WriteOutcome.Succeeded([], write.Effect);
         }
 
         try
         {
-            return ReplayStatements(stamp, command, ordinal, collectRows);
+            return ReplayStatements(entry, command, ordinal, collectRows);
         }
         catch (StorageFailedException e) when (e.IsInternalError)
         {
@@ -101,12 +101,12 @@ internal sealed class WriteExecutor(
     }
 
     /// <summary>The stored result for a write's idempotency key; null if it has none, or a new one.</summary>
-    private WriteOutcome? FindRequest(EntryContext stamp, WriteCommand command) =>
-        command.IdempotencyKey is null ? null : _requests.Find(command, stamp);
+    private WriteOutcome? FindRequest(EntryContext entry, WriteCommand command) =>
+        command.IdempotencyKey is null ? null : _requests.Find(command, entry);
 
     /// <summary>Stores a write's results if it has an idempotency key.</summary>
     /// <returns>Why the write must fail, or null.</returns>
-    private Failure? Remember(EntryContext stamp, WriteCommand command, StatementResult[] results, long bytesMax = long.MaxValue)
+    private Failure? Remember(EntryContext entry, WriteCommand command, StatementResult[] results, long bytesMax = long.MaxValue)
     {
         if (command.IdempotencyKey is null)
         {
@@ -123,7 +123,7 @@ internal sealed class WriteExecutor(
             );
         }
 
-        _requests.Store(command, stamp, bytes);
+        _requests.Store(command, entry, bytes);
         return null;
     }
 
@@ -133,29 +133,29 @@ internal sealed class WriteExecutor(
             ResultBytes = resultBytes,
         };
 
-    private WriteOutcome ExecuteOperation(EntryContext stamp, WriteCommand command, Operation operation, int ordinal, WriteRights rights)
+    private WriteOutcome ExecuteOperation(EntryContext entry, WriteCommand command, Operation operation, int ordinal, WriteRights rights)
     {
-        if (FindRequest(stamp, command) is { } known)
+        if (FindRequest(entry, command) is { } known)
         {
             return known;
         }
 
-        savepoint.Begin(stamp, ordinal);
-        if (operations.Execute(operation, stamp, rights) is { } failure)
+        savepoint.Begin(entry, ordinal);
+        if (operations.Execute(operation, entry, rights) is { } failure)
         {
             savepoint.Rollback();
             return new WriteOutcome.Failed(failure);
         }
 
-        _ = Remember(stamp, command, []);
-        savepoint.Release(stamp);
+        _ = Remember(entry, command, []);
+        savepoint.Release(entry);
         return new WriteOutcome.Succeeded([], default);
     }
 
-    private WriteOutcome ExecuteStatements(EntryContext stamp, WriteCommand command, int ordinal, WriteRights rights, TimeSpan limit)
+    private WriteOutcome ExecuteStatements(EntryContext entry, WriteCommand command, int ordinal, WriteRights rights, TimeSpan limit)
     {
         var bytesBefore = _size.MeasureBefore(command);
-        savepoint.Begin(stamp, ordinal, command.IdempotencyKey);
+        savepoint.Begin(entry, ordinal, command.IdempotencyKey);
         statements.SetLimits(limit, resultBytesMax, rights.ResultBytesMax);
         var results = new StatementResult[command.Statements.Count];
         var collectRows = command.Interactive is null && (!rights.DiscardsRows || command.IdempotencyKey is not null);
@@ -169,28 +169,28 @@ internal sealed class WriteExecutor(
             return new WriteOutcome.Failed(command.Interactive is null ? failure with { Counters = connection.Counters.Values } : failure);
         }
 
-        var observation = Observe(results);
-        if (rights.Expected is { } expected && expected != observation)
+        var effect = Observe(results);
+        if (rights.Expected is { } expected && expected != effect)
         {
             savepoint.Rollback();
             return new WriteOutcome.Failed(InteractiveTransaction.Irreproducible);
         }
 
         var tooLarge = (bytesBefore is { } before ? _size.Check(before, statements.OnlyDeletes) : null)
-            ?? Remember(stamp, command, command.Interactive is null ? results : [], DatabaseOptions.RememberedBytesMax);
+            ?? Remember(entry, command, command.Interactive is null ? results : [], DatabaseOptions.RememberedBytesMax);
         if (tooLarge is not null)
         {
             savepoint.Rollback();
             return new WriteOutcome.Failed(tooLarge);
         }
 
-        savepoint.Release(stamp);
-        return new WriteOutcome.Succeeded(results, observation) { Summary = statements.Summary };
+        savepoint.Release(entry);
+        return new WriteOutcome.Succeeded(results, effect) { Summary = statements.Summary };
     }
 
-    private WriteOutcome ReplayStatements(EntryContext stamp, WriteCommand command, int ordinal, bool collectRows)
+    private WriteOutcome ReplayStatements(EntryContext entry, WriteCommand command, int ordinal, bool collectRows)
     {
-        savepoint.Begin(stamp, ordinal, command.IdempotencyKey);
+        savepoint.Begin(entry, ordinal, command.IdempotencyKey);
         statements.RemoveLimits();
         var results = new StatementResult[command.Statements.Count];
 
@@ -202,10 +202,10 @@ internal sealed class WriteExecutor(
             return new WriteOutcome.Failed(failure);
         }
 
-        var observation = Observe(results);
-        _ = Remember(stamp, command, command.Interactive is null ? results : []);
-        savepoint.Release(stamp);
-        return new WriteOutcome.Succeeded(results, observation);
+        var effect = Observe(results);
+        _ = Remember(entry, command, command.Interactive is null ? results : []);
+        savepoint.Release(entry);
+        return new WriteOutcome.Succeeded(results, effect);
     }
 
     /// <summary>Executes a write's statements in order, up to the first that fails.</summary>

@@ -9,8 +9,8 @@ internal abstract record WriteOutcome
     /// The write was executed in the open transaction. It becomes part of the log entry, and is permanent once the entry is committed.
     /// </summary>
     /// <param name="Results">One for each statement.</param>
-    /// <param name="Observation">The effect, which must be the same on every replica.</param>
-    public sealed record Succeeded(IReadOnlyList<StatementResult> Results, WriteEffect Observation) : WriteOutcome
+    /// <param name="Effect">The effect, which must be the same on every replica.</param>
+    public sealed record Succeeded(IReadOnlyList<StatementResult> Results, WriteEffect Effect) : WriteOutcome
     {
         /// <summary>The kind of write; null for an operation.</summary>
         public StatementSummary? Summary { get; init; }
@@ -19,7 +19,7 @@ internal abstract record WriteOutcome
     /// <summary>The write was already executed earlier under the same idempotency key; nothing was done now.</summary>
     /// <param name="Results">The results of that execution.</param>
     /// <param name="Index">Its log entry; the open one if the first copy is in the same batch.</param>
-    public sealed record Remembered(IReadOnlyList<StatementResult> Results, long Index) : WriteOutcome;
+    public sealed record Duplicate(IReadOnlyList<StatementResult> Results, long Index) : WriteOutcome;
 
     /// <summary>
     /// The write failed and was rolled back. <see cref="DatabaseWriter.TransactionLost"/> shows whether other writes were rolled back as

@@ -24,12 +24,12 @@ internal sealed class WriteSavepoint(
     private ChangeCapture.Position _mark;
 
     /// <summary>Begins a write.</summary>
-    /// <param name="stamp">Its entry.</param>
+    /// <param name="entry">Its entry.</param>
     /// <param name="ordinal">Its position in the entry, from 0.</param>
     /// <param name="key">Its idempotency key for the change feed, or null.</param>
-    public void Begin(EntryContext stamp, int ordinal, string? key = null)
+    public void Begin(EntryContext entry, int ordinal, string? key = null)
     {
-        connection.SeedEntry(stamp, ordinal);
+        connection.SeedEntry(entry, ordinal);
 
         if (connection.Changes != 1)
         {
@@ -44,12 +44,12 @@ internal sealed class WriteSavepoint(
     }
 
     /// <summary>Ends a write that succeeded.</summary>
-    public void Release(EntryContext stamp)
+    public void Release(EntryContext entry)
     {
         if (connection.InTransaction)
         {
             _release.Run();
-            changeLog.StoreCompletePieces(stamp);
+            changeLog.StoreCompletePieces(entry);
             End();
         }
     }

@@ -44,8 +44,8 @@ internal sealed class RaftLoop : IDisposable
     private readonly Inbox<Input> _inbox;
     private readonly SerialExecutor _executor;
     private readonly ReadIndexBatcher _reads;
-    private readonly HeartbeatRepeater _keepAlive;
-    private readonly List<TaskCompletionSource> _handOvers = [];
+    private readonly HeartbeatRepeater _heartbeats;
+    private readonly List<TaskCompletionSource> _transfers = [];
     private readonly LogThrottle _throttle;
     private readonly StartupCommitPoint _start = new();
     private readonly FollowerPulse _pulse = new();
@@ -92,7 +92,7 @@ internal sealed class RaftLoop : IDisposable
         _inbox = new(options.InboxMessagesMax);
         _executor = new(RunPass);
         _throttle = new(options.TimeProvider);
-        _keepAlive = new(
+        _heartbeats = new(
             (to, message) => transport.Send(to, new RaftPeerMessage(message)),
             options.Raft.HeartbeatTicks * options.TickInterval,
             options.TimeProvider
@@ -175,8 +175,8 @@ internal sealed class RaftLoop : IDisposable
     public void Propose(Term term, LogIndex index, Membership membership, Membership basis, Action refused) =>
         Post(new ProposeInput(term, index, default, membership, basis, refused));
 
-    /// <summary>Allows a node with a new log to vote; see <see cref="RaftNode.Release"/>.</summary>
-    public void Release() => Post(new ReleaseInput());
+    /// <summary>Allows a node with a new log to vote; see <see cref="RaftNode.AllowVoting"/>.</summary>
+    public void AllowVoting() => Post(new AllowVotingInput());
 
     /// <summary>
     /// Writes the log file again if it was deleted; see <see cref="RaftStorage.RestoreFile"/>. Must not be called within this loop.
@@ -241,15 +241,15 @@ internal sealed class RaftLoop : IDisposable
     /// <param name="elapsed">The number of ticks.</param>
     /// <param name="due">The tick at which the loop had to wake up, from 1.</param>
     /// <returns>Ticks that had no effect, which passed before any input arrived; and ticks that may have one.</returns>
-    internal static (int Quiet, int Loud) CountTicks(int elapsed, int due)
+    internal static (int Idle, int Due) CountTicks(int elapsed, int due)
     {
-        var quiet = Math.Min(elapsed, due - 1);
-        return (quiet, Math.Min(LateTicksMax, elapsed - quiet));
+        var idle = Math.Min(elapsed, due - 1);
+        return (idle, Math.Min(LateTicksMax, elapsed - idle));
     }
 
     public void Stop() => _executor.Stop();
 
-    public void Dispose() => _keepAlive.Dispose();
+    public void Dispose() => _heartbeats.Dispose();
 
     /// <summary>
     /// Transfers leadership to the connected follower with the most complete log, preferably one with verified content. Completes when this
@@ -259,7 +259,7 @@ internal sealed class RaftLoop : IDisposable
     public Task TransferLeadershipAsync(bool onlyToVerified = false)
     {
         var done = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        Post(new HandOverInput(onlyToVerified, done));
+        Post(new TransferInput(onlyToVerified, done));
         return done.Task;
     }
 
@@ -276,8 +276,8 @@ internal sealed class RaftLoop : IDisposable
         var tickLength = (long)(_options.TickInterval.TotalSeconds * Stopwatch.Frequency);
         var elapsed = (int)Math.Min((Stopwatch.GetTimestamp() - _tickedAt) / tickLength, int.MaxValue);
         _tickedAt += elapsed * tickLength;
-        var (quiet, loud) = CountTicks(elapsed, _dueTicks);
-        Tick(quiet);
+        var (idle, dueCount) = CountTicks(elapsed, _dueTicks);
+        Tick(idle);
         _core.IsLeaderDisconnected = _core is { Role: Role.Follower, Leader: { } leader } && !_transport.StateOf(leader).IsConnected;
         foreach (var input in _inputs)
         {
@@ -288,8 +288,8 @@ internal sealed class RaftLoop : IDisposable
         if (elapsed > 0)
         {
             ReceiveParts();
-            _core.IsHesitant = _preference.HasLowPriority;
-            Tick(loud);
+            _core.HasLowPriority = _preference.HasLowPriority;
+            Tick(dueCount);
         }
 
         ProcessAllReady();
@@ -329,7 +329,7 @@ internal sealed class RaftLoop : IDisposable
         if (leader is { } sender && sender == _partsReceived.Leader && count != _partsReceived.Count)
         {
             _core.ReceivePart(sender);
-            _keepAlive.Repeat(sender);
+            _heartbeats.Repeat(sender);
         }
 
         _partsReceived = (leader, count);
@@ -341,7 +341,7 @@ internal sealed class RaftLoop : IDisposable
         var to = Interlocked.Exchange(ref _trimTo, 0);
         if (to > 0)
         {
-            using var writing = _keepAlive.During(bytes: 0);
+            using var writing = _heartbeats.During(bytes: 0);
             _storage.Trim(new(to), _options.LogTailEntriesMax, _options.LogTailBytesMax);
         }
     }
@@ -349,7 +349,7 @@ internal sealed class RaftLoop : IDisposable
     private void Send(Message message)
     {
         _transport.Send(message.To, new RaftPeerMessage(message));
-        _keepAlive.Sent(message);
+        _heartbeats.Sent(message);
     }
 
     private void Handle(Input input)
@@ -394,27 +394,27 @@ internal sealed class RaftLoop : IDisposable
                 }
 
                 break;
-            case ReleaseInput when _storage.IsHeldBack:
-                _storage.Release();
-                _core.Release();
+            case AllowVotingInput when _storage.IsVotingSuspended:
+                _storage.AllowVoting();
+                _core.AllowVoting();
                 break;
             case ClusterIdInput { Id: var id } when _storage.ClusterId != id:
                 _storage.SetClusterId(id);
                 break;
             case RestoreFileInput { Done: var restored }:
-                using (_keepAlive.During(_storage.EntryBytes))
+                using (_heartbeats.During(_storage.EntryBytes))
                 {
                     _storage.RestoreFile();
                 }
 
                 restored.SetResult();
                 break;
-            case ReleaseInput or ClusterIdInput:
+            case AllowVotingInput or ClusterIdInput:
                 break;
             case ReadInput { Waiter: var waiter }:
                 _reads.Add(waiter);
                 break;
-            case HandOverInput { OnlyToVerified: var onlyToVerified, Done: var done }:
+            case TransferInput { OnlyToVerified: var onlyToVerified, Done: var done }:
                 FollowerState[] successors =
                 [
                     .. _core.FollowerProgress.Where(f =>
@@ -426,7 +426,7 @@ internal sealed class RaftLoop : IDisposable
                     && _core.TransferLeadership(successors.MaxBy(f => (_preference.IsPreferred(f.Id), f.MatchIndex.Value)).Id)
                 )
                 {
-                    _handOvers.Add(done);
+                    _transfers.Add(done);
                 }
                 else
                 {
@@ -479,7 +479,7 @@ internal sealed class RaftLoop : IDisposable
 
         if (ready.MustSync)
         {
-            using var writing = _keepAlive.During(ready.Entries.Sum(e => (long)e.Data.Length));
+            using var writing = _heartbeats.During(ready.Entries.Sum(e => (long)e.Data.Length));
             var started = Stopwatch.GetTimestamp();
             _storage.Append(ready.HardState, ready.Entries);
             var ended = Stopwatch.GetTimestamp();
@@ -573,7 +573,7 @@ internal sealed class RaftLoop : IDisposable
         }
 
         Volatile.Write(ref _leadership, now);
-        _keepAlive.Forget();
+        _heartbeats.Forget();
         if (now.IsLeader)
         {
             _start.Receive(now.Term, now.TermStart);
@@ -586,8 +586,8 @@ internal sealed class RaftLoop : IDisposable
         if (!now.IsLeader || !now.IsTransferring)
         {
             // Another node leads now, or the transfer timed out.
-            _handOvers.ForEach(done => done.TrySetResult());
-            _handOvers.Clear();
+            _transfers.ForEach(done => done.TrySetResult());
+            _transfers.Clear();
         }
 
         _events.LeadershipChanged(now);
@@ -606,7 +606,7 @@ internal sealed class RaftLoop : IDisposable
         Action Refused
     ) : Input;
 
-    private sealed record ReleaseInput : Input;
+    private sealed record AllowVotingInput : Input;
 
     private sealed record RestoreFileInput(TaskCompletionSource Done) : Input;
 
@@ -614,7 +614,7 @@ internal sealed class RaftLoop : IDisposable
 
     private sealed record ReadInput(TaskCompletionSource<LogIndex> Waiter) : Input;
 
-    private sealed record HandOverInput(bool OnlyToVerified, TaskCompletionSource Done) : Input;
+    private sealed record TransferInput(bool OnlyToVerified, TaskCompletionSource Done) : Input;
 
     private sealed record SnapshotCheckInput(ReceivedSnapshot Snapshot, TaskCompletionSource<bool> Answer) : Input;
 

@@ -6,8 +6,8 @@ namespace DistDb.Node.Replication.Integrity;
 /// A log entry had a different effect on this node than its leader recorded, and the voters have not decided yet which one is right.
 /// </summary>
 /// <param name="Index">The entry; it is not applied here.</param>
-/// <param name="Observation">Digest of the effect on this node; never 0.</param>
+/// <param name="Effect">Digest of the effect on this node; never 0.</param>
 /// <param name="Reason">The difference, for operators.</param>
 /// <param name="Since">When it was detected.</param>
 /// <param name="IsOfCommit">Whether SQLite rejected the commit, which the leader did not know yet when it recorded the entry.</param>
-internal sealed record Divergence(LogIndex Index, ulong Observation, string Reason, DateTimeOffset Since, bool IsOfCommit);
+internal sealed record Divergence(LogIndex Index, ulong Effect, string Reason, DateTimeOffset Since, bool IsOfCommit);

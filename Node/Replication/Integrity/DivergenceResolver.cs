@@ -30,13 +30,13 @@ internal sealed class DivergenceResolver(
     {
         lock (_lock)
         {
-            Find(opinion.Index, nowMs).ReplayResults[from] = (opinion.Observation, nowMs);
+            Find(opinion.Index, nowMs).ReplayResults[from] = (opinion.Effect, nowMs);
             UpdateDispute(nowMs);
         }
 
-        if (opinion.IsQuestion && own.At(opinion.Index) is { } observation)
+        if (opinion.IsQuestion && own.At(opinion.Index) is { } effect)
         {
-            Broadcast(opinion with { Observation = observation, IsQuestion = false });
+            Broadcast(opinion with { Effect = effect, IsQuestion = false });
         }
     }
 
@@ -127,7 +127,7 @@ internal sealed class DivergenceResolver(
 
     private ReplayVoteTally Votes(Question question)
     {
-        var opinions = question.ReplayResults.ToDictionary(o => o.Key, o => o.Value.Observation);
+        var opinions = question.ReplayResults.ToDictionary(o => o.Key, o => o.Value.Effect);
         if (own.At(question.Index) is { } mine)
         {
             opinions[self] = mine;
@@ -163,7 +163,7 @@ internal sealed class DivergenceResolver(
 
         public long OpenedAtMs { get; } = openedAtMs;
 
-        public Dictionary<NodeId, (ulong Observation, long AtMs)> ReplayResults { get; } = [];
+        public Dictionary<NodeId, (ulong Effect, long AtMs)> ReplayResults { get; } = [];
 
         /// <summary>The effect that a majority of the voters saw, once known. It stays, even if voters stop responding.</summary>
         public ulong? Majority { get; set; }

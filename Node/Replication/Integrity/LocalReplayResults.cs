@@ -49,7 +49,7 @@ internal sealed class LocalReplayResults(AppliedIndexWaiter applied)
         }
     }
 
-    public void Differ(Divergence divergence)
+    public void OnDivergence(Divergence divergence)
     {
         lock (_lock)
         {
@@ -62,7 +62,7 @@ internal sealed class LocalReplayResults(AppliedIndexWaiter applied)
     {
         lock (_lock)
         {
-            _overruled[_disagreement!.Index.Value] = _disagreement.Observation;
+            _overruled[_disagreement!.Index.Value] = _disagreement.Effect;
             _disagreement = null;
         }
     }
@@ -73,8 +73,8 @@ internal sealed class LocalReplayResults(AppliedIndexWaiter applied)
         lock (_lock)
         {
             // An entry that was applied just now may still be the disputed one.
-            return index == _disagreement?.Index ? _disagreement.Observation
-                : _overruled.TryGetValue(index.Value, out var observation) ? observation
+            return index == _disagreement?.Index ? _disagreement.Effect
+                : _overruled.TryGetValue(index.Value, out var effect) ? effect
                 : null;
         }
     }
@@ -85,7 +85,7 @@ internal sealed class LocalReplayResults(AppliedIndexWaiter applied)
         lock (_lock)
         {
             return _since is not { } since || index <= since ? null
-                : index == _disagreement?.Index ? _disagreement.Observation
+                : index == _disagreement?.Index ? _disagreement.Effect
                 : index <= applied.Index ? _overruled.GetValueOrDefault(index.Value, AsRecorded)
                 : null;
         }

@@ -37,7 +37,7 @@ internal sealed partial class RepairCoordinator(
     public const string NoDonor = "No other node has a good copy: stop this node and restore its folder from a backup.";
 
     private const long DonorTimeoutMs = 2000;
-    private const long HandOverAgainMs = 1000;
+    private const long TransferAgainMs = 1000;
 
     // Longer than a verification of a small database takes. A peer that needs a copy requests one every second.
     private const long CopyRefusedTimeoutMs = 3000;
@@ -52,11 +52,11 @@ internal sealed partial class RepairCoordinator(
         + "Check its disk and memory, and whether a SQLite extension computes other results on this machine. Then restart the node.";
 
     private NodeId? _donor;
-    private long _handOverAtMs;
+    private long _transferAtMs;
     private long _copyRefusedSinceMs;
     private long _copyRefusedAtMs;
     private volatile IReadOnlyList<NodeId> _unfitDonors = [];
-    private LogIndex? _undecidedTold;
+    private LogIndex? _undecidedLogged;
 
     /// <summary>The replacement of this node's content, or the pending decision about it; null if there is none.</summary>
     public RepairView? Repair
@@ -90,7 +90,7 @@ internal sealed partial class RepairCoordinator(
             return !health.Current.IsVerified
                 && now - Interlocked.Read(ref _copyRefusedAtMs) < CopyAskedAgainMs
                 && now - Interlocked.Read(ref _copyRefusedSinceMs) > CopyRefusedTimeoutMs
-                && now - _handOverAtMs > CopyRefusedAgainMs;
+                && now - _transferAtMs > CopyRefusedAgainMs;
         }
     }
 
@@ -116,7 +116,7 @@ internal sealed partial class RepairCoordinator(
     /// <param name="verify">Starts a verification on all nodes.</param>
     public void Sweep(bool isReady, Action verify)
     {
-        SweepOpinions();
+        ResolveDivergences();
         SweepRepair();
         SweepVerification(isReady, verify);
     }
@@ -172,8 +172,8 @@ internal sealed partial class RepairCoordinator(
         verifier.ReleaseSnapshots();
         if (raft.Leadership.IsLeader)
         {
-            LogHandsOver();
-            raft.TransferLeadershipAsync().Wait(options.HandOverTimeout);
+            LogTransfers();
+            raft.TransferLeadershipAsync().Wait(options.TransferTimeout);
         }
     }
 
@@ -286,7 +286,7 @@ internal sealed partial class RepairCoordinator(
     /// <summary>Transfers leadership if this leader cannot do its work, or another node can do it sooner.</summary>
     private void SweepLeadership()
     {
-        if (!raft.Leadership.IsLeader || Environment.TickCount64 - _handOverAtMs <= HandOverAgainMs)
+        if (!raft.Leadership.IsLeader || Environment.TickCount64 - _transferAtMs <= TransferAgainMs)
         {
             return;
         }
@@ -297,7 +297,7 @@ internal sealed partial class RepairCoordinator(
         {
             // An unverified node can lead once it is verified. So only a verified node may take over, or leadership would go round in
             // circles.
-            _handOverAtMs = Environment.TickCount64;
+            _transferAtMs = Environment.TickCount64;
             _ = raft.TransferLeadershipAsync(onlyToVerified: !isUseless);
         }
     }
@@ -339,7 +339,7 @@ internal sealed partial class RepairCoordinator(
         }
     }
 
-    private void SweepOpinions()
+    private void ResolveDivergences()
     {
         foreach (var question in resolver.Sweep(Environment.TickCount64))
         {
@@ -382,12 +382,12 @@ internal sealed partial class RepairCoordinator(
     /// <summary>Logs each undecided entry once.</summary>
     private void ReportUndecided(OpenQuestion question)
     {
-        if (Environment.TickCount64 - question.SinceMs < UndecidedTimeoutMs || _undecidedTold == question.Index)
+        if (Environment.TickCount64 - question.SinceMs < UndecidedTimeoutMs || _undecidedLogged == question.Index)
         {
             return;
         }
 
-        _undecidedTold = question.Index;
+        _undecidedLogged = question.Index;
         LogUndecided(question.Index, DescribeUndecided(question.Votes));
     }
 
@@ -395,7 +395,7 @@ internal sealed partial class RepairCoordinator(
         resolver.VotesOn(divergence.Index) switch
         {
             { Majority: null } tally => DescribeUndecided(tally),
-            { Majority: var majority } when majority == divergence.Observation =>
+            { Majority: var majority } when majority == divergence.Effect =>
                 "A majority observed the same result as this node, which will resume immediately.",
             _ => "A majority observed a different result, so the bad file will be moved aside.",
         };
@@ -443,7 +443,7 @@ internal sealed partial class RepairCoordinator(
     private partial void LogGivesUp(string advice, string reason);
 
     [LoggerMessage(EventId = 425, Level = LogLevel.Information, Message = "Repair: transferring leadership first.")]
-    private partial void LogHandsOver();
+    private partial void LogTransfers();
 
     [LoggerMessage(
         EventId = 426,

@@ -30,8 +30,8 @@ internal sealed class ReplayVoteTally
     public ulong? Majority { get; }
 
     /// <summary>Members that saw a different effect.</summary>
-    public IReadOnlyList<NodeId> Opponents(ulong observation) =>
-        [.. _members.Members.Select(m => m.Id).Where(m => _opinions.TryGetValue(m, out var its) && its != observation)];
+    public IReadOnlyList<NodeId> Opponents(ulong effect) =>
+        [.. _members.Members.Select(m => m.Id).Where(m => _opinions.TryGetValue(m, out var its) && its != effect)];
 
     /// <summary>The votes as text, such as <c>node 0 has the recorded result, nodes 1 and 2 have not reported</c>.</summary>
     public string Describe()

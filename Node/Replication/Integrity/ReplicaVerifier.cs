@@ -46,7 +46,7 @@ internal sealed class ReplicaVerifier(
     private const long KeysTimeoutMs = 5000;
     private const long ResendMs = 500;
 
-    private static readonly TimeSpan _lookInterval = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(100);
 
     private readonly Lock _lock = new();
     private readonly SortedDictionary<long, VerificationRound> _rounds = [];
@@ -447,7 +447,7 @@ internal sealed class ReplicaVerifier(
                 return tally;
             }
 
-            await round.Changed.WaitAsync(_lookInterval, cancellationToken).ConfigureAwait(false);
+            await round.Changed.WaitAsync(_pollInterval, cancellationToken).ConfigureAwait(false);
             if (round.OwnReport is { } report && Environment.TickCount64 - sentAt > ResendMs)
             {
                 sentAt = Environment.TickCount64;
@@ -622,7 +622,7 @@ internal sealed class ReplicaVerifier(
                 }
             }
 
-            await round.Changed.WaitAsync(_lookInterval, cancellationToken).ConfigureAwait(false);
+            await round.Changed.WaitAsync(_pollInterval, cancellationToken).ConfigureAwait(false);
         }
     }
 

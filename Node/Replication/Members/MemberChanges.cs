@@ -99,7 +99,7 @@ internal sealed partial class MemberChanges(
 
     private void WatchFormation()
     {
-        if (!storage.IsHeldBack || cluster.IsJoining)
+        if (!storage.IsVotingSuspended || cluster.IsJoining)
         {
             return;
         }
@@ -114,7 +114,7 @@ internal sealed partial class MemberChanges(
         }
         else if (_formation.IsNewCluster(transport.IdentityOf))
         {
-            raft.Release();
+            raft.AllowVoting();
         }
         else if (_formation.TakeWarning() && _formation.Missing(transport.IdentityOf) is { Count: > 0 } missing)
         {

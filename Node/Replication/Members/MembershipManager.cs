@@ -132,11 +132,11 @@ internal sealed partial class MembershipManager(
     /// <summary>Forwards requests of nodes that want to join. They know one node of the cluster, which may not be the leader.</summary>
     private void ForwardJoinRequests(Membership membership)
     {
-        foreach (var guest in transport.NonMembers)
+        foreach (var joiner in transport.NonMembers)
         {
-            if (transport.IdentityOf(guest) is { IsJoining: true } identity && membership.Find(guest)?.LogId != identity.LogId)
+            if (transport.IdentityOf(joiner) is { IsJoining: true } identity && membership.Find(joiner)?.LogId != identity.LogId)
             {
-                Ask(new(0, new JoinChange(guest, identity.LogId, identity.Address)));
+                Submit(new(0, new JoinChange(joiner, identity.LogId, identity.Address)));
             }
         }
     }
@@ -144,13 +144,13 @@ internal sealed partial class MembershipManager(
     private void Carry(long number, PendingChange wish)
     {
         wish.AskedAtMs = Environment.TickCount64;
-        if (Ask(new(number, wish.Change)) is { } failure)
+        if (Submit(new(number, wish.Change)) is { } failure)
         {
             wish.Outcome.TrySetResult(failure);
         }
     }
 
-    private Failure? Ask(MembershipRequest request)
+    private Failure? Submit(MembershipRequest request)
     {
         var leadership = raft.Leadership;
         if (leadership.IsLeader)

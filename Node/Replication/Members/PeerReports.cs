@@ -19,5 +19,5 @@ internal sealed class PeerReports(IPeerTransport transport)
     /// <summary>Whether a peer is connected and reports that its content is verified.</summary>
     public bool IsVerified(NodeId peer) =>
         transport.StateOf(peer) is { IsConnected: true } link
-        && (_reports.TryGetValue(peer, out var report) ? report.IsTrusted : link.Identity is { IsTrusted: true });
+        && (_reports.TryGetValue(peer, out var report) ? report.IsVerified : link.Identity is { IsVerified: true });
 }

@@ -16,8 +16,8 @@ namespace DistDb.Node.Replication.Transactions;
 /// </summary>
 internal sealed class ClientTransaction : IDisposable
 {
-    private readonly ClientTransactions _owner;
-    private readonly TransactionClient _desk;
+    private readonly TransactionRegistry _owner;
+    private readonly LeaderConnection _desk;
     private readonly TransactionOptions _options;
     private readonly SavepointStack _savepoints = new();
     private readonly Guid _id = Guid.NewGuid();
@@ -29,7 +29,7 @@ internal sealed class ClientTransaction : IDisposable
     private int _isEnded;
     private volatile Failure? _loss;
 
-    internal ClientTransaction(ClientTransactions owner, TransactionClient desk, TransactionOptions options)
+    internal ClientTransaction(TransactionRegistry owner, LeaderConnection desk, TransactionOptions options)
     {
         _owner = owner;
         _desk = desk;
@@ -65,7 +65,7 @@ internal sealed class ClientTransaction : IDisposable
         var deadline = Deadline.After(limit);
         if (_options.Mode == TransactionMode.Immediate)
         {
-            return (await AskAsync(null, deadline, cancellationToken).ConfigureAwait(false)).Failure;
+            return (await SendAsync(null, deadline, cancellationToken).ConfigureAwait(false)).Failure;
         }
 
         if (
@@ -110,7 +110,7 @@ internal sealed class ClientTransaction : IDisposable
 
         if (_leader is not null)
         {
-            return await AskAsync(statement, deadline, cancellationToken).ConfigureAwait(false);
+            return await SendAsync(statement, deadline, cancellationToken).ConfigureAwait(false);
         }
 
         if (_reading is null && await OpenSnapshotAsync(deadline, cancellationToken).ConfigureAwait(false) is { } refusal)
@@ -160,7 +160,7 @@ internal sealed class ClientTransaction : IDisposable
     {
         if (_leader is not null && !IsOver)
         {
-            var outcome = await AskAsync(statement, Deadline.After(limit), cancellationToken, describes: true).ConfigureAwait(false);
+            var outcome = await SendAsync(statement, Deadline.After(limit), cancellationToken, describes: true).ConfigureAwait(false);
             return (outcome.Result is { } result ? StatementDescription.From(result) : null, outcome.Failure);
         }
 
@@ -293,10 +293,10 @@ internal sealed class ClientTransaction : IDisposable
         // If nothing was read from the snapshot, the transaction does not depend on it.
         _basis = _hasRead ? _reading?.Snapshot.Index : null;
         EndSnapshot();
-        return AskAsync(statement, deadline, cancellationToken);
+        return SendAsync(statement, deadline, cancellationToken);
     }
 
-    private async Task<StepOutcome> AskAsync(
+    private async Task<StepOutcome> SendAsync(
         Statement? statement,
         Deadline deadline,
         CancellationToken cancellationToken,
@@ -353,7 +353,7 @@ internal sealed class ClientTransaction : IDisposable
                 {
                     Describes = describes,
                 };
-                var reply = await _desk.AskAsync(_leader.Value.Leader, request).WaitAsync(cancellationToken).ConfigureAwait(false);
+                var reply = await _desk.SendAsync(_leader.Value.Leader, request).WaitAsync(cancellationToken).ConfigureAwait(false);
                 if (reply is null && _number == 0 && !IsOver && !deadline.HasPassed)
                 {
                     // The client has seen nothing of the transaction yet, so it can begin again at the next leader. The previous leader

@@ -56,7 +56,7 @@ internal sealed class BatchExecutor(
 )
 {
     /// <summary>A node that has not responded for this long, many heartbeats, cannot become the master.</summary>
-    private static readonly TimeSpan _heirSilenceMax = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan _candidateSilenceMax = TimeSpan.FromSeconds(2);
 
     private readonly BatchPacer _pacer = new(TimeProvider.System);
     private readonly EntrySeeds _seeds = new();
@@ -244,15 +244,15 @@ internal sealed class BatchExecutor(
     /// <summary>Marks the cluster as restoring. This entry precedes the cluster's id, and therefore all writes of clients.</summary>
     private WriteBatch CreateRestoreMarker(LogIndex index)
     {
-        var stamp = new EntryContext(index.Value, clock.Next(databases.AppliedTimeMs), 0, options.ChangesBytesMax);
+        var context = new EntryContext(index.Value, clock.Next(databases.AppliedTimeMs), 0, options.ChangesBytesMax);
         var create = new WriteCommand
         {
             Id = new(self.Value, 0, 0),
             Operation = new CreateDatabaseOperation(DatabaseName.RestoreMarker, IfNotExists: true),
         };
-        databases.Begin(stamp);
+        databases.Begin(context);
         var outcome = (WriteOutcome.Succeeded)databases.Execute(create, 0, new(MayChangeSchema: true), options.RequestTimeout);
-        return new(stamp.TimeMs, stamp.Seed, [new(create, outcome.Observation)]) { ChangesBytesMax = options.ChangesBytesMax };
+        return new(context.TimeMs, context.Seed, [new(create, outcome.Effect)]) { ChangesBytesMax = options.ChangesBytesMax };
     }
 
     /// <summary>Executes the batch. Returns the content for the log, or null if no write succeeded.</summary>
@@ -267,10 +267,10 @@ internal sealed class BatchExecutor(
             return null;
         }
 
-        var stamp = new EntryContext(batch.Index.Value, clock.Next(databases.AppliedTimeMs), _seeds.Next(), options.ChangesBytesMax);
+        var context = new EntryContext(batch.Index.Value, clock.Next(databases.AppliedTimeMs), _seeds.Next(), options.ChangesBytesMax);
         try
         {
-            ExecuteInOrder(candidates, batch, stamp);
+            ExecuteInOrder(candidates, batch, context);
         }
         catch
         {
@@ -296,9 +296,9 @@ internal sealed class BatchExecutor(
         return batch.Succeeded.Count == 0
             ? null
             : new WriteBatch(
-                stamp.TimeMs,
-                stamp.Seed,
-                [.. batch.Succeeded.Select(s => new LoggedWrite(s.Write.Command, s.Outcome.Observation) { Summary = s.Outcome.Summary })]
+                context.TimeMs,
+                context.Seed,
+                [.. batch.Succeeded.Select(s => new LoggedWrite(s.Write.Command, s.Outcome.Effect) { Summary = s.Outcome.Summary })]
             )
             {
                 History = HistorySettingsOf(batch),
@@ -307,7 +307,7 @@ internal sealed class BatchExecutor(
     }
 
     /// <summary>Executes the writes that fit into the batch, and puts the others back.</summary>
-    private void ExecuteInOrder(List<QueuedWrite> candidates, OpenBatch batch, EntryContext stamp)
+    private void ExecuteInOrder(List<QueuedWrite> candidates, OpenBatch batch, EntryContext context)
     {
         // An operation ends its batch, because later writes must see its effect. Loading a file and changing the SQLite library roll back
         // earlier writes of the batch, so they need their own.
@@ -321,7 +321,7 @@ internal sealed class BatchExecutor(
         var started = Stopwatch.GetTimestamp();
         while (true)
         {
-            databases.Begin(stamp);
+            databases.Begin(context);
             var settledCount = batch.Unlogged.Count;
             var executedCount = 0;
             while (
@@ -422,7 +422,7 @@ internal sealed class BatchExecutor(
         {
             if (transactions.TryCommitWithoutWrites(write.Command))
             {
-                batch.Unlogged.Add((write, new WriteOutcome.Remembered([], databases.AppliedIndex)));
+                batch.Unlogged.Add((write, new WriteOutcome.Duplicate([], databases.AppliedIndex)));
                 return;
             }
 
@@ -432,7 +432,7 @@ internal sealed class BatchExecutor(
                 return;
             }
 
-            rights = rights with { Expected = content!.Observation };
+            rights = rights with { Expected = content!.Effect };
             write = write with
             {
                 Command = write.Command with
@@ -481,7 +481,7 @@ internal sealed class BatchExecutor(
             // Other nodes get the results for their clients when they execute the entry.
             batch.Succeeded.Add((write, write.Command.Id.Node == self.Value ? succeeded : succeeded with { Results = [] }));
         }
-        else if (outcome is WriteOutcome.Remembered { Index: var index } && write.Command.Interactive is not null)
+        else if (outcome is WriteOutcome.Duplicate { Index: var index } && write.Command.Interactive is not null)
         {
             // Another transaction had the same statements. The results that this one's client has seen are not committed.
             var detail =
@@ -499,7 +499,7 @@ internal sealed class BatchExecutor(
     private Failure? RefusalOf(WriteCommand command) =>
         command switch
         {
-            { Operation: PromoteOperation { Node: var heir } } => RefusalToPromote(new(heir)),
+            { Operation: PromoteOperation { Node: var candidate } } => RefusalToPromote(new(candidate)),
             { Client: not null } when applied.Phase == ClusterPhase.Restoring => NodeAvailability.Restoring,
 
             // A late step of the first restore would overwrite the writes of clients.
@@ -510,20 +510,20 @@ internal sealed class BatchExecutor(
             _ => null,
         };
 
-    private Failure? RefusalToPromote(NodeId heir)
+    private Failure? RefusalToPromote(NodeId candidate)
     {
         var membership = raft.View.Membership;
-        return membership.Find(heir) is null ? MembershipPolicy.NoSuchNode(heir, membership)
-            : heir != self && raft.SilenceOf(heir) > _heirSilenceMax
+        return membership.Find(candidate) is null ? MembershipPolicy.NoSuchNode(candidate, membership)
+            : candidate != self && raft.SilenceOf(candidate) > _candidateSilenceMax
                 ? new(
                     FailureCode.Conflict,
-                    $"Node {heir} cannot become the master because the leader cannot reach it. Nothing was done; start it first, or choose "
+                    $"Node {candidate} cannot become the master because the leader cannot reach it. Nothing was done; start it first, or choose "
                         + "another node."
                 )
-            : membership.IsVoter(heir) ? null
+            : membership.IsVoter(candidate) ? null
             : new(
                 FailureCode.Conflict,
-                $"Node {heir} cannot become the master because it is not a voter ({membership}). Nothing was done. A new node becomes "
+                $"Node {candidate} cannot become the master because it is not a voter ({membership}). Nothing was done. A new node becomes "
                     + "a voter when it has caught up; a read replica never does."
             );
     }
@@ -591,7 +591,7 @@ internal sealed class BatchExecutor(
                     queue.Refuse(id, failure, batch.Term);
                     responder.Refuse(id, batch.Term, failure);
                     break;
-                case WriteOutcome.Remembered { Index: var index, Results: var results }:
+                case WriteOutcome.Duplicate { Index: var index, Results: var results }:
                     queue.Forget(id, batch.Term);
                     responder.Remember(new(id, batch.Term, new(index), results));
                     break;

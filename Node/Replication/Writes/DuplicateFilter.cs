@@ -8,7 +8,7 @@ namespace DistDb.Node.Replication.Writes;
 /// </summary>
 internal sealed class DuplicateFilter
 {
-    private readonly Dictionary<(int Node, ulong Incarnation), Window> _windows = [];
+    private readonly Dictionary<(int Node, ulong Incarnation), Window> _duplicates = [];
 
     /// <summary>How to handle a copy that arrives.</summary>
     public enum Arrival
@@ -30,9 +30,9 @@ internal sealed class DuplicateFilter
     {
         verdict = null;
         var key = (id.Node, id.Incarnation);
-        if (!_windows.TryGetValue(key, out var window))
+        if (!_duplicates.TryGetValue(key, out var window))
         {
-            _windows.Add(key, window = new(oldestPending));
+            _duplicates.Add(key, window = new(oldestPending));
         }
 
         window.ForgetBefore(oldestPending);
@@ -58,7 +58,7 @@ internal sealed class DuplicateFilter
     /// <summary>Stores the rejection of a write for later copies.</summary>
     public void Refuse(WriteId id, Failure verdict)
     {
-        if (_windows.TryGetValue((id.Node, id.Incarnation), out var window) && id.Sequence >= window.Oldest)
+        if (_duplicates.TryGetValue((id.Node, id.Incarnation), out var window) && id.Sequence >= window.Oldest)
         {
             window.Writes[id.Sequence] = verdict;
         }
@@ -67,13 +67,13 @@ internal sealed class DuplicateFilter
     /// <summary>Forgets a write that was answered without being executed, so that it can be answered again.</summary>
     public void Forget(WriteId id)
     {
-        if (_windows.TryGetValue((id.Node, id.Incarnation), out var window))
+        if (_duplicates.TryGetValue((id.Node, id.Incarnation), out var window))
         {
             window.Writes.Remove(id.Sequence);
         }
     }
 
-    public void Clear() => _windows.Clear();
+    public void Clear() => _duplicates.Clear();
 
     private sealed class Window(long oldest)
     {

@@ -71,7 +71,7 @@ internal sealed class EntryApplier(
 
     /// <summary>Applies the next entries. If there are many, not all of them.</summary>
     /// <param name="committed">The last committed entry.</param>
-    /// <exception cref="ReplayMismatchException">An entry has a different effect here than recorded; see <see cref="Differ"/>.</exception>
+    /// <exception cref="ReplayMismatchException">An entry has a different effect here than recorded; see <see cref="OnDivergence"/>.</exception>
     public void ApplyUpTo(LogIndex committed)
     {
         if (_prepared is { Entry: var next } prepared && log.TermAt(next.Index) == next.Term)
@@ -97,18 +97,12 @@ internal sealed class EntryApplier(
     }
 
     /// <summary>Either this node's file is bad or the leader's was. Nothing more is applied until the voters have decided.</summary>
-    public void Differ(ReplayMismatchException e)
+    public void OnDivergence(ReplayMismatchException e)
     {
         databases.Rollback();
-        var divergence = new Divergence(
-            new(e.Entry),
-            e.Observation,
-            e.Message,
-            DateTimeOffset.UtcNow,
-            IsOfCommit: e.CommitFailure is not null
-        );
+        var divergence = new Divergence(new(e.Entry), e.Effect, e.Message, DateTimeOffset.UtcNow, IsOfCommit: e.CommitFailure is not null);
         health.Update(h => h.Diverged(divergence));
-        replayed.Differ(divergence);
+        replayed.OnDivergence(divergence);
         events.Diverged(divergence);
     }
 
@@ -119,10 +113,7 @@ internal sealed class EntryApplier(
         var started = Stopwatch.GetTimestamp();
         var entry = log.Read(divergence.Index, divergence.Index, BytesAtOnce).Single();
         var batch = (WriteBatch)CommandOf(entry)!;
-        Finish(
-            new(entry, batch, ReplayOverruling(ContextOf(entry, batch), batch, divergence.Observation), started),
-            Stopwatch.GetTimestamp()
-        );
+        Finish(new(entry, batch, Apply(ContextOf(entry, batch), batch, divergence.Effect), started), Stopwatch.GetTimestamp());
         replayed.Overruled();
         health.Update(h => h.DivergenceEnded());
         events.Overruled(divergence);
@@ -266,7 +257,7 @@ internal sealed class EntryApplier(
             var results = databases.Replay(writes[i], i, isAwaited && pending.NeedsRows(id));
             if (isAwaited && results is not null)
             {
-                own.Add((id, new WriteOutcome.Succeeded(results, writes[i].Observation)));
+                own.Add((id, new WriteOutcome.Succeeded(results, writes[i].Effect)));
             }
         }
 
@@ -281,7 +272,7 @@ internal sealed class EntryApplier(
 
     /// <summary>Executes and commits an entry with the effect that it has on this node, and records that.</summary>
     /// <returns>The outcomes of writes that clients of this node wait for.</returns>
-    private List<(WriteId Id, WriteOutcome Outcome)> ReplayOverruling(EntryContext stamp, WriteBatch batch, ulong observation)
+    private List<(WriteId Id, WriteOutcome Outcome)> Apply(EntryContext context, WriteBatch batch, ulong effect)
     {
         var writes = batch.Writes;
 
@@ -290,14 +281,14 @@ internal sealed class EntryApplier(
         while (true)
         {
             List<(WriteId, WriteOutcome)> own = [];
-            databases.Begin(stamp);
+            databases.Begin(context);
             for (var i = 0; i < writes.Count && !databases.TransactionLost; i++)
             {
                 var id = writes[i].Command.Id;
                 var isAwaited = pending.IsAwaited(id);
                 if (!leftOut.TryGetValue(i, out var outcome))
                 {
-                    outcome = databases.ReplayOverruling(writes[i], i, isAwaited && pending.NeedsRows(id));
+                    outcome = databases.Apply(writes[i], i, isAwaited && pending.NeedsRows(id));
                     if (databases.TransactionLost)
                     {
                         leftOut.Add(i, outcome);
@@ -312,7 +303,7 @@ internal sealed class EntryApplier(
 
             if (!databases.TransactionLost)
             {
-                databases.SetOverruled(observation);
+                databases.SetOverruled(effect);
                 try
                 {
                     databases.Commit(batch);

@@ -199,7 +199,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, ReplicationO
     public void Refused(WriteId id, Term term, Failure failure) => Complete(id, term, new WriteResult.NotDone(failure));
 
     /// <summary>The leader reports that the write was already done earlier, under the same idempotency key.</summary>
-    public void Remembered(WriteId id, Term term, LogIndex index, IReadOnlyList<StatementResult> results) =>
+    public void Duplicate(WriteId id, Term term, LogIndex index, IReadOnlyList<StatementResult> results) =>
         Complete(id, term, new WriteResult.Done(index, results));
 
     /// <summary>This node was the leader and dropped its own client's write before it was proposed, as if it had never been sent.</summary>
@@ -247,7 +247,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, ReplicationO
     /// </summary>
     private void Expire(Func<Pending, bool, bool> isDue, Func<Failure> notDone)
     {
-        List<(Pending Pending, bool IsSettled, bool WasHeldBack)> left = [];
+        List<(Pending Pending, bool IsSettled, bool WasVotingSuspended)> left = [];
         lock (_lock)
         {
             foreach (var pending in _pending.Values)
@@ -262,13 +262,13 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, ReplicationO
             left.ForEach(l => Remove(l.Pending));
         }
 
-        foreach (var (pending, isSettled, wasHeldBack) in left)
+        foreach (var (pending, isSettled, wasVotingSuspended) in left)
         {
             // The cluster works, but is busy with other writes.
             var failure =
                 !isSettled ? Unknown(pending)
                 : pending.IsOvertaken ? Overtaken(pending)
-                : wasHeldBack && !_stopped ? Overloaded()
+                : wasVotingSuspended && !_stopped ? Overloaded()
                 : notDone();
             pending.Completion.SetResult(new WriteResult.NotDone(failure));
         }

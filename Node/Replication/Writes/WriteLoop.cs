@@ -28,10 +28,10 @@ internal sealed class WriteLoop : IDisposable
     /// <summary>How long rows of the query history may wait: long enough for a hundred entries. A reader ends the wait.</summary>
     public static readonly TimeSpan HistoryDelay = TimeSpan.FromMilliseconds(100);
 
-    private const int ExpiryLookMs = 50;
+    private const int ExpiryIntervalMs = 50;
 
     /// <summary>How often to look for databases with many free pages.</summary>
-    private const int CompactionLookMs = 2000;
+    private const int CompactionIntervalMs = 2000;
 
     /// <summary>Time between the steps of a compaction, so that they use at most a tenth of the loop's time.</summary>
     private const int CompactionPauseMs = 50;
@@ -69,7 +69,7 @@ internal sealed class WriteLoop : IDisposable
     private bool _isDelaying;
 
     private LogIndex _checkpointTried;
-    private long _compactAtMs = Environment.TickCount64 + CompactionLookMs;
+    private long _compactAtMs = Environment.TickCount64 + CompactionIntervalMs;
 
     public WriteLoop(
         DatabaseSet databases,
@@ -404,7 +404,7 @@ internal sealed class WriteLoop : IDisposable
                 break;
             case Work.Compact:
                 var isBusy = _databases.Compact();
-                _compactAtMs = Environment.TickCount64 + (isBusy ? CompactionPauseMs : CompactionLookMs);
+                _compactAtMs = Environment.TickCount64 + (isBusy ? CompactionPauseMs : CompactionIntervalMs);
                 break;
             case Work.Execute:
                 _batches.Execute(leadership.Term);
@@ -445,7 +445,7 @@ internal sealed class WriteLoop : IDisposable
                 _overruleWanted = null;
             }
 
-            _entries.Differ(e);
+            _entries.OnDivergence(e);
         }
     }
 
@@ -523,7 +523,7 @@ internal sealed class WriteLoop : IDisposable
                 }
 
                 // Writes that wait for a verification or a transaction can time out, and so can the transaction.
-                var waitMs = MayExecute && _batches.HasDeadlines ? ExpiryLookMs : long.MaxValue;
+                var waitMs = MayExecute && _batches.HasDeadlines ? ExpiryIntervalMs : long.MaxValue;
                 waitMs = Math.Min(waitMs, Math.Min(MsUntil(MayCompact ? _compactAtMs : null), MsUntil(_databases.HistoryDueAtMs)));
                 timeout =
                     _isDelaying && delay.TotalMilliseconds < waitMs ? delay

@@ -16,7 +16,7 @@ internal sealed class WriteQueue(ReplicationOptions options)
 {
     private readonly Lock _lock = new();
     private readonly LinkedList<QueuedWrite> _writes = new();
-    private readonly DuplicateFilter _windows = new();
+    private readonly DuplicateFilter _duplicates = new();
     private readonly Dictionary<string, Turn> _turns = [];
     private readonly WaitingWrites _waiting = new(2L * options.PendingWritesMax, 2 * options.PendingBytesMax);
     private Term? _term;
@@ -103,7 +103,7 @@ internal sealed class WriteQueue(ReplicationOptions options)
             _writes.Clear();
             _turns.Clear();
             _asideCount = 0;
-            _windows.Clear();
+            _duplicates.Clear();
             _waiting.Clear();
             return dropped;
         }
@@ -122,7 +122,7 @@ internal sealed class WriteQueue(ReplicationOptions options)
     private Failure? Add(ForwardedWrite write)
     {
         var id = write.Command.Id;
-        switch (_windows.Arrive(id, write.OldestPending, out var verdict, write.Predecessor))
+        switch (_duplicates.Arrive(id, write.OldestPending, out var verdict, write.Predecessor))
         {
             case DuplicateFilter.Arrival.Known or DuplicateFilter.Arrival.Early:
                 return null;
@@ -141,7 +141,7 @@ internal sealed class WriteQueue(ReplicationOptions options)
                 "Too many writes are waiting on the leader, in total or of this token. "
                     + "This write was not executed; send it again in a moment."
             );
-            _windows.Refuse(id, verdict);
+            _duplicates.Refuse(id, verdict);
             return verdict;
         }
 
@@ -329,7 +329,7 @@ internal sealed class WriteQueue(ReplicationOptions options)
         {
             if (term == _term)
             {
-                _windows.Refuse(id, verdict);
+                _duplicates.Refuse(id, verdict);
             }
         }
     }
@@ -341,7 +341,7 @@ internal sealed class WriteQueue(ReplicationOptions options)
         {
             if (term == _term)
             {
-                _windows.Forget(id);
+                _duplicates.Forget(id);
             }
         }
     }

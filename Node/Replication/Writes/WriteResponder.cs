@@ -24,11 +24,11 @@ internal sealed class WriteResponder(NodeId self, IPeerTransport transport, Pend
     }
 
     /// <summary>A write was already applied by an earlier entry.</summary>
-    public void Remember(WriteRemembered message)
+    public void Remember(WriteDuplicate message)
     {
         if (message.Id.Node == self.Value)
         {
-            pending.Remembered(message.Id, message.Term, message.Index, message.Results);
+            pending.Duplicate(message.Id, message.Term, message.Index, message.Results);
         }
         else
         {

@@ -245,7 +245,7 @@ public sealed class InjectionTests : IDisposable
     /// <returns>Null if SQLite rejects a statement.</returns>
     private IReadOnlyList<StatementResult>? Try(params Statement[] statements)
     {
-        _db.Writer.Begin(_db.NextStamp());
+        _db.Writer.Begin(_db.NextEntry());
         var outcome = _db.Writer.Execute(_db.Transaction(statements), 0, new(MayChangeSchema: true), Timeout.InfiniteTimeSpan);
         _db.Writer.Rollback();
         return outcome is WriteOutcome.Succeeded { Results: var results } ? results

@@ -33,12 +33,14 @@ internal sealed class PromotionFault : Fault
         return true;
     }
 
-    private static async Task<bool> TryPromoteAsync(Arena arena, int via, int heir)
+    private static async Task<bool> TryPromoteAsync(Arena arena, int via, int candidate)
     {
         try
         {
             return (
-                await arena.Cluster[via].PostAsync("/cluster/promote", string.Create(CultureInfo.InvariantCulture, $"{{\"id\":{heir}}}"))
+                await arena
+                    .Cluster[via]
+                    .PostAsync("/cluster/promote", string.Create(CultureInfo.InvariantCulture, $"{{\"id\":{candidate}}}"))
             ).IsOk;
         }
         catch (Exception e) when (e is HttpRequestException or OperationCanceledException)

@@ -5,8 +5,8 @@ using DistDb.Node.Database.Files;
 
 namespace DistDb.Node.Backups;
 
-/// <summary>Reads a <see cref="BackupArchive"/>: a list of SHA-256 checksums, then one file per database.</summary>
-internal static class ArchiveReader
+/// <summary>Reads a <see cref="BackupWriter"/>: a list of SHA-256 checksums, then one file per database.</summary>
+internal static class BackupReader
 {
     private const string ListName = "SHA256SUMS";
 

@@ -11,12 +11,12 @@ namespace DistDb.Node.Backups;
 /// Backups of several databases as of the same log entry, in one tar archive. It contains <c>SHA256SUMS</c>, in the format of <c>sha256sum
 /// --check</c>, followed by a file <c>&lt;database&gt;.db</c> for each database.
 /// </summary>
-internal sealed class BackupArchive
+internal sealed class BackupWriter
 {
     private readonly string _folder;
     private readonly string _sums;
 
-    private BackupArchive(IReadOnlyList<BackupDescription> databases, string folder, string sums)
+    private BackupWriter(IReadOnlyList<BackupDescription> databases, string folder, string sums)
     {
         Databases = databases;
         _folder = folder;
@@ -40,7 +40,7 @@ internal sealed class BackupArchive
     /// <returns>The archive to write, or the error.</returns>
     /// <exception cref="StorageFailedException">The disk failed or is full.</exception>
     /// <exception cref="IOException">The disk failed or is full.</exception>
-    public static async Task<(BackupArchive? Archive, Failure? Failure)> CollectAsync(
+    public static async Task<(BackupWriter? Archive, Failure? Failure)> CollectAsync(
         ClusterNode node,
         bool isStrong,
         string folder,
@@ -56,7 +56,7 @@ internal sealed class BackupArchive
     /// <param name="folder">The folder with their files.</param>
     /// <param name="cancellationToken">Cancels the operation.</param>
     /// <exception cref="IOException">A file cannot be read.</exception>
-    public static async Task<BackupArchive> OfAsync(
+    public static async Task<BackupWriter> OfAsync(
         IReadOnlyList<BackupDescription> backups,
         string folder,
         CancellationToken cancellationToken

@@ -2,7 +2,7 @@ namespace DistDb.Data;
 
 /// <summary>A request that any node can answer.</summary>
 /// <param name="Path">The path, such as <c>/query</c>.</param>
-internal sealed record Ask(string Path)
+internal sealed record ServerRequest(string Path)
 {
     /// <summary>Creates the body, with or without <c>timeout_ms</c>; null for a GET.</summary>
     public Func<int?, ReadOnlyMemory<byte>>? Body { get; init; }

@@ -9,10 +9,10 @@ using DistDb.Node.Replication.Writes;
 namespace DistDb.Node.Replication.Transactions;
 
 /// <summary>The interactive transactions of this node's clients (docs/adr/0018). Thread safe.</summary>
-internal sealed class ClientTransactions(
+internal sealed class TransactionRegistry(
     ReplicationOptions options,
     DatabaseSet databases,
-    TransactionClient leaderCalls,
+    LeaderConnection leaderCalls,
     ReadService reads,
     WriteService writer,
     AppliedIndexWaiter applied,

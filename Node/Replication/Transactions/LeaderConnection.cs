@@ -10,7 +10,7 @@ namespace DistDb.Node.Replication.Transactions;
 /// </summary>
 /// <param name="options">Settings.</param>
 /// <param name="send">Sends a request to the leader, which may be this node.</param>
-internal sealed class TransactionClient(ReplicationOptions options, Action<NodeId, TransactionRequest> send)
+internal sealed class LeaderConnection(ReplicationOptions options, Action<NodeId, TransactionRequest> send)
 {
     // The leader enforces the client's time limit. This much later, no response will come.
     private static readonly TimeSpan _grace = TimeSpan.FromSeconds(1);
@@ -60,7 +60,7 @@ internal sealed class TransactionClient(ReplicationOptions options, Action<NodeI
     /// <summary>
     /// Sends a request to the leader and returns its response; null if the term ends first, or the leader does not respond.
     /// </summary>
-    public Task<TransactionReply?> AskAsync(NodeId leader, TransactionRequest request)
+    public Task<TransactionReply?> SendAsync(NodeId leader, TransactionRequest request)
     {
         var call = new Call(leader, request, Deadline.After(TimeSpan.FromMilliseconds(request.RemainingMs) + _grace));
         lock (_lock)

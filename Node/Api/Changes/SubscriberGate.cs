@@ -6,7 +6,7 @@ namespace DistDb.Node.Api.Changes;
 /// <summary>
 /// Limits the number of clients that follow changes on a node. Each has a connection, and needs memory while it receives changes.
 /// </summary>
-internal sealed class FollowerGate()
+internal sealed class SubscriberGate()
     : Gate(
         FollowersMax,
         $"This node has reached its limit of {FollowersMax} clients that follow changes, {SharedLimit.OrShare}. "
