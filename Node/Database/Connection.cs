@@ -381,6 +381,15 @@ internal sealed unsafe class Connection : IDisposable
     /// </summary>
     public void ForgetSchema() => RunInternal("PRAGMA writable_schema = RESET");
 
+    /// <summary>Ends all running statements, including those of virtual tables, which must be closed.</summary>
+    public void ResetStatements()
+    {
+        for (nint statement = 0; (statement = Sqlite.sqlite3_next_stmt(_handle, statement)) != 0; )
+        {
+            _ = Sqlite.sqlite3_reset(statement);
+        }
+    }
+
     /// <summary>Creates the exception for a storage error. The file is no longer changed, not even when it is closed.</summary>
     public StorageFailedException StorageFailed(int code) => StorageFailed(code, _handle == 0 ? "out of memory" : ErrorMessage);
 
@@ -393,7 +402,8 @@ internal sealed unsafe class Connection : IDisposable
     public StorageFailedException InternalFailed(int code)
     {
         var said = ErrorMessage;
-        if (!SqliteErrors.BlamesStatement(code) || _isInspecting)
+        var hasLeakedStatement = code == SqliteErrors.Busy && said.EndsWith("SQL statements in progress", StringComparison.Ordinal);
+        if (!(SqliteErrors.BlamesStatement(code) || hasLeakedStatement) || _isInspecting)
         {
             return StorageFailed(code, said);
         }

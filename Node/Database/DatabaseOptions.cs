@@ -65,6 +65,9 @@ internal sealed record DatabaseOptions
     /// <summary>The memory of all running queries together, with a share for each database. Copies of the options have the same.</summary>
     internal SharedLimit QueryMemory { get; private init; } = new(LargestQueriesMax * DefaultStatementMemoryBytes);
 
+    /// <summary>Queries take that memory in steps, 4 MiB by default. The first is free, so that ordinary queries never fail.</summary>
+    internal long QueryMemoryStepBytes => StatementMemoryBytesMax / 64;
+
     /// <summary>See <see cref="StatementLimits.DefaultStackBytesMax"/>. Tests use less.</summary>
     internal int StatementStackBytesMax { get; init; } = StatementLimits.DefaultStackBytesMax;
 

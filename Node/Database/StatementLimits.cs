@@ -27,11 +27,6 @@ internal sealed unsafe class StatementLimits(string? share)
     /// <summary>Reading the clock takes as long as an allocation.</summary>
     private const int AllocationsBetweenLooks = 32;
 
-    /// <summary>
-    /// A query takes shared memory in this many steps, 4 MiB by default. The first is free, so that ordinary queries never fail.
-    /// </summary>
-    private const int SharedStepCount = 64;
-
     /// <summary>After a statement of this size, free memory is returned to the system. Otherwise each thread would keep it.</summary>
     private const long LargeBytes = 32 << 20;
 
@@ -62,6 +57,14 @@ internal sealed unsafe class StatementLimits(string? share)
         SharedMemory,
         Stack,
     }
+
+    /// <summary>The error if <see cref="DatabaseOptions.QueryMemory"/> is used up.</summary>
+    public static Failure NoSharedMemory { get; } =
+        new(
+            FailureCode.Overloaded,
+            "Running queries use this node's memory for statements (four times --statement-memory), or this database's share of it. "
+                + "Nothing was done; try again in a moment."
+        );
 
     /// <summary>The limits for allocations of the calling thread, or null.</summary>
     public static StatementLimits? Current => _current;
@@ -98,11 +101,7 @@ internal sealed unsafe class StatementLimits(string? share)
                 $"The statement needs more than {_bounds!.StatementMemoryBytesMax} bytes of memory (--statement-memory), and was stopped. "
                     + "Nothing was changed; simplify it, or process the data in parts."
             ),
-            Resource.SharedMemory => new(
-                FailureCode.Overloaded,
-                "Running queries use this node's memory for statements (four times --statement-memory), or this database's share of it. "
-                    + "Nothing was done; try again in a moment."
-            ),
+            Resource.SharedMemory => NoSharedMemory,
             _ => new(
                 FailureCode.TooLarge,
                 "The statement is nested too deeply, together with its views, triggers and generated columns. "
@@ -188,7 +187,7 @@ internal sealed unsafe class StatementLimits(string? share)
     /// <summary>Takes the shared memory that a query of this size still lacks.</summary>
     private bool TryShare(long bytes)
     {
-        var step = _bounds!.StatementMemoryBytesMax / SharedStepCount;
+        var step = _bounds!.QueryMemoryStepBytes;
         if (share is null || bytes <= _sharedBytes + step)
         {
             return true;

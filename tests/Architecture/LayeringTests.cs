@@ -65,7 +65,7 @@ public sealed partial class LayeringTests
             "Node/Archive",
             "Node/Telemetry",
         ],
-        ["Node/Recovery"] = ["Node/Raft", "Node/Commands", "Node/Storage", "Node/Database", "Node/Replication"],
+        ["Node/Recovery"] = ["Node/Platform", "Node/Raft", "Node/Commands", "Node/Storage", "Node/Database", "Node/Replication"],
         ["Node/Backups"] =
         [
             "Node/Platform",
@@ -91,7 +91,17 @@ public sealed partial class LayeringTests
             "Node/Telemetry",
             "Node/Tls",
         ],
-        ["Master"] = ["Node/Replication", "Node/Backups", "Node/Commands", "Node/Database", "Node/Encryption", "Node/ObjectStorage"],
+        ["Master"] =
+        [
+            "Node/Archive",
+            "Node/Platform",
+            "Node/Replication",
+            "Node/Backups",
+            "Node/Commands",
+            "Node/Database",
+            "Node/Encryption",
+            "Node/ObjectStorage",
+        ],
         // From Storage only the cluster secret's file, from Archive the parts that
         // work without a node, from Database the functions that open separate files, from Backups only the readers.
         ["Tools"] =

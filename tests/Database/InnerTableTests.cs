@@ -13,6 +13,33 @@ public sealed class InnerTableTests : IDisposable
     public void Dispose() => _folder.Delete(recursive: true);
 
     [Fact]
+    public async Task Clients_cannot_index_or_refer_to_declared_inner_tables()
+    {
+        using var database = await CreateWithModuleAsync();
+        database.Do("CREATE VIRTUAL TABLE v USING shadow_tally", "CREATE TABLE v_notes(a)", "CREATE INDEX i ON v_notes(a)");
+        database.Fail("CREATE INDEX j ON V_ROWS(a)").Code.Should().Be(FailureCode.Forbidden);
+        database.Fail("CREATE TABLE child(a REFERENCES v_rows(a))").Code.Should().Be(FailureCode.Forbidden);
+    }
+
+    [Fact]
+    public async Task Handle_that_an_extension_leaves_open_fails_only_its_write()
+    {
+        using var database = await CreateWithModuleAsync();
+        database.Do("CREATE VIRTUAL TABLE v USING tally", "CREATE TABLE t(a)", "INSERT INTO t VALUES ('text')");
+
+        database.Fail("INSERT INTO v VALUES (-2)").Detail.Should().Contain("Nothing was changed");
+        database.Do("INSERT INTO v VALUES (1)");
+        InteractiveTransaction transaction = new(new(Guid.Empty), withoutForeignKeys: false);
+        database
+            .Writer.Step(transaction, TestDatabase.Sql("INSERT INTO v VALUES (-2)"), new(true), Timeout.InfiniteTimeSpan)
+            .IsOver.Should()
+            .BeTrue();
+        database.Do("INSERT INTO v VALUES (2)");
+
+        database.Value("SELECT group_concat(a) FROM v_rows").Text.Should().Be("1,2");
+    }
+
+    [Fact]
     public async Task Clients_cannot_change_the_vector_tables_of_sqlite_vec()
     {
         var extensions = Path.Combine(_folder.FullName, "extensions");
@@ -55,5 +82,11 @@ public sealed class InnerTableTests : IDisposable
                 (failure?.Code).Should().Be(expected, $"{sql}: {failure?.Detail}");
             }
         }
+    }
+
+    private async Task<TestDatabase> CreateWithModuleAsync()
+    {
+        await TestModule.CompileAsync(_folder.FullName);
+        return new(new() { Extensions = SqliteExtensions.Read(_folder.FullName) });
     }
 }

@@ -44,5 +44,19 @@ public sealed class SizeLimitTests : IDisposable
         DatabaseWriter Open() => DatabaseWriter.Open(path, new() { DatabaseBytesMax = 1 << 20 });
     }
 
+    [Fact]
+    public void Large_results_with_idempotency_keys_make_no_room_for_rows()
+    {
+        using var database = new TestDatabase(new() { DatabaseBytesMax = 1 << 20 });
+        database.Do("CREATE TABLE t(a)");
+        for (var i = 0; i < 10; i++)
+        {
+            var write = Write("SELECT zeroblob(1000000)") with { IsTransaction = true, IdempotencyKey = $"key {i}" };
+            database.Execute(write).Should().BeOfType<WriteOutcome.Succeeded>();
+        }
+
+        database.Fail(Write("INSERT INTO t VALUES (zeroblob(1200000))")).Code.Should().Be(FailureCode.TooLarge);
+    }
+
     private static WriteCommand Write(string sql) => new() { Statements = [new(sql, StatementParameters.None)], Client = "127.0.0.1" };
 }

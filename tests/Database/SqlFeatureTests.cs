@@ -189,11 +189,11 @@ public sealed class SqlFeatureTests : IDisposable
 
     private void Replicate(WriteCommand command, WriteEffect effect, EntryContext entry)
     {
-        var entry = LogCommandCodec.Encode(new WriteBatch(entry.TimeMs, entry.Seed, [new(command, effect)]));
+        var bytes = LogCommandCodec.Encode(new WriteBatch(entry.TimeMs, entry.Seed, [new(command, effect)]));
         _restless.Restart();
         foreach (var replica in (TestDatabase[])[_steady, _restless])
         {
-            var logged = (WriteBatch)LogCommandCodec.Decode(entry);
+            var logged = (WriteBatch)LogCommandCodec.Decode(bytes);
             replica.Writer.Begin(entry);
             replica.Writer.Replay(logged.Writes.Single(), 0, collectRows: false);
             replica.Writer.Commit();

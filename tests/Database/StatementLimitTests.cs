@@ -151,6 +151,25 @@ public sealed class StatementLimitTests : IDisposable
     }
 
     [Fact]
+    public void Large_schemas_of_read_transactions_count_as_memory_of_queries()
+    {
+        var options = new DatabaseOptions { StatementMemoryBytesMax = 2 << 20 };
+        using var database = new TestDatabase(options);
+        database.Do($"CREATE VIEW v AS SELECT 1 IN ({string.Join(',', new int[4000])})");
+        List<ReadSnapshot> open = [];
+        Failure? failure;
+        while (database.Readers.BeginSnapshot(out failure) is { } snapshot)
+        {
+            open.Add(snapshot);
+        }
+
+        failure!.Code.Should().Be(FailureCode.Overloaded);
+        open.Count.Should().BeInRange(2, DatabaseOptions.SnapshotsMax / 2);
+        open.ForEach(snapshot => snapshot.Dispose());
+        options.QueryMemory.Taken.Should().Be(0);
+    }
+
+    [Fact]
     public void Patterns_have_a_limit_of_different_characters()
     {
         _db.Value("SELECT 'a' REGEXP ?", Pattern(128)).Integer.Should().Be(0);

@@ -91,6 +91,48 @@ public sealed class VirtualTableStateTests : IDisposable
     }
 
     [Fact]
+    public void Setting_of_a_failed_statement_is_not_used_by_its_transaction()
+    {
+        Append(Write("INSERT INTO f5 VALUES ('milk'), ('tea'), ('rice')"));
+        var step = Begin();
+        const string Rank = "SELECT rank FROM f5('milk')";
+        var before = step(Rank).Result!.Rows!.Rows[0][0];
+        step("INSERT INTO f5(f5, rank) VALUES ('rank', 'bm25(9.0)'), ('unknown', 1)").Failure.Should().NotBeNull();
+        step(Rank).Result!.Rows!.Rows[0][0].Should().Be(before);
+    }
+
+    [Theory]
+    [InlineData("f3")]
+    [InlineData("f4")]
+    public void Transaction_can_be_repeated_after_a_failed_statement(string table)
+    {
+        var step = Begin();
+        step($"INSERT INTO {table} VALUES ('milk')").Result!.LastInsertId.Should().Be(1);
+        step("INSERT INTO t VALUES (abs(-9223372036854775807 - 1))").Failure.Should().NotBeNull();
+        _leader.Writer.Suspend();
+        step("DELETE FROM t").Result!.LastInsertId.Should().Be(1);
+    }
+
+    [Theory]
+    [InlineData("f3")]
+    [InlineData("f4")]
+    public void Automatic_merges_stay_off_because_they_would_run_in_the_commit(string table)
+    {
+        _leader.Do($"INSERT INTO {table}({table}) VALUES ('automerge=2')");
+        _leader.Value($"SELECT value FROM {table}_stat WHERE id = 2").Integer.Should().Be(0);
+    }
+
+    [Theory]
+    [InlineData("TABLE F_STAT(id INTEGER PRIMARY KEY, value BLOB CHECK (id > 0))", "DROP TABLE f")]
+    [InlineData("VIEW f_stat(id, value) AS SELECT 2, 0", "DROP VIEW f_stat")]
+    public void FTS3_does_not_use_the_table_of_a_client_for_its_statistics(string definition, string undo)
+    {
+        _leader.Do($"CREATE {definition}", "CREATE VIRTUAL TABLE f USING fts3(a)");
+        _leader.Fail("INSERT INTO f VALUES ('milk')").Detail.Should().ContainEquivalentOf("f_stat");
+        _leader.Do(undo);
+    }
+
+    [Fact]
     public void Failed_write_keeps_an_entry_that_only_reads_virtual_tables()
     {
         LeaderEntry entry = new(_leader.Writer, _leader.NextEntry());
@@ -132,7 +174,7 @@ public sealed class VirtualTableStateTests : IDisposable
             "'secure-delete', 1"
         );
 
-        // FTS3 merges at a commit if the transaction has written many pages.
+        // Some writes fill many pages.
         var numbers = string.Join(',', new int[random.Next(2) == 0 ? 2 : 400]);
         var words = $"SELECT group_concat(hex(randomblob(60)), ' ') FROM json_each('[{numbers}]')";
         return Pick(
@@ -161,8 +203,14 @@ public sealed class VirtualTableStateTests : IDisposable
 
     private WriteCommand Interactive(params string[] statements) => Write(statements) with { Interactive = new(Guid.Empty) };
 
-    private void Abandon(string sql) =>
-        _leader.Writer.Step(new(new(Guid.Empty), false), TestDatabase.Sql(sql), new(MayChangeSchema: true), Timeout.InfiniteTimeSpan);
+    private void Abandon(string sql) => Begin()(sql);
+
+    /// <summary>Begins an interactive transaction on the leader.</summary>
+    private Func<string, StepOutcome> Begin()
+    {
+        InteractiveTransaction transaction = new(new(Guid.Empty), withoutForeignKeys: false);
+        return sql => _leader.Writer.Step(transaction, TestDatabase.Sql(sql), new(MayChangeSchema: true), Timeout.InfiniteTimeSpan);
+    }
 
     /// <summary>Executes writes as one entry on the leader, and those that succeed on the replicas.</summary>
     private void Append(params WriteCommand[] commands)

@@ -26,15 +26,17 @@ internal sealed class TestCluster : IAsyncDisposable
 
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("distdb-cluster-");
     private readonly Func<int, ReplicationOptions> _options;
+    private readonly DatabaseOptions _databases;
     private readonly ClusterNode?[] _nodes;
     private readonly List<(string Token, Task<WriteResult> Result)> _writes = [];
     private readonly NodeWatch _watch = new();
 
-    private TestCluster(int size, Func<int, ReplicationOptions> options)
+    private TestCluster(int size, Func<int, ReplicationOptions> options, DatabaseOptions databases)
     {
         SqliteLibrary.Initialize();
         _nodes = new ClusterNode?[size];
         _options = options;
+        _databases = databases;
     }
 
     public static ReplicationOptions Options { get; } =
@@ -62,9 +64,13 @@ internal sealed class TestCluster : IAsyncDisposable
     private IEnumerable<ClusterNode> Running => _nodes.OfType<ClusterNode>();
 
     /// <summary>Starts a cluster with node 0 as leader and the table <c>w(token, k UNIQUE)</c>.</summary>
-    public static async Task<TestCluster> StartAsync(Func<int, ReplicationOptions>? options = null, int size = 3)
+    public static async Task<TestCluster> StartAsync(
+        Func<int, ReplicationOptions>? options = null,
+        int size = 3,
+        DatabaseOptions? databases = null
+    )
     {
-        var cluster = await FormAsync(options, size);
+        var cluster = await FormAsync(options, size, databases);
         (await cluster[0].WriteAsync("main", [Sql("CREATE TABLE w(token TEXT NOT NULL, k INTEGER UNIQUE)")], false, null, default))
             .Should()
             .BeOfType<WriteResult.Done>();
@@ -73,9 +79,9 @@ internal sealed class TestCluster : IAsyncDisposable
     }
 
     /// <summary>Starts an empty cluster with node 0 as leader.</summary>
-    public static async Task<TestCluster> FormAsync(Func<int, ReplicationOptions>? options, int size = 3)
+    public static async Task<TestCluster> FormAsync(Func<int, ReplicationOptions>? options, int size = 3, DatabaseOptions? databases = null)
     {
-        var cluster = new TestCluster(size, options ?? (_ => Options));
+        var cluster = new TestCluster(size, options ?? (_ => Options), databases ?? new());
         for (var node = 0; node < size; node++)
         {
             await cluster.StartAsync(node);
@@ -101,7 +107,7 @@ internal sealed class TestCluster : IAsyncDisposable
         {
             GivenAddresses = given.ToDictionary(g => new NodeId(g.Node), g => new Uri(g.Address)),
         };
-        _nodes[node] = new(new(_folder.FullName, new(node)), settings, OptionsOf(node), new(), Network.Connect(node), _watch, _watch);
+        _nodes[node] = new(new(_folder.FullName, new(node)), settings, OptionsOf(node), _databases, Network.Connect(node), _watch, _watch);
         await this[node].StartAsync(CancellationToken.None);
     }
 

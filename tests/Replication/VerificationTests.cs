@@ -1,4 +1,5 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Database;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Integrity;
@@ -514,34 +515,22 @@ public sealed class VerificationTests
             cluster[node].WriteAsync("main", [TestCluster.Sql(sql)], false, null, default);
     }
 
-    /// <summary>
-    /// FTS4 merges parts of its index during the commit, when the entry is already in the log. Newer versions of SQLite tolerate this
-    /// damage.
-    /// </summary>
+    /// <summary>An extension can fail during the commit, when the entry is already in the log.</summary>
     [Theory]
     [InlineData(1)]
     [InlineData(3)]
     public async Task Commits_rejected_by_SQLite_on_all_nodes_undo_only_writes_to_that_database(int size)
     {
+        var extensions = Directory.CreateTempSubdirectory("distdb-module-");
+        await TestModule.CompileAsync(extensions.FullName);
         await using var cluster = await TestCluster.StartAsync(
-            _ => _verified with { Raft = new(), SqliteLibraries = [Prerequisites.InstalledSqlite] },
-            size
+            _ => _verified with { Raft = new() },
+            size,
+            new() { Extensions = SqliteExtensions.Read(extensions.FullName) }
         );
-        await DoAsync("CREATE VIRTUAL TABLE f USING fts4(x)");
-        await DoAsync("INSERT INTO f VALUES ('a')");
-        await DoAsync("INSERT INTO f VALUES ('b')");
-        await cluster.SettleAsync();
         int[] nodes = [.. Enumerable.Range(0, size)];
-        foreach (var node in nodes)
-        {
-            await cluster.CrashAsync(node);
-            cluster.Tamper(node, "UPDATE f_segdir SET level = 1, root = x'00ff', end_block = '0 999999999'");
-        }
-
-        await Task.WhenAll(nodes.Select(node => cluster.StartAsync(node)));
-        await DoAsync(InsertWords(16_000));
-        await DoAsync("INSERT INTO f(f) VALUES ('automerge=2')");
-        (await WriteAsync(InsertWords(20_000)))
+        await DoAsync("CREATE VIRTUAL TABLE f USING tally");
+        (await WriteAsync("INSERT INTO f VALUES (-1)"))
             .Should()
             .BeOfType<WriteResult.NotDone>()
             .Which.Failure.Detail.Should()
@@ -550,15 +539,12 @@ public sealed class VerificationTests
 
         await cluster.UntilAsync(() => nodes.All(node => cluster[node].Repair == null), "the nodes agree on what the entry does");
         await InsertAsync(cluster, size - 1, "after", 3);
-        await DoAsync("INSERT INTO f(f) VALUES ('rebuild')");
-        await DoAsync(InsertWords(20_000));
+        await DoAsync("INSERT INTO f VALUES (1)");
         await cluster.CheckAsync();
+        extensions.Delete(recursive: true);
 
         async Task DoAsync(string sql) => (await WriteAsync(sql)).Should().BeOfType<WriteResult.Done>();
         Task<WriteResult> WriteAsync(string sql) => cluster[0].WriteAsync("main", [TestCluster.Sql(sql)], false, null, default);
-        static string InsertWords(int count) =>
-            $"WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < {count}) INSERT INTO f "
-            + "SELECT group_concat(hex(randomblob(4)), ' ') FROM n";
     }
 
     [Fact]

@@ -3,7 +3,7 @@ namespace DistDb.Tests.Support;
 /// <summary>
 /// A SQLite extension with the collation <c>backwards</c> and the virtual table module <c>tally</c>. Such a table stores inserted integers
 /// in an ordinary table <c>&lt;name&gt;_rows</c>, as vector indexes do, and returns no rows itself. The module
-/// <c>shadow_tally</c> also declares that table as its shadow table.
+/// <c>shadow_tally</c> also declares that table as its shadow table. Inserting -1 makes the commit fail, and -2 leaves a handle open.
 /// </summary>
 internal static class TestModule
 {
@@ -15,7 +15,7 @@ internal static class TestModule
         #define FREE CALL(void, 58, (void *))
         #define NEW CALL(void *, 68, (int))
 
-        typedef struct { void *module; int references; char *error; void *database; char *name; } Table;
+        typedef struct { void *module; int references; char *error; void *database; char *name; int is_doomed; } Table;
 
         static int run(Table *table, char *sql) {
           int code = CALL(int, 55, (void *, const char *, void *, void *, void *))(table->database, sql, 0, 0, 0);
@@ -42,9 +42,17 @@ internal static class TestModule
         static int yes(void) { return 1; }
 
         static int insert(Table *table, int count, void **values, long long *rowid) {
+          int value = CALL(int, 106, (void *))(values[2]);
+          int code = run(table, FORMAT("INSERT INTO \"%w_rows\" VALUES (%d)", table->name, value));
           *rowid = 0;
-          return run(table, FORMAT("INSERT INTO \"%w_rows\" VALUES (%d)", table->name, CALL(int, 106, (void *))(values[2])));
+          table->is_doomed |= value == -1;
+          if (value != -2) return code;
+          void *blob;
+          return CALL(int, 123, (void *, char *, char *, char *, long long, int, void **))(table->database, "main", "t", "a", 1, 1, &blob);
         }
+
+        static int sync(Table *table) { return table->is_doomed; }
+        static int undo(Table *table) { return table->is_doomed = 0; }
 
         static int backwards(void *data, int leftCount, const char *left, int rightCount, const char *right) {
           for (int i = 0; i < leftCount && i < rightCount; i++) if (left[i] != right[i]) return right[i] - left[i];
@@ -53,7 +61,7 @@ internal static class TestModule
 
         static int is_shadow(const char *suffix) { return __builtin_strcmp(suffix, "rows") == 0; }
 
-        #define FUNCTIONS create, attach, ok, detach, destroy, begin, end, ok, ok, yes, ok, ok, insert
+        #define FUNCTIONS create, attach, ok, detach, destroy, begin, end, ok, ok, yes, ok, ok, insert, ok, sync, ok, undo
         static struct { int version; void *functions[23]; } module = {1, {FUNCTIONS}}, declaring = {3, {FUNCTIONS, [22] = is_shadow}};
 
         int sqlite3_extension_init(void *database, char **error, void **functions) {

@@ -398,6 +398,11 @@ internal sealed unsafe class Sqlite3(nint library)
         nameof(sqlite3_finalize)
     );
 
+    public readonly delegate* unmanaged<nint, nint, nint> sqlite3_next_stmt = (delegate* unmanaged<nint, nint, nint>)Export(
+        library,
+        nameof(sqlite3_next_stmt)
+    );
+
     public readonly delegate* unmanaged<nint, int> sqlite3_stmt_readonly = (delegate* unmanaged<nint, int>)Export(
         library,
         nameof(sqlite3_stmt_readonly)

@@ -26,6 +26,7 @@ internal sealed class DatabaseReader : IDisposable
     /// <summary>Always has one row. While it is on that row, the connection keeps its snapshot.</summary>
     private readonly InternalStatement _pin;
     private int _schemaGeneration;
+    private long _reservedBytes;
     private InternalStatement? _readChangesState;
     private InternalStatement? _readChanges;
 
@@ -139,6 +140,15 @@ internal sealed class DatabaseReader : IDisposable
         return read.Integer(0);
     }
 
+    /// <summary>Counts a large schema as memory of queries until the connection is closed. False if that memory is used up.</summary>
+    public bool TryReserveSchema()
+    {
+        var bytes = Math.Max(0, _connection.SchemaBytes - _options.QueryMemoryStepBytes);
+        var isTaken = _options.QueryMemory.TryTake(_connection.Path, bytes);
+        _reservedBytes += isTaken ? bytes : 0;
+        return isTaken;
+    }
+
     /// <summary>Reads the next changes of the database.</summary>
     /// <param name="after">The last position that was read.</param>
     /// <param name="bytesMax">Stops after the piece that reaches this size.</param>
@@ -191,6 +201,7 @@ internal sealed class DatabaseReader : IDisposable
         _readChangesState?.Dispose();
         _readChanges?.Dispose();
         _pin.Dispose();
+        _options.QueryMemory.GiveBack(_connection.Path, Interlocked.Exchange(ref _reservedBytes, 0));
         _statements.Dispose();
         _connection.Dispose();
     }

@@ -115,6 +115,13 @@ internal sealed class ReadPool : IDisposable
             // The snapshot ends together with the file, so this check is not repeated.
             CheckFile();
             var snapshot = new ReadSnapshot(_path, _options, _foreignKeys, Forget);
+            if (!snapshot.TryReserveSchema())
+            {
+                failure = StatementLimits.NoSharedMemory;
+                snapshot.Close(failure);
+                return null;
+            }
+
             _snapshots.Add(snapshot);
             return snapshot;
         }

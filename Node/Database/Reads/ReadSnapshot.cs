@@ -9,6 +9,9 @@ namespace DistDb.Node.Database.Reads;
 /// </summary>
 internal sealed class ReadSnapshot : IDisposable
 {
+    /// <summary>A transaction is short, and a database can have many.</summary>
+    private const int StatementCacheSize = 8;
+
     private readonly Lock _lock = new();
     private readonly CancellationTokenSource _ending = new();
     private readonly DatabaseReader _reader;
@@ -18,7 +21,7 @@ internal sealed class ReadSnapshot : IDisposable
     /// <exception cref="StorageFailedException">The file cannot be opened.</exception>
     internal ReadSnapshot(string path, DatabaseOptions options, bool foreignKeys, Action<ReadSnapshot> ended)
     {
-        _reader = new(path, options, foreignKeys);
+        _reader = new(path, options with { StatementCacheSize = StatementCacheSize }, foreignKeys);
         _ended = ended;
         try
         {
@@ -33,6 +36,9 @@ internal sealed class ReadSnapshot : IDisposable
 
     /// <summary>The last entry that the content includes.</summary>
     public long Index { get; }
+
+    /// <inheritdoc cref="DatabaseReader.TryReserveSchema"/>
+    public bool TryReserveSchema() => _reader.TryReserveSchema();
 
     /// <summary>Reads all rows of a query.</summary>
     /// <param name="statement">A single statement; a write is not executed.</param>

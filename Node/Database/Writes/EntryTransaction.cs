@@ -293,7 +293,7 @@ internal sealed class EntryTransaction(EntryContext context, DatabaseCache datab
     }
 
     /// <summary>
-    /// Commits one database. If a full-text index has damage that all replicas have, SQLite can reject the commit although the entry is in
+    /// Commits one database. A virtual table can reject the commit on all replicas, although the entry is already in
     /// the log. Then the nodes agree to apply the entry without its writes to this database.
     /// </summary>
     private void Commit(string name, Action commit, WriteBatch? batch)
@@ -306,7 +306,7 @@ internal sealed class EntryTransaction(EntryContext context, DatabaseCache datab
         {
             var failure = new Failure(
                 FailureCode.SqlError,
-                $"SQLite rejected the commit ({e.Reason}). Nothing was changed. Rebuild the full-text indexes of the database.",
+                $"SQLite rejected the commit ({e.Reason}). Nothing was changed. Check the virtual tables of the database.",
                 e.SqliteCode
             );
             throw new ReplayMismatchException(

@@ -60,7 +60,7 @@ internal sealed class InteractiveStatementExecutor(
         result = new(0, connection.LastInsertId, null);
         if (statement.Sql.Length == 0)
         {
-            _pinNothing.Run();
+            Run(_pinNothing);
             return null;
         }
 
@@ -85,7 +85,7 @@ internal sealed class InteractiveStatementExecutor(
 
         if (!cache.TryGet(statement.Sql, out var prepared, out var failure))
         {
-            _pinNothing.Run();
+            Run(_pinNothing);
             return failure;
         }
 
@@ -107,6 +107,14 @@ internal sealed class InteractiveStatementExecutor(
         _rollbackTo.Dispose();
     }
 
+    /// <summary>Runs a statement that makes FTS3 and FTS4 write their cached data, which would change the last rowid.</summary>
+    private void Run(InternalStatement statement)
+    {
+        var lastInsertId = connection.LastInsertId;
+        statement.Run();
+        connection.LastInsertId = lastInsertId;
+    }
+
     private Failure? RunInSavepoint(
         Statement statement,
         bool isSchemaChange,
@@ -117,7 +125,7 @@ internal sealed class InteractiveStatementExecutor(
     {
         var lastInsertId = connection.LastInsertId;
         var mark = changes.Mark();
-        _savepoint.Run();
+        Run(_savepoint);
         var failure = RunLimited(statement, rights, collectRows, out result);
         if (!connection.InTransaction)
         {
@@ -131,7 +139,7 @@ internal sealed class InteractiveStatementExecutor(
         }
 
         _release.Run();
-        if (isSchemaChange)
+        if (isSchemaChange || (failure is not null && schema.HasWrittenVirtualTables))
         {
             schema.Reload();
         }
@@ -139,7 +147,7 @@ internal sealed class InteractiveStatementExecutor(
         if (failure is not null)
         {
             connection.LastInsertId = lastInsertId;
-            _pinNothing.Run();
+            Run(_pinNothing);
         }
 
         return failure;
@@ -162,13 +170,13 @@ internal sealed class InteractiveStatementExecutor(
     {
         if (control.Verb is TransactionVerb.Begin or TransactionVerb.Commit or TransactionVerb.Rollback)
         {
-            _pinNothing.Run();
+            Run(_pinNothing);
             return new(FailureCode.SqlError, "cannot start a transaction within a transaction", SqliteErrors.Error);
         }
 
         if (_savepoints.Apply(control, out var depth) is { } failure)
         {
-            _pinNothing.Run();
+            Run(_pinNothing);
             return failure;
         }
 

@@ -16,10 +16,10 @@ internal sealed class SizeLimit(Connection connection, long bytesMax) : IDisposa
     private readonly InternalStatement _freePages = connection.CreateInternal("PRAGMA freelist_count");
 
     // The idempotency keys and the change feed have their own limits, and clients cannot delete them. A key also has a fingerprint, an
-    // index entry and unused space in its pages.
+    // index entry and up to a page of unused space.
     private readonly InternalStatement _internalBytes = connection.CreateInternal(
         $"""
-        SELECT count * 128 + bytes * 3 / 2
+        SELECT count * 128 + bytes + min(bytes / 2, count * 4096)
             + ifnull((SELECT sum FROM _distdb_changes ORDER BY id DESC LIMIT 1), 0)
             - ifnull((SELECT sum - length(changes) - {ChangeLog.PieceOverhead} FROM _distdb_changes ORDER BY id LIMIT 1), 0)
         FROM _distdb_request_totals

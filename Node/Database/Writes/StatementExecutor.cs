@@ -26,12 +26,15 @@ internal sealed class StatementExecutor(
     DatabaseOptions options
 )
 {
-    /// <summary>Selects the tables to which foreign keys refer, if their names begin with that of a virtual table, and its row.</summary>
-    private const string FindVirtualParents = """
-        SELECT f."table", v.name, v.sql
-        FROM sqlite_master AS t CROSS JOIN temp.pragma_foreign_key_list(t.name) AS f CROSS JOIN sqlite_master AS v
-        WHERE t.type = 'table' AND t.sql LIKE '%REFERENCES%' AND v.type = 'table' AND v.rootpage = 0
-            AND v.name = substr(f."table", 1, length(v.name)) COLLATE NOCASE
+    /// <summary>Selects the parents of foreign keys and the table of an index, if their names begin with that of a virtual table.</summary>
+    private const string FindUsedVirtualTables = """
+        SELECT used.name, v.name, v.sql
+        FROM (
+            SELECT f."table" AS name FROM sqlite_master AS t CROSS JOIN temp.pragma_foreign_key_list(t.name) AS f
+            WHERE t.type = 'table' AND t.sql LIKE '%REFERENCES%'
+            UNION SELECT tbl_name FROM sqlite_master WHERE type = 'index' AND name = ?1) AS used
+        CROSS JOIN sqlite_master AS v
+        WHERE v.type = 'table' AND v.rootpage = 0 AND v.name = substr(used.name, 1, length(v.name)) COLLATE NOCASE
         """;
 
     private readonly StatementRunner _runner = new(connection);
@@ -147,12 +150,27 @@ internal sealed class StatementExecutor(
                 schema.OnChanging();
             }
 
-            schema.OnWriting(prepared.WrittenTables);
+            var virtualTables = schema.VirtualTables;
+            var written = virtualTables.WrittenBy(prepared);
+            foreach (var name in written)
+            {
+                schema.OnWritingVirtualTable();
+                if (virtualTables.BeginWrite(name) is { } unusable)
+                {
+                    return unusable;
+                }
+            }
+
             schemaVersion = kind == StatementKind.Schema && changes.IsOn ? schema.ReadVersion() : null;
             alterTable = isAlterTable && !settings.IsLegacyAlterTable ? new(connection, statement.Sql) : null;
             if (!_runner.TryRun(prepared, statement.Parameters, collectRows, out var done, out failure))
             {
                 return failure;
+            }
+
+            foreach (var name in written)
+            {
+                virtualTables.EndWrite(name);
             }
 
             changes.Check();
@@ -247,10 +265,11 @@ internal sealed class StatementExecutor(
             return new(FailureCode.Forbidden, $"The name \"{name}\" is reserved for an inner table of sqlite-vec; choose another one.");
         }
 
-        return options.Extensions != SqliteExtensions.None && schema.HasVirtualTables && HasKeyToExtension()
+        return options.Extensions != SqliteExtensions.None && schema.HasVirtualTables && UsesTableOfExtension(summary)
             ? new(
                 FailureCode.Forbidden,
-                "A foreign key cannot refer to a virtual table of an extension, or to its inner tables. Nothing was changed; remove the key."
+                "A foreign key or index cannot refer to a virtual table of an extension, or to its inner tables. Nothing was changed; "
+                    + "remove it."
             )
             : null;
     }
@@ -259,9 +278,10 @@ internal sealed class StatementExecutor(
     /// SQLite's result for a key to a virtual table depends on whether the connection has used that table before, so replicas could differ.
     /// And an extension does not expect its own statements to have other effects.
     /// </summary>
-    private bool HasKeyToExtension()
+    private bool UsesTableOfExtension(StatementSummary summary)
     {
-        using var keys = connection.CreateInternal(FindVirtualParents);
+        using var keys = connection.CreateInternal(FindUsedVirtualTables);
+        keys.BindOptional(1, summary.Operation == "CREATE INDEX" ? summary.Table : null);
         while (keys.Step())
         {
             var parent = keys.Text(0);

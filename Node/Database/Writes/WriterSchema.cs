@@ -20,19 +20,18 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     private readonly InternalStatement _flush = connection.CreateInternal("SAVEPOINT flush");
     private readonly InternalStatement _endFlush = connection.CreateInternal("RELEASE flush");
 
-    // For each virtual table, whether it must still read its state.
-    private Dictionary<string, bool>? _virtualTables;
+    private VirtualTables? _virtualTables;
 
     /// <inheritdoc cref="DatabaseWriter.Fault"/>
     public string? Fault { get; private set; }
 
     /// <summary>Whether there are virtual tables.</summary>
-    public bool HasVirtualTables => VirtualTables.Count > 0;
+    public bool HasVirtualTables => !VirtualTables.IsEmpty;
 
     /// <summary>
     /// Whether the open transaction has written to a virtual table. Such tables keep settings and counters in memory, which affect what
     /// they store later, and which a rollback does not restore (findings/sqlite-fts5-state-in-connection.sh). So they are opened again
-    /// after a rollback. A rollback that replicas do not repeat must include the whole transaction, because they also write at its commit.
+    /// after a rollback. A rollback that replicas do not repeat must include the whole transaction, because extensions may write at its commit.
     /// </summary>
     public bool HasWrittenVirtualTables { get; private set; }
 
@@ -42,7 +41,8 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     /// <summary>Whether the current write has changed the schema.</summary>
     public bool IsChangedByWrite { get; private set; }
 
-    private Dictionary<string, bool> VirtualTables => _virtualTables ??= ReadVirtualTables();
+    /// <summary>Valid until the schema changes or is read again.</summary>
+    public VirtualTables VirtualTables => _virtualTables ??= new(connection);
 
     /// <summary>
     /// Checks the schema for definitions with which writes can fail inside SQLite. Only a file from outside can contain one.
@@ -68,23 +68,8 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     /// <summary>Notes that the current write is about to execute a schema statement.</summary>
     public void OnChanging() => IsChangedByWrite = true;
 
-    /// <summary>Notes that a statement is about to change the rows of some tables.</summary>
-    public void OnWriting(string[] tables)
-    {
-        foreach (var table in tables)
-        {
-            if (VirtualTables.TryGetValue(table, out var mustRead))
-            {
-                HasWrittenVirtualTables = true;
-                if (mustRead)
-                {
-                    // Otherwise 'rebuild' would store a counter that FTS5 has not read yet. It must also work if this query fails.
-                    _ = connection.FindQueryError($"SELECT 1 FROM main.{SqlName.Quote(table)}('\"\"')");
-                    VirtualTables[table] = false;
-                }
-            }
-        }
-    }
+    /// <summary>Notes that a statement is about to write to a virtual table.</summary>
+    public void OnWritingVirtualTable() => HasWrittenVirtualTables = true;
 
     /// <summary>Checks the schema after each schema statement.</summary>
     /// <returns>Why the statement is rejected, or null.</returns>
@@ -147,12 +132,12 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
         }
     }
 
-    /// <summary>Ends an interactive transaction. If it was rolled back as a whole, <see cref="EndWrite"/> was not called.</summary>
+    /// <summary>Ends an interactive transaction that was rolled back. If that included SQLite's transaction, the write is still open.</summary>
     public void EndInteractive()
     {
         if (IsChangedByWrite || HasWrittenVirtualTables)
         {
-            Reload();
+            Forget();
             IsChangedByWrite = HasWrittenVirtualTables = false;
         }
     }
@@ -189,19 +174,11 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     {
         ClearCaches();
         connection.ForgetSchema();
-    }
-
-    private Dictionary<string, bool> ReadVirtualTables()
-    {
-        // Only they have no pages.
-        using var find = connection.CreateInternal("SELECT name, sql FROM sqlite_schema WHERE type = 'table' AND rootpage = 0");
-        Dictionary<string, bool> tables = new(StringComparer.Ordinal);
-        while (find.Step())
+        if (HasWrittenVirtualTables && !connection.InTransaction)
         {
-            tables[find.Text(0)] = VirtualTableDefinition.Parse(find.Text(1)).Module == "fts5";
+            // The tables are closed now. After an error, an extension may have left a statement running, which prevents savepoints.
+            connection.ResetStatements();
         }
-
-        return tables;
     }
 
     private string? FindFault()

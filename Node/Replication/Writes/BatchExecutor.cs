@@ -458,9 +458,8 @@ internal sealed class BatchExecutor(
                 batch.Term,
                 new(
                     FailureCode.SqlError,
-                    $"The leader stopped while it executed this write: {e.Message} The write was not executed. Do "
-                        + "not send it again unchanged; "
-                        + $"see the log of node {self}."
+                    "The leader stopped while it executed this write. The write was not executed. Do not "
+                        + $"send it again unchanged; see the log of node {self}."
                 )
             );
             throw;
