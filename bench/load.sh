@@ -4,7 +4,7 @@
 set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
-. "$root/tests/free-port.sh"
+. "$root/tests/Support/free-port.sh"
 . "$root/bench/build.sh"
 
 for argument in "$@"; do

@@ -1,11 +1,24 @@
 #!/usr/bin/env bash
-# Builds the project, runs all tests, and checks the formatting. Requires the .NET SDK 10. Installs missing Debian packages
-# if it may; otherwise it skips their tests, and lists these at the end. With FAIL_IF_SKIPPED=yes, it then fails.
-# Usage: tests/run.sh [--quick | arguments of dotnet test]
-#   --quick  only unit tests and a few tests with a cluster; does not build the web console and the benchmarks
+# Builds the project, runs tests, and checks the formatting. Requires the .NET SDK 10. Installs missing Debian packages if it may; otherwise
+# it skips their tests, and lists these at the end. With FAIL_IF_SKIPPED=yes, it then fails.
+#
+# Usage: tests/run.sh                       all tiers, and short forms of most suites
+#        tests/run.sh TIER [--filter TEXT]  unit, integration or system; only tests whose names contain the text
+#        tests/run.sh --filter TEXT         the same in all tiers
+#        tests/run.sh SUITE [arguments]     simulate, soak, overload, fuzz, efcore, aspire, nuget, libsql, openapi, s3, console, todo,
+#                                           packages or upgrade; see docs/testing.md
 set -euo pipefail
 cd "$(dirname "$0")/.."
-. tests/need.sh
+. tests/Support/need.sh
+
+declare -A suites=(
+  [efcore]=EfCoreSpecification [aspire]=Aspire [nuget]=NuGet [libsql]=libsql [openapi]=openapi [s3]=s3 [console]=console
+  [todo]=console/todo [packages]=packages [upgrade]=upgrade
+)
+
+usage() {
+  sed -nE '/^# Usage/,/^set /s/^# //p' tests/run.sh
+}
 
 # Returns whether the programs exist. Otherwise records that something is skipped.
 can_run() { # what program...
@@ -47,50 +60,69 @@ build_native() {
 }
 
 test_csharp() {
-  dotnet test tests/DistDb.Tests.csproj -c Release --no-build --nologo --logger "console;verbosity=normal" "${arguments[@]}" | tee "$log"
+  dotnet test tests/DistDb.Tests.csproj -c Release --no-build --nologo --logger "console;verbosity=normal" --filter "$filter" | tee "$log"
 }
 
-# Uses the time in which the C# tests wait for nodes. The scripts then find their builds and packages up to date.
-prepare_scripts() {
+# Uses the time in which the C# tests wait for nodes. The suites then find their builds and packages up to date.
+prepare_suites() {
   local folder
   renice -n 10 -p "$BASHPID" >/dev/null
-  for folder in tests/EfCore tests/Aspire samples/todo; do
+  for folder in tests/Ecosystem/EfCoreSpecification tests/Ecosystem/Aspire samples/todo; do
     dotnet build "$folder" -c Release --nologo -v quiet || return
   done
   has_npm || return 0
-  for folder in api-tools clients object-stores console; do
-    need_npm_packages "tests/$folder" || return
+  for folder in openapi libsql s3 console; do
+    need_npm_packages "tests/Ecosystem/$folder" || return
   done
 }
 
-run_script() { # name required-programs arguments...
+run_suite() { # name required-programs arguments...
   # shellcheck disable=SC2086
-  can_run "tests/$1.sh" $2 || return 0
-  "tests/$1.sh" "${@:3}" || { echo "tests/$1.sh failed." >&2; return 1; }
+  can_run "tests/run.sh $1" $2 || return 0
+  tests/run.sh "$1" "${@:3}" || { echo "tests/run.sh $1 failed." >&2; return 1; }
 }
 
 test_console() {
-  run_script console "Node.js $(find_chromium)"
+  run_suite console "Node.js $(find_chromium)"
 }
 
 test_clients() {
   local result=0
-  run_script efcore "" --quick || result=1
-  run_script aspire "" || result=1
-  run_script api "Node.js curl promtool" || result=1
-  run_script clients Node.js || result=1
-  run_script objects "Node.js curl" || result=1
-  run_script todo "Node.js $(find_chromium)" || result=1
+  run_suite efcore "" --quick || result=1
+  run_suite aspire "" || result=1
+  run_suite openapi "Node.js curl promtool" || result=1
+  run_suite libsql Node.js || result=1
+  run_suite s3 "Node.js curl" || result=1
+  run_suite todo "Node.js $(find_chromium)" || result=1
   return "$result"
 }
 
 has dotnet || { echo "The tests require the .NET SDK 10; see https://dotnet.microsoft.com/download" >&2; exit 1; }
-programs=(sqlite3=sqlite3)
-if [[ ${1:-} != --quick ]]; then
-  programs+=(curl=curl jq=jq openssl=openssl dnsmasq=dnsmasq-base)
+case ${1:-} in
+  "") tier=all ;;
+  --filter) tier=any ;;
+  unit | integration | system) tier=$1; shift ;;
+  simulate | soak | overload | fuzz) exec dotnet run -c Release --project tests -- "$@" ;;
+  -h | --help) usage; exit ;;
+  *)
+    [[ -v suites[$1] ]] || { usage >&2; exit 2; }
+    exec "tests/Ecosystem/${suites[$1]}/run.sh" "${@:2}"
+    ;;
+esac
+
+filter=FullyQualifiedName~DistDb.Tests.
+[[ $tier == all || $tier == any ]] || filter+=${tier^}.
+if (($# > 0)); then
+  [[ $# == 2 && $1 == --filter ]] || { usage >&2; exit 2; }
+  filter+="&($2)"
+fi
+
+programs=()
+if [[ $tier != unit ]]; then
+  programs+=(sqlite3=sqlite3 curl=curl jq=jq openssl=openssl dnsmasq=dnsmasq-base)
   has clang || programs+=(gcc=build-essential)
 fi
-if (($# == 0)) && has_npm; then
+if [[ $tier == all ]] && has_npm; then
   programs+=(promtool=prometheus "$(find_chromium)=chromium-headless-shell")
 fi
 need "${programs[@]}" || echo "Continuing without these tests."
@@ -104,10 +136,10 @@ trap 'rm -rf "$logs"' EXIT
 # The tests start hundreds of nodes for a few seconds each. Native nodes start much faster, but take minutes to build. So only a complete
 # run builds them; other runs use them if they are up to date.
 echo "Building ..."
-if (($# == 0)); then
+if [[ $tier == all ]]; then
   run_both restore_packages build_console
   run_both build_solution build_native
-elif [[ $1 == --quick ]]; then
+elif [[ $tier == unit || $tier == integration ]]; then
   dotnet build tests/DistDb.Tests.csproj -p:BuildConsole=false -c Release --nologo -v quiet
 else
   build_solution
@@ -115,19 +147,9 @@ fi
 NATIVE_DISTDB=$(packaging/native.sh --find) || true
 export NATIVE_DISTDB
 
-arguments=("$@")
-if [[ ${1:-} == --quick ]]; then
-  quick='(FullyQualifiedName~Tests.Database.&FullyQualifiedName!~RandomSchema&FullyQualifiedName!~DatabaseSetTests)'
-  for name in Architecture Commands Raft Storage.RaftStorageTests Telemetry Tls Transport \
-    Replication.ForwardingTests Cluster.StructuredTests Cluster.UpgradeTests; do
-    quick+="|FullyQualifiedName~DistDb.Tests.$name"
-  done
-  arguments=(--filter "$quick" "${@:2}")
-fi
-
 status=0
-if (($# == 0)); then
-  run_both test_csharp prepare_scripts || status=1
+if [[ $tier == all ]]; then
+  run_both test_csharp prepare_suites || status=1
   run_both test_console test_clients || status=1
 else
   test_csharp || status=1

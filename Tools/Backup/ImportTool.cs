@@ -5,7 +5,6 @@ using System.Text.Json;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Encryption;
 using DistDb.Tools.Client;
-using DistDb.Tools.ShowAll;
 
 namespace DistDb.Tools.Backup;
 

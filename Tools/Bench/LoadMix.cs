@@ -2,7 +2,6 @@ using System.CommandLine.Parsing;
 using System.Globalization;
 using System.Security.Cryptography;
 using DistDb.Data.Core;
-using DistDb.Node.Commands;
 using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Bench;

@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
-using DistDb.Tests.Support;
 using DistDb.Tools;
 
 namespace DistDb.Bench.Compare;

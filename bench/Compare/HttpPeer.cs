@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Globalization;
-using DistDb.Tests.Support;
 
 namespace DistDb.Bench.Compare;
 

@@ -1,5 +1,4 @@
 using System.Globalization;
-using DistDb.Tests.Support;
 using DistDb.Tools;
 using DistDb.Tools.Bench;
 

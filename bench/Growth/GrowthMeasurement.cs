@@ -1,7 +1,6 @@
 using System.Globalization;
 using DistDb.Bench.Compare;
 using DistDb.Data.Core;
-using DistDb.Node.Commands;
 using DistDb.Tools.Client;
 
 namespace DistDb.Bench.Growth;

@@ -2,7 +2,6 @@ using System.CommandLine;
 using System.Data.Common;
 using System.Diagnostics;
 using DistDb.Data;
-using DistDb.Tests.Support;
 using DistDb.Tools;
 using Microsoft.Data.Sqlite;
 using Microsoft.EntityFrameworkCore;

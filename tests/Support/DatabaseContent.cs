@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text.Json;
 using DistDb.Data.Core;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
@@ -94,7 +95,7 @@ internal static class DatabaseContent
 
             // The bits distinguish -0.0 from 0.0.
             double real => $"{real.ToString("R", CultureInfo.InvariantCulture)}#{BitConverter.DoubleToInt64Bits(real):x}",
-            string text => System.Text.Json.JsonSerializer.Serialize(text),
+            string text => JsonSerializer.Serialize(text),
             byte[] blob => $"x'{Convert.ToHexString(blob)}'",
             _ => throw new InvalidOperationException($"A value of {value.GetType()}."),
         };

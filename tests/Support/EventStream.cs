@@ -8,7 +8,7 @@ internal sealed class EventStream : IDisposable
 {
     private static readonly HttpClient _http = new(new SocketFailures(new SocketsHttpHandler { UseProxy = false }))
     {
-        Timeout = System.Threading.Timeout.InfiniteTimeSpan,
+        Timeout = global::System.Threading.Timeout.InfiniteTimeSpan,
     };
 
     private readonly HttpResponseMessage _response;

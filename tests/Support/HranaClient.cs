@@ -1,9 +1,10 @@
 using System.Text.Json;
+using DistDb.Tests.System;
 
 namespace DistDb.Tests.Support;
 
 /// <summary>A Hrana stream, with one request for each call.</summary>
-internal sealed class HranaClient(TestNode node, string database = "main")
+internal sealed class HranaClient(ProcessNode node, string database = "main")
 {
     private string? _baton;
 

@@ -1,33 +1,27 @@
-using Xunit.Abstractions;
+using Xunit.Sdk;
+using Xunit.v3;
 
-[assembly: TestCollectionOrderer("DistDb.Tests.Support.LongestFirst", "DistDb.Tests")]
+[assembly: TestCollectionOrderer(typeof(DistDb.Tests.Support.LongestFirst))]
 
 namespace DistDb.Tests.Support;
 
-/// <summary>
-/// Runs the longest tests first, because at the end there would be no others to run in parallel.
-/// </summary>
+/// <summary>Runs the longest tests first, because at the end there would be no others to run in parallel.</summary>
 public sealed class LongestFirst : ITestCollectionOrderer
 {
     private static readonly string[] _first =
     [
-        nameof(Database.RandomSchemaTests),
-        nameof(Simulation.SimulationTests),
-        "DistDb.Tests.Soak.",
-        nameof(Api.ApiTests),
-        "DistDb.Tests.Cluster.",
-        "DistDb.Tests.Overload.",
-        "DistDb.Tests.Tools.",
-        "DistDb.Tests.Archive.",
-        "DistDb.Tests.Replication.",
+        "RandomSchemaTests",
+        "SimulationTests",
+        "SoakTests",
+        "ApiTests",
+        ".System.",
+        ".Integration.",
     ];
 
-    public IEnumerable<ITestCollection> OrderTestCollections(IEnumerable<ITestCollection> testCollections) =>
-        testCollections.OrderBy(Place);
+    public IReadOnlyCollection<T> OrderTestCollections<T>(IReadOnlyCollection<T> testCollections)
+        where T : ITestCollection => [.. testCollections.OrderBy(collection => Place(collection.TestCollectionDisplayName))];
 
     // xUnit creates a collection for each class without one, and names it after the class.
-    private static int Place(ITestCollection collection) =>
-        Array.FindIndex(_first, name => collection.DisplayName.Contains(name, StringComparison.Ordinal)) is >= 0 and var place
-            ? place
-            : _first.Length;
+    private static int Place(string collection) =>
+        Array.FindIndex(_first, name => collection.Contains(name, StringComparison.Ordinal)) is >= 0 and var place ? place : _first.Length;
 }

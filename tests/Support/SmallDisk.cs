@@ -12,12 +12,16 @@ internal sealed class SmallDisk : IDisposable
 
     private SmallDisk(string folder) => _folder = folder;
 
-    /// <summary>Why mounting is not possible, or null if it is.</summary>
-    public static string? WhyNot => _whyNot.Value;
-
+    /// <summary>Mounts a disk, or skips the current test if that is not possible here.</summary>
     /// <param name="folder">The mount point; created if necessary. Its existing content is hidden while mounted.</param>
     /// <param name="kiB">Size of the disk.</param>
     public static SmallDisk Mount(string folder, int kiB)
+    {
+        Assert.SkipWhen(_whyNot.Value is not null, _whyNot.Value ?? "");
+        return MountNow(folder, kiB);
+    }
+
+    private static SmallDisk MountNow(string folder, int kiB)
     {
         Directory.CreateDirectory(folder);
         Run("mount", "-t", "tmpfs", "-o", string.Create(CultureInfo.InvariantCulture, $"size={kiB}k,mode=0700"), "tmpfs", folder);
@@ -44,7 +48,7 @@ internal sealed class SmallDisk : IDisposable
         var folder = Directory.CreateTempSubdirectory("distdb-mount-");
         try
         {
-            Mount(folder.FullName, 64).Dispose();
+            MountNow(folder.FullName, 64).Dispose();
             return null;
         }
         catch (InvalidOperationException e)
@@ -67,16 +71,4 @@ internal sealed class SmallDisk : IDisposable
             throw new InvalidOperationException($"{program} failed: {errors.Trim()}");
         }
     }
-}
-
-/// <summary>A test that requires a <see cref="SmallDisk"/>; skipped with a reason if mounting is not possible.</summary>
-internal sealed class SmallDiskFactAttribute : FactAttribute
-{
-    public SmallDiskFactAttribute() => Skip = SmallDisk.WhyNot;
-}
-
-/// <summary>Like <see cref="SmallDiskFactAttribute"/>, with parameters.</summary>
-internal sealed class SmallDiskTheoryAttribute : TheoryAttribute
-{
-    public SmallDiskTheoryAttribute() => Skip = SmallDisk.WhyNot;
 }

@@ -1,5 +1,3 @@
-using DistDb.Node.Api.Pipeline;
-
 namespace DistDb.Node.Api.Admin;
 
 /// <summary>The response of <c>GET /databases</c>.</summary>

@@ -1,5 +1,4 @@
 using DistDb.Data.Core;
-using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Replication.Transactions;
 
 namespace DistDb.Node.Api.Sessions;

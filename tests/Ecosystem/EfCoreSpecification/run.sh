@@ -1,0 +1,50 @@
+#!/usr/bin/env bash
+# Runs EF Core's official tests with its SQLite provider, and with DistDb's provider on a cluster of three nodes. Fails if a test passes
+# only with SQLite, unless tests/Ecosystem/EfCoreSpecification/differences.txt lists it.
+# Usage: tests/run.sh efcore [--quick | FILTER]
+#   --quick  only a few test classes
+#   FILTER   only these tests, such as FullyQualifiedName~Northwind
+set -euo pipefail
+. "$(dirname "$0")/../../Support/free-port.sh"
+cd "$(dirname "$0")/../../.."
+
+filter=${1:-FullyQualifiedName~DistDb}
+if [[ $filter == --quick ]]; then
+  filter=$(printf 'FullyQualifiedName~.%s.\n' Updates Transactions NorthwindFunctions Arithmetic | paste -sd '|')
+fi
+
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+dotnet build tests/Ecosystem/EfCoreSpecification -c Release --nologo -v quiet -clp:ErrorsOnly
+
+# Failed tests are expected: neither provider supports all queries.
+run() { # name command...
+  local name=$1
+  shift
+  "$@" dotnet test tests/Ecosystem/EfCoreSpecification -c Release --no-build --nologo --filter "$filter" --results-directory "$work" \
+    --logger "trx;LogFileName=$name.trx" >"$work/$name.log" 2>&1 || true
+  if [[ ! -s $work/$name.trx ]] || grep -q '^Test Run Aborted' "$work/$name.log"; then
+    tail -n 50 "$work/$name.log" >&2
+    exit 1
+  fi
+  grep -o '<UnitTestResult [^>]*>' "$work/$name.trx" |
+    sed -nE 's/.* testName="([^"]*)".* outcome="([^"]*)".*/\2 \1/p' | sort >"$work/$name"
+  grep -q '^Passed' "$work/$name" || { echo "$name: no test passed." >&2; tail -n 50 "$work/$name.log" >&2; exit 1; }
+  echo "$name: $(grep -c '^Passed' "$work/$name") passed, $(grep -c '^Failed' "$work/$name" || true) failed"
+}
+
+run SQLite env -u DISTDB_SERVERS
+port=$(free_port)
+servers="http://127.0.0.1:$port,http://127.0.0.1:$((port + 1)),http://127.0.0.1:$((port + 2))"
+run DistDb ./run-cluster.sh 2 --base-port "$port" --data "$work/cluster" -- env "DISTDB_SERVERS=$servers"
+
+passed() { sed -n 's/^Passed //p' "$work/$1"; }
+grep -v -e '^#' -e '^$' tests/Ecosystem/EfCoreSpecification/differences.txt >"$work/differences" || true
+comm -23 <(passed SQLite) <(passed DistDb) | grep -vxFf "$work/differences" >"$work/failed" || true
+if [[ -s $work/failed ]]; then
+  echo "These tests pass only with SQLite:" >&2
+  cat "$work/failed" >&2
+  trap - EXIT
+  echo "The errors are in $work/DistDb.log." >&2
+  exit 1
+fi

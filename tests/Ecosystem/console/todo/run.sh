@@ -1,0 +1,20 @@
+#!/usr/bin/env bash
+# Tests samples/todo in Chromium, on free ports. Requires npm with Node.js 20.19 or newer, and Chromium.
+set -euo pipefail
+. "$(dirname "$0")/../../../Support/need.sh"
+. "$(dirname "$0")/../../../Support/free-port.sh"
+# The test uses the npm packages of the console's tests.
+cd "$(dirname "$0")/.."
+
+need_chromium
+dotnet build ../../../samples/todo -c Release --nologo -v quiet
+need_npm_packages .
+npx tsc --project todo
+
+TODO_PORT=$(free_port)
+TODO_NODE_PORT=$TODO_PORT
+while ((TODO_NODE_PORT > TODO_PORT - 3 && TODO_NODE_PORT < TODO_PORT + 3)); do
+  TODO_NODE_PORT=$(free_port)
+done
+export TODO_PORT TODO_NODE_PORT
+npx playwright test --config todo "$@"

@@ -1,0 +1,121 @@
+using DistDb.Node.Api.Hrana;
+using DistDb.Node.Api.Sessions;
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Database.Writes;
+
+namespace DistDb.Tests.Integration.Api;
+
+/// <summary>Each token has a share of the limits of Hrana's streams.</summary>
+public sealed class StreamStoreTests
+{
+    private const int StreamsMax = 4;
+
+    private static readonly StoredToken _greedy = new("greedy", TokenRole.Read, [], 0, null, new byte[32]);
+    private static readonly StoredToken _other = _greedy with { Name = "other" };
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Token_with_the_most_streams_loses_its_own(bool hasLostTransactions)
+    {
+        await using var cluster = await InProcessCluster.StartAsync(size: 1);
+        using var store = new StreamStore(cluster[0], StreamsMax);
+        using var earlier = Open(_other);
+        store.Keep(earlier);
+        List<HranaStream> greedy = [];
+        while (greedy.Count < 2 * StreamsMax)
+        {
+            var stream = Open(_greedy);
+            greedy.Add(stream);
+            if (hasLostTransactions)
+            {
+                // The node ends the transaction because it does not know the token. A timeout has the same effect.
+                (await ExecuteAsync(stream, "BEGIN", client: "127.0.0.1")).Should().BeNull();
+                await cluster.UntilAsync(() => !stream.HasLiveTransaction, "the transaction is lost");
+            }
+
+            store.Keep(stream);
+        }
+
+        using var later = Open(_other);
+        store.Keep(later);
+
+        IsKept(store, earlier).Should().BeTrue();
+        IsKept(store, later).Should().BeTrue();
+        greedy.Count(s => IsKept(store, s)).Should().Be(StreamsMax - 2);
+
+        HranaStream Open(StoredToken token) => new(cluster[0], store, DatabaseName.Main, token);
+    }
+
+    [Fact]
+    public async Task Stream_with_a_live_transaction_is_kept()
+    {
+        await using var cluster = await InProcessCluster.StartAsync(size: 1);
+        using var store = new StreamStore(cluster[0], streamsMax: 1);
+        using var busy = new HranaStream(cluster[0], store, DatabaseName.Main, _greedy);
+        using var idle = new HranaStream(cluster[0], store, DatabaseName.Main, _greedy);
+        (await ExecuteAsync(busy, "BEGIN")).Should().BeNull();
+
+        store.Keep(busy);
+        store.Keep(idle);
+
+        IsKept(store, busy).Should().BeTrue();
+        IsKept(store, idle).Should().BeFalse();
+    }
+
+    [Fact]
+    public async Task Token_cannot_use_all_space_for_stored_sql()
+    {
+        await using var cluster = await InProcessCluster.StartAsync(size: 1);
+        using var store = new StreamStore(cluster[0], storedCharsMax: 80);
+        using (var first = Open(_greedy))
+        using (var second = Open(_greedy))
+        using (var other = Open(_other))
+        {
+            Fill(first).Should().Be(5);
+            Fill(second).Should().Be(0, "the share belongs to the token");
+            Fill(other).Should().Be(2);
+        }
+
+        store.StoredChars.Taken.Should().Be(0);
+
+        HranaStream Open(StoredToken token) => new(cluster[0], store, DatabaseName.Main, token);
+
+        static int Fill(HranaStream stream) => Enumerable.Range(0, 20).Count(id => stream.StoreSql(id, "SELECT 1") is null);
+    }
+
+    [Fact]
+    public async Task Token_with_many_ended_transactions_loses_its_oldest()
+    {
+        await using var cluster = await InProcessCluster.StartAsync(size: 1);
+        using var store = new StreamStore(cluster[0], endedMax: 2);
+        HttpTransaction[] all = [.. new[] { _other, _greedy, _greedy, _greedy, _greedy }.Select(Keep)];
+        using var open = all[1].Transaction;
+        foreach (var ended in all.Where(t => t.Transaction != open))
+        {
+            ended.Transaction.Dispose();
+        }
+
+        store.Sweep();
+
+        all.Select(t => store.Find(t.Id) is not null).Should().Equal(true, true, false, true, true);
+
+        HttpTransaction Keep(StoredToken token, int order)
+        {
+            HttpTransaction transaction = new(cluster[0].OpenTransaction(new() { Token = token }, out _)!);
+            transaction.UsedAtMs += 1000 * order;
+            store.Keep(transaction);
+            return transaction;
+        }
+    }
+
+    private static bool IsKept(StreamStore store, HranaStream stream) => store.Take(new(default, stream.Id, stream.Sequence)) is not null;
+
+    private static async Task<HranaFailure?> ExecuteAsync(HranaStream stream, string sql, string client = ClientAddress.Application)
+    {
+        using var memory = new MemoryBudget(1 << 20).Open();
+        var request = new HranaRequest(new(stream.Token), client, null, memory, CancellationToken.None);
+        return (await stream.ExecuteAsync(new HranaStatement(InProcessCluster.Sql(sql), WantRows: true), request)).Failure;
+    }
+}

@@ -1,0 +1,358 @@
+using System.Formats.Tar;
+using System.Security.Cryptography;
+using System.Text;
+using DistDb.Node.Backups;
+using DistDb.Node.Commands;
+using DistDb.Node.Database.Files;
+using DistDb.Tests.Support;
+using Microsoft.Extensions.Logging.Testing;
+
+namespace DistDb.Tests.Integration.Backups;
+
+/// <summary>Scheduled backups.</summary>
+public sealed class BackupScheduleTests : IDisposable
+{
+    private static readonly TimeSpan _hour = TimeSpan.FromHours(1);
+    private static readonly TimeSpan _minute = TimeSpan.FromMinutes(1);
+
+    private readonly DirectoryInfo _place = Directory.CreateTempSubdirectory("distdb-backup-schedule-");
+    private readonly ManualTime _time = new();
+    private readonly FakeLogger<BackupSchedule> _notes = new();
+    private readonly List<long> _pruned = [];
+    private bool _isReady = true;
+    private bool _awaitsRestore;
+    private Failure? _failure;
+    private Exception? _exception;
+    private long _index = 7;
+    private Guid? _cluster;
+
+    private string Folder => Path.Combine(_place.FullName, "backups", "here");
+
+    private string WorkFolder => Path.Combine(_place.FullName, "work");
+
+    private string[] Names =>
+        Directory.Exists(Folder)
+            ? [.. Directory.GetFiles(Folder, "*.tar").Select(f => Path.GetFileName(f)!).Order(StringComparer.Ordinal)]
+            : [];
+
+    public void Dispose() => _place.Delete(recursive: true);
+
+    [Fact]
+    public async Task Unexpected_exception_is_logged_and_the_backup_is_tried_again()
+    {
+        _exception = new FormatException("unexpected");
+        using var schedule = await StartAsync();
+        await UntilWaitingAsync(1);
+        LastNote().Should().StartWith("Warning:").And.Contain("unexpected");
+
+        _exception = null;
+        _time.Advance(5 * _minute);
+        await UntilWaitingAsync(2);
+        Names.Should().ContainSingle();
+    }
+
+    [Fact]
+    public async Task First_backup_is_made_immediately_with_checksums()
+    {
+        using var schedule = await StartAsync();
+
+        await UntilWaitingAsync(1);
+
+        Names.Should().Equal("distdb-20261128T155914Z-7.tar");
+        if (!OperatingSystem.IsWindows())
+        {
+            File.GetUnixFileMode(Folder).Should().Be(UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
+        }
+
+        Read(Names[0])
+            .Should()
+            .Equal(
+                ("SHA256SUMS", $"{Sum("content of a at 7")}  a.db\n{Sum("content of main at 7")}  main.db\n"),
+                ("a.db", "content of a at 7"),
+                ("main.db", "content of main at 7")
+            );
+        LastNote().Should().StartWith("Information: Backed up 2 databases to " + Folder);
+        Directory.GetFileSystemEntries(WorkFolder).Should().BeEmpty();
+    }
+
+    [Fact]
+    public async Task Backups_are_made_at_each_interval_and_the_oldest_are_deleted()
+    {
+        Directory.CreateDirectory(Folder);
+        string[] others = ["distdb-20200101T000000Z-1.tar.gz", "my-distdb-20200101T000000Z-1.tar", "distdb-2020-1.tar", "notes.txt"];
+        others.ToList().ForEach(o => File.WriteAllText(Path.Combine(Folder, o), ""));
+        File.WriteAllText(Path.Combine(Folder, "distdb-20200101T000000Z-1.tar"), "");
+        File.WriteAllText(Path.Combine(Folder, "distdb-20200101T000000Z-1.tar.part"), "");
+        using var schedule = await StartAsync(keptCount: 3);
+        for (var made = 1; made <= 4; made++)
+        {
+            await UntilWaitingAsync(made);
+            _index++;
+            _time.Advance(_hour);
+        }
+
+        await UntilWaitingAsync(5);
+        _pruned.Should().Equal([1, 1, 1, 7, 8], "the archive reaches back to the last deleted backup");
+        Directory
+            .GetFiles(Folder)
+            .Select(Path.GetFileName)
+            .Should()
+            .BeEquivalentTo([
+                .. others,
+                ".distdb-backup.lock",
+                "distdb-20261128T175914Z-9.tar",
+                "distdb-20261128T185914Z-10.tar",
+                "distdb-20261128T195914Z-11.tar",
+            ]);
+    }
+
+    [Fact]
+    public async Task Backups_over_the_maximum_age_are_deleted_except_the_newest()
+    {
+        Directory.CreateDirectory(Folder);
+        File.WriteAllText(Path.Combine(Folder, "distdb-20200101T000000Z-1.tar"), "");
+        using var schedule = await StartAsync(keptAge: 90 * _minute);
+        for (var made = 1; made <= 3; made++)
+        {
+            await UntilWaitingAsync(made);
+            schedule.NewestAt.Should().Be(_time.GetUtcNow());
+            _time.Advance(_hour);
+        }
+
+        await UntilWaitingAsync(4);
+        Names.Should().Equal("distdb-20261128T175914Z-7.tar", "distdb-20261128T185914Z-7.tar");
+
+        _time.Advance(TimeSpan.FromDays(2));
+        await UntilWaitingAsync(5);
+        Names.Should().HaveCount(1);
+    }
+
+    [Theory]
+    [InlineData("distdb-20261128T152914Z-5.tar", 30, "half of the interval has passed")]
+    [InlineData("distdb-20261128T145914Z-5.tar", 0, "it is due")]
+    [InlineData("distdb-20300101T000000Z-5.tar", 60, "the clock was wrong when it was made")]
+    public async Task Restart_does_not_shift_the_backup_schedule(string there, int minutes, string because)
+    {
+        Directory.CreateDirectory(Folder);
+        File.WriteAllText(Path.Combine(Folder, there), "");
+        using var schedule = await StartAsync();
+        if (minutes > 0)
+        {
+            await UntilWaitingAsync(0);
+            _time.Advance((minutes * _minute) - TimeSpan.FromSeconds(1));
+            await UntilWaitingAsync(0);
+            Names.Should().Equal([there], because);
+            _time.Advance(TimeSpan.FromSeconds(1));
+        }
+
+        await UntilWaitingAsync(1);
+        Names.Should().HaveCount(2, because);
+    }
+
+    [Fact]
+    public async Task Failed_backup_is_logged_and_retried()
+    {
+        _failure = new(FailureCode.NotReady, "Not now.");
+        using var schedule = await StartAsync();
+        await UntilWaitingAsync(1);
+        LastNote()
+            .Should()
+            .StartWith($"Warning: The scheduled backup to {Folder} failed: Not now. Earlier backups are kept. Retrying in 00:05:00");
+        Names.Should().BeEmpty();
+
+        _failure = null;
+        _time.Advance(4 * _minute);
+        await UntilWaitingAsync(1);
+        Names.Should().BeEmpty("not every moment");
+        _time.Advance(_minute);
+
+        await UntilWaitingAsync(2);
+        Names.Should().Equal("distdb-20261128T160414Z-7.tar");
+    }
+
+    [Fact]
+    public async Task Unusable_backup_folder_is_reported_immediately()
+    {
+        File.WriteAllText(Path.Combine(_place.FullName, "backups"), "a file");
+        using var schedule = await StartAsync();
+        await UntilWaitingAsync(1);
+        LastNote().Should().StartWith("Warning").And.Contain($"backup to {Folder} failed");
+
+        File.Delete(Path.Combine(_place.FullName, "backups"));
+        _time.Advance(5 * _minute);
+        await UntilWaitingAsync(2);
+        Names.Should().HaveCount(1);
+    }
+
+    [Fact]
+    public async Task First_backup_waits_until_the_node_is_ready()
+    {
+        _isReady = false;
+        using var schedule = await StartAsync();
+        await UntilWaitingAsync(0);
+        Names.Should().BeEmpty();
+        _isReady = true;
+        _time.Advance(TimeSpan.FromSeconds(2));
+        await UntilWaitingAsync(1);
+        Names.Should().HaveCount(1);
+    }
+
+    [Fact]
+    public async Task Nodes_sharing_a_folder_make_only_one_backup()
+    {
+        var target = new BackupFolder(Folder);
+        await target.PrepareAsync(CancellationToken.None);
+        var other = await target.TryEnterAsync(CancellationToken.None);
+        using var schedule = await StartAsync();
+        await UntilWaitingAsync(0);
+        Names.Should().BeEmpty("another node is making one");
+
+        File.WriteAllText(Path.Combine(Folder, "distdb-20261128T155914Z-7.tar"), "the other's");
+        await other!.DisposeAsync();
+        _time.Advance(5 * _minute);
+        await UntilWaitingAsync(0);
+        _time.Advance(54 * _minute);
+        await UntilWaitingAsync(0);
+        Names.Should().HaveCount(1, "the other's will do for an hour");
+        _time.Advance(_minute);
+        await UntilWaitingAsync(1);
+        Names.Should().HaveCount(2);
+    }
+
+    [Fact]
+    public async Task Backup_waits_for_the_restore_of_a_new_cluster_and_follows_it_immediately()
+    {
+        Directory.CreateDirectory(Folder);
+        File.WriteAllText(Path.Combine(Folder, "distdb-20261128T155900Z-99.tar"), "");
+        _awaitsRestore = true;
+        using var schedule = await StartAsync();
+        await UntilWaitingAsync(0);
+        _time.Advance(_minute);
+        await UntilWaitingAsync(0);
+        Names.Should().ContainSingle();
+
+        _awaitsRestore = false;
+        _time.Advance(_minute);
+        await UntilWaitingAsync(1);
+
+        Names.Should().HaveCount(2);
+    }
+
+    [Fact]
+    public async Task Backup_with_an_earlier_entry_does_not_replace_the_best_one()
+    {
+        _cluster = new("aaaaaaaa-0000-0000-0000-000000000000");
+        Directory.CreateDirectory(Folder);
+        File.WriteAllText(Path.Combine(Folder, "distdb-20200101T000000Z-aaaaaaaa-50.tar"), "");
+        using var schedule = await StartAsync(keptCount: 1, keptAge: _hour);
+
+        await UntilWaitingAsync(1);
+
+        LastNote().Should().StartWith("Warning").And.Contain("aaaaaaaa-50.tar has later entries than this cluster");
+        Names.Should().Equal("distdb-20200101T000000Z-aaaaaaaa-50.tar");
+    }
+
+    [Theory]
+    [InlineData("aaaaaaaa-5")]
+    [InlineData("50")]
+    public async Task Backup_from_a_fast_clock_does_not_make_the_best_one_expire(string other)
+    {
+        _cluster = new("aaaaaaaa-0000-0000-0000-000000000000");
+        Directory.CreateDirectory(Folder);
+        File.WriteAllText(Path.Combine(Folder, $"distdb-20300101T000000Z-{other}.tar"), "");
+        using var schedule = await StartAsync(keptCount: 1);
+        await UntilWaitingAsync(0);
+
+        _time.Advance(_hour);
+        await UntilWaitingAsync(1);
+
+        Names.Should().Equal("distdb-20261128T165914Z-aaaaaaaa-7.tar");
+    }
+
+    [Fact]
+    public async Task Best_backup_of_another_cluster_is_kept()
+    {
+        _cluster = new("aaaaaaaa-0000-0000-0000-000000000000");
+        Directory.CreateDirectory(Folder);
+        File.WriteAllText(Path.Combine(Folder, "distdb-20200101T000000Z-bbbbbbbb-5.tar"), "");
+        File.WriteAllText(Path.Combine(Folder, "distdb-20210101T000000Z-bbbbbbbb-2.tar"), "");
+        using var schedule = await StartAsync(keptCount: 1, keptAge: _hour);
+
+        await UntilWaitingAsync(1);
+
+        Names.Should().Equal("distdb-20200101T000000Z-bbbbbbbb-5.tar", "distdb-20261128T155914Z-aaaaaaaa-7.tar");
+    }
+
+    private static string Sum(string content) => Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(content)));
+
+    private List<(string Name, string Content)> Read(string name)
+    {
+        using var tar = new TarReader(File.OpenRead(Path.Combine(Folder, name)));
+        List<(string, string)> files = [];
+        while (tar.GetNextEntry() is { } entry)
+        {
+            using var text = new StreamReader(entry.DataStream!);
+            files.Add((entry.Name, text.ReadToEnd()));
+        }
+
+        return files;
+    }
+
+    private async Task<BackupSchedule> StartAsync(int keptCount = 24, TimeSpan? keptAge = null, IBackupTarget? target = null)
+    {
+        var options = new BackupScheduleOptions(Folder, _hour, keptCount) { KeptAge = keptAge };
+        var schedule = new BackupSchedule(
+            options,
+            target ?? new BackupFolder(Folder),
+            () => _isReady,
+            CollectAsync,
+            WorkFolder,
+            _time,
+            _notes
+        )
+        {
+            AwaitsRestore = () => _awaitsRestore,
+            PruneArchive = (index, _) =>
+            {
+                _pruned.Add(index);
+                return Task.CompletedTask;
+            },
+        };
+        await schedule.StartAsync(CancellationToken.None);
+        return schedule;
+    }
+
+    private async Task<(BackupWriter? Archive, Failure? Failure)> CollectAsync(string folder, CancellationToken cancellationToken)
+    {
+        if (_exception is not null)
+        {
+            throw _exception;
+        }
+
+        if (_failure is not null)
+        {
+            return (null, _failure);
+        }
+
+        List<BackupDescription> backups = [];
+        foreach (var name in (string[])["a", "main"])
+        {
+            await File.WriteAllTextAsync(DatabaseFile.PathIn(folder, name), $"content of {name} at {_index}", cancellationToken);
+            backups.Add(new(name, _index, 0, _cluster, true));
+        }
+
+        return (await BackupWriter.OfAsync(backups, folder, cancellationToken), null);
+    }
+
+    /// <summary>Waits until the schedule has logged the given number of messages and is waiting for its next run.</summary>
+    private async Task UntilWaitingAsync(int count)
+    {
+        using var timeoutSource = new CancellationTokenSource(TimeSpan.FromSeconds(60));
+        while (_notes.Collector.Count != count || _time.WaitingCount == 0)
+        {
+            await Task.Delay(5, timeoutSource.Token);
+        }
+    }
+
+    private string LastNote() => $"{_notes.LatestRecord.Level}: {_notes.LatestRecord.Message}";
+}

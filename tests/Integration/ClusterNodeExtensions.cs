@@ -1,0 +1,42 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Raft;
+using DistDb.Node.Replication;
+using DistDb.Node.Replication.Reads;
+using DistDb.Node.Replication.Writes;
+
+namespace DistDb.Tests.Integration;
+
+/// <summary>Shortcuts for the requests of most tests.</summary>
+internal static class ClusterNodeExtensions
+{
+    public static Task<WriteResult> WriteAsync(
+        this ClusterNode node,
+        string database,
+        IReadOnlyList<Statement> statements,
+        bool isTransaction,
+        string? idempotencyKey,
+        CancellationToken cancellationToken
+    ) =>
+        node.WriteAsync(
+            new WriteCommand
+            {
+                Database = database,
+                Statements = statements,
+                IsTransaction = isTransaction,
+                IdempotencyKey = idempotencyKey,
+                Client = "127.0.0.1",
+            },
+            node.RequestTimeout,
+            memory: null,
+            cancellationToken
+        );
+
+    public static Task<QueryResult> QueryAsync(
+        this ClusterNode node,
+        string database,
+        Statement statement,
+        bool isStrong,
+        LogIndex minIndex,
+        CancellationToken cancellationToken
+    ) => node.QueryAsync(database, statement, new(isStrong, minIndex), new(node.RequestTimeout), cancellationToken);
+}

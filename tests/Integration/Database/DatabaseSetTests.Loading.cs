@@ -1,0 +1,212 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Database.Files;
+using DistDb.Node.Database.Writes;
+using Microsoft.Data.Sqlite;
+
+namespace DistDb.Tests.Integration.Database;
+
+/// <summary>Replacing a database with the content of a file.</summary>
+public sealed partial class DatabaseSetTests
+{
+    [Theory]
+    [InlineData("main")]
+    [InlineData("a")]
+    [InlineData("b")]
+    public void File_can_replace_or_create_a_database(string target)
+    {
+        Create("a");
+        Do("main", "CREATE TABLE old(a)", "INSERT INTO old VALUES (1)");
+        Do("a", "CREATE TABLE old(a)");
+        Log("main", "INSERT INTO old VALUES (2)", key: "main's");
+        Log("a", "INSERT INTO old VALUES (2)", key: "a's");
+        LogOperation(new SaveQueryOperation(new(target == "b" ? "a" : target, "sum", "SELECT s FROM v")));
+
+        Load(target, "CREATE TABLE t(a); INSERT INTO t VALUES (1), (2), (3); CREATE VIEW v AS SELECT sum(a) AS s FROM t");
+
+        Rows(target).Should().Be(3);
+        _set.Names.Should().Contain(target).And.NotContain(n => DatabaseName.IsStaging(n));
+        _folder.GetFiles("*staging*").Should().BeEmpty();
+        _set.SavedQueries.Should().ContainSingle().Which.Name.Should().Be("sum");
+        Fail(target, "INSERT INTO old VALUES (1)").Detail.Should().Contain("no such table");
+        Index(target).Should().Be(_set.AppliedIndex);
+        Do(target, "INSERT INTO t SELECT s FROM v");
+        Rows(target).Should().Be(4);
+        Once("main", "INSERT INTO old VALUES (2)", "main's").Should().BeOfType<WriteOutcome.Duplicate>("what was done was done");
+        Once("a", "INSERT INTO old VALUES (2)", "a's").Should().BeOfType<WriteOutcome.Duplicate>();
+
+        var wanted = Digests();
+        _set.Dispose();
+        _set = Open();
+        Digests().Should().Equal(wanted);
+    }
+
+    [Theory]
+    [InlineData("main", "main")]
+    [InlineData("a", "main")]
+    [InlineData("a", "main", "a")]
+    [InlineData("b", "main")]
+    [InlineData("b", "main", "b")]
+    public void Load_interrupted_by_a_crash_is_repeated(string target, params string[] behind)
+    {
+        Create("a");
+        Log("main", "CREATE TABLE old(a)");
+        Log("a", "CREATE TABLE old(a)");
+        Log("main", "INSERT INTO old VALUES (2)", key: "once");
+        var load = Stage(target, "CREATE TABLE t(a); INSERT INTO t VALUES (1), (2), (3)");
+        var saved = Save();
+        LogOperation(load);
+        Log(target, "INSERT INTO t VALUES (random())");
+        var wanted = Digests();
+        _set.Dispose();
+
+        // The staging file still exists after a crash, because it is deleted only after main has been flushed to disk.
+        Restore(saved, [.. behind, load.Staging]);
+        File.WriteAllText(PathOf(load.Staging) + ".load", "a part of it");
+        _set = Open(saved.Index);
+        _set.AppliedIndex.Should().Be(saved.Index);
+
+        Replay();
+
+        Digests().Should().Equal(wanted);
+        _folder.GetFiles("*staging*").Should().BeEmpty();
+    }
+
+    [Fact]
+    public void Rolled_back_load_changes_nothing()
+    {
+        Log("main", "CREATE TABLE old(a)");
+        var load = Stage("main", "CREATE TABLE t(a)");
+        var before = Digests();
+        _set.Begin(NextEntry());
+        Execute(load).Should().BeOfType<WriteOutcome.Succeeded>();
+        _set.Rollback();
+        Digests().Should().Equal(before);
+        LogOperation(load);
+        Rows("main").Should().Be(0);
+    }
+
+    [Theory]
+    [InlineData("main")]
+    [InlineData("a")]
+    public void Load_succeeds_after_a_failed_write_in_the_same_batch(string target)
+    {
+        Create("a");
+        Log(target, "CREATE TABLE old(a)");
+        var load = Stage(target, "CREATE TABLE t(a)");
+        _set.Begin(NextEntry());
+        Execute(target, "INSERT INTO nowhere VALUES (1)").Should().BeOfType<WriteOutcome.Failed>();
+        Execute(load).Should().BeOfType<WriteOutcome.Succeeded>();
+        _set.Commit();
+        Rows(target).Should().Be(0);
+        Do(target, "INSERT INTO t VALUES (1)");
+    }
+
+    [Fact]
+    public void Rejected_load_changes_nothing()
+    {
+        Create("full");
+        Do("full", "CREATE TABLE t(a)");
+        Create("empty");
+        var load = Stage("full", "CREATE TABLE u(a)");
+        FailOperation(load with { Replaces = false }).Code.Should().Be(FailureCode.Conflict);
+        FailOperation(load, maySchema: false).Code.Should().Be(FailureCode.NotMaster);
+        FailOperation(load with { ByteCount = load.ByteCount + 1 }).Detail.Should().Contain("is incomplete");
+        FailOperation(load with { Staging = "full" }).Code.Should().Be(FailureCode.Conflict);
+        FailOperation(load with { Name = "history_query" }).Code.Should().Be(FailureCode.Forbidden);
+        Rows("full").Should().Be(0);
+
+        LogOperation(load with { Replaces = false, Name = "empty" });
+        Do("empty", "INSERT INTO u VALUES (1)");
+    }
+
+    [Fact]
+    public async Task Readers_see_the_new_content_and_schema_after_a_load()
+    {
+        Do("main", "CREATE TABLE t(a)", "INSERT INTO t VALUES (7)");
+        (await ReadAsync("main", "SELECT count(*) FROM t")).Should().Be(1, "a connection of the pool knows the old schema now");
+        var load = Stage("main", "CREATE TABLE u(b); CREATE TABLE t(x, a); INSERT INTO t VALUES (1, 2), (3, 4)");
+        LogOperation(load);
+        (await ReadAsync("main", "SELECT sum(a) FROM t")).Should().Be(6);
+    }
+
+    /// <summary>Imports reject such files, but a node must not depend on that.</summary>
+    [Theory]
+    [InlineData("main", "REFERENCES _distdb_state(applied_index)")]
+    [InlineData("main", "REFERENCES _distdb_tokens(role) DEFERRABLE INITIALLY DEFERRED")]
+    [InlineData("a", "REFERENCES _distdb_state(applied_index)")]
+    [InlineData("a", "REFERENCES _DISTDB_changes(id) ON DELETE CASCADE")]
+    public void Database_referencing_an_internal_table_is_read_only(string target, string reference)
+    {
+        Create("a");
+        Create("b");
+        Do("b", "CREATE TABLE t(a)");
+        LogOperation(Stage(target, $"CREATE TABLE t(a); INSERT INTO t VALUES (1); CREATE TABLE bad(a {reference})", isChecked: false));
+        Check();
+        _set.Dispose();
+        _set = Open();
+        Check();
+
+        LogOperation(Stage(target, "CREATE TABLE t(a)"));
+        Do(target, "INSERT INTO t VALUES (1)");
+        _set.Faults.Should().BeEmpty();
+
+        void Check()
+        {
+            Fail(target, "INSERT INTO t VALUES (2)").Detail.Should().Contain("read-only").And.Contain("\"bad\"").And.Contain("Restore");
+            // The rejected transaction must not enforce the foreign keys of internal tables again.
+            Once(
+                    new()
+                    {
+                        Database = target,
+                        Statements =
+                        [
+                            new("PRAGMA foreign_keys = OFF", StatementParameters.None),
+                            new("INSERT INTO t VALUES (2)", StatementParameters.None),
+                        ],
+                        IsTransaction = true,
+                    }
+                )
+                .Should()
+                .BeOfType<WriteOutcome.Failed>()
+                .Which.Failure.Detail.Should()
+                .Contain("read-only");
+            Rows(target).Should().Be(1);
+            _set.Faults.Keys.Should().Equal(target);
+            Do("b", "INSERT INTO t VALUES (1)");
+            Create($"new{_set.AppliedIndex}");
+        }
+    }
+
+    /// <summary>Loads a SQLite file into a staging database, like the master.</summary>
+    private LoadDatabaseOperation Stage(string target, string sql, bool isChecked = true)
+    {
+        var path = Path.Combine(_folder.CreateSubdirectory("outside").FullName, "file");
+        File.Delete(path);
+        using (var connection = new SqliteConnection($"Data Source={path};Pooling=False"))
+        {
+            connection.Open();
+            using var command = connection.CreateCommand();
+            command.CommandText = sql;
+            command.ExecuteNonQuery();
+        }
+
+        if (isChecked)
+        {
+            ImportedFile.Prepare(path, foreignKeys: true, SqliteExtensions.None, [], default).Should().BeNull();
+        }
+
+        var content = File.ReadAllBytes(path);
+        var staging = DatabaseName.StagingOf(Guid.NewGuid());
+        Create(staging);
+        Log(new() { Database = staging, Statements = [StagedFile.Create] });
+        foreach (var (number, piece) in content.Chunk(3000).Index())
+        {
+            Log(new() { Database = staging, Statements = [StagedFile.Insert(number, piece)] });
+        }
+
+        return new(target, staging, content.Length, Replaces: true, ForeignKeys: true);
+    }
+
+    private void Load(string target, string sql) => LogOperation(Stage(target, sql));
+}

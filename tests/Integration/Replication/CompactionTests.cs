@@ -1,0 +1,43 @@
+using DistDb.Node.Replication.Reads;
+using static DistDb.Tests.Integration.Replication.LeadershipWindowTests;
+
+namespace DistDb.Tests.Integration.Replication;
+
+public sealed class CompactionTests
+{
+    [Fact]
+    public async Task Vacuum_removes_free_pages_on_all_nodes()
+    {
+        await using var cluster = await InProcessCluster.StartAsync();
+        await WriteAsync("CREATE TABLE large(v)");
+        await WriteAsync(
+            "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 3000) INSERT INTO large SELECT zeroblob(1000) FROM n"
+        );
+        await WriteAsync("DELETE FROM large WHERE rowid > 2900");
+        await cluster.SettleAsync();
+        (await CountFreeAsync()).Should().OnlyContain(free => free > 0, "these are too few to be removed automatically");
+
+        await WriteAsync("VACUUM");
+        while ((await CountFreeAsync()).Any(free => free > 0))
+        {
+            await Task.Delay(50);
+        }
+
+        await cluster.CheckAsync();
+
+        async Task WriteAsync(string sql) => Done(await cluster[0].WriteAsync("main", [InProcessCluster.Sql(sql)], false, null, default));
+
+        async Task<long[]> CountFreeAsync() =>
+            await Task.WhenAll(
+                Enumerable
+                    .Range(0, 3)
+                    .Select(async i =>
+                        (await cluster[i].QueryAsync("main", InProcessCluster.Sql("PRAGMA freelist_count"), false, default, default))
+                            .Should()
+                            .BeOfType<QueryResult.Done>()
+                            .Subject.Rows.Rows[0][0]
+                            .Integer
+                    )
+            );
+    }
+}

@@ -1,0 +1,218 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Database.Statements;
+using DistDb.Node.Replication;
+using DistDb.Node.Replication.Transactions;
+using DistDb.Node.Replication.Writes;
+using DistDb.Tests.Support.Sql;
+
+namespace DistDb.Tests.Integration.Replication;
+
+/// <summary>Tokens in a cluster: how nodes learn about them, and how they affect transactions.</summary>
+public sealed class TokenTests
+{
+    [Fact]
+    public async Task A_restarted_node_learns_about_tokens_before_accepting_requests()
+    {
+        await using var cluster = await InProcessCluster.StartAsync();
+        await cluster.UntilAsync(() => cluster[2].Tokens is { All.Count: 0 }, "node 2 knows that there are no tokens");
+        await cluster.CrashAsync(2);
+        await MakeFirstAsync(cluster);
+
+        cluster.Network.CutOff(2);
+        await cluster.StartAsync(2);
+        cluster[2].Tokens.Should().BeNull("there may be some by now");
+        cluster[2].IsReady.Should().BeFalse();
+        cluster.Network.Heal();
+        await cluster.UntilAsync(
+            () =>
+            {
+                var tokens = cluster[2].Tokens;
+                tokens?.All.Should().ContainSingle("before it knows of it, it knows nothing");
+                return tokens is not null;
+            },
+            "node 2 knows the token"
+        );
+    }
+
+    [Fact]
+    public async Task The_leader_rejects_forwarded_writes_without_a_required_token()
+    {
+        await using var cluster = await InProcessCluster.StartAsync();
+        await MakeFirstAsync(cluster);
+        var write = new WriteCommand
+        {
+            Database = "main",
+            Statements = [TestDatabase.Sql("INSERT INTO w(token) VALUES ('x')")],
+            Client = "127.0.0.1",
+        };
+        var refused = await cluster[2].WriteAsync(write, InProcessCluster.Options.RequestTimeout, null, CancellationToken.None);
+        refused.Should().BeOfType<WriteResult.NotDone>().Which.Failure.Code.Should().Be(FailureCode.Unauthorized);
+        (await cluster[2].WriteAsync(write with { Token = "app" }, InProcessCluster.Options.RequestTimeout, null, CancellationToken.None))
+            .Should()
+            .BeOfType<WriteResult.Done>();
+        (await cluster.TokensAsync(2)).Should().Equal("x");
+    }
+
+    [Theory]
+    [InlineData(TransactionMode.Immediate, "revoked")]
+    [InlineData(TransactionMode.ReadOnly, "revoked")]
+    [InlineData(TransactionMode.Immediate, "expired")]
+    [InlineData(TransactionMode.ReadOnly, "expired")]
+    internal async Task Transactions_end_when_their_token_is_revoked_or_expires(TransactionMode mode, string reason)
+    {
+        var clock = new Clock();
+        await using var cluster = await InProcessCluster.StartAsync(_ =>
+            InProcessCluster.Options with
+            {
+                TimeProvider = clock,
+                TransactionIdle = TimeSpan.FromMinutes(10),
+                TransactionTimeout = TimeSpan.FromMinutes(10),
+            }
+        );
+        await MakeFirstAsync(cluster);
+        await MakeAsync(cluster, "app", 1);
+        await cluster.UntilAsync(() => cluster[1].Tokens?.All.Count == 2, "node 1 knows the tokens");
+        using var app = await BeginAsync(cluster[1], "app", mode);
+        using var other = await BeginAsync(cluster[1], "admin", TransactionMode.ReadOnly);
+
+        // Without the revocation, the query would run until the request's timeout.
+        const string Endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n";
+        var query =
+            mode == TransactionMode.ReadOnly
+                ? app.RunAsync(InProcessCluster.Sql(Endless), TimeSpan.FromMinutes(10), CancellationToken.None)
+                : null;
+
+        if (reason == "expired")
+        {
+            clock.Offset = _lifetime;
+        }
+        else
+        {
+            (await cluster[0].ChangeTokensAsync(new RevokeTokenOperation("app"), CancellationToken.None))
+                .Should()
+                .BeOfType<WriteResult.Done>();
+            await MakeAsync(cluster, "app", 3);
+        }
+
+        await cluster.UntilAsync(() => app.IsOver, "the transaction is over");
+        app.Loss!.Detail.Should().Contain("\"app\" was revoked or has expired");
+        if (query is not null)
+        {
+            (await query).Should().BeEquivalentTo(new { IsOver = true, Failure = app.Loss });
+        }
+
+        // The database is no longer locked.
+        var write = new WriteCommand { Database = "main", Statements = [TestDatabase.Sql("INSERT INTO w(token) VALUES ('x')")] };
+        (await cluster[0].WriteAsync(write, InProcessCluster.Options.RequestTimeout, null, CancellationToken.None))
+            .Should()
+            .BeOfType<WriteResult.Done>();
+        other.IsOver.Should().BeFalse();
+    }
+
+    [Fact]
+    public async Task Transactions_without_a_token_end_when_tokens_become_required()
+    {
+        await using var cluster = await InProcessCluster.StartAsync();
+        using var transaction = cluster[1].OpenTransaction(new() { Mode = TransactionMode.Immediate, Client = "127.0.0.1" }, out _)!;
+        (await transaction.BeginAsync(InProcessCluster.Options.RequestTimeout, CancellationToken.None)).Should().BeNull();
+        await MakeFirstAsync(cluster);
+        await cluster.UntilAsync(() => transaction.IsOver, "the transaction is over");
+        transaction.Loss!.Detail.Should().Contain("requires tokens");
+    }
+
+    [Fact]
+    public async Task Token_cannot_open_all_transactions_of_the_leader()
+    {
+        await using var cluster = await InProcessCluster.StartAsync(_ =>
+            InProcessCluster.Options with
+            {
+                TransactionsMax = 4,
+                TransactionIdle = TimeSpan.FromMinutes(10),
+                TransactionTimeout = TimeSpan.FromMinutes(10),
+            }
+        );
+
+        // Transactions on the same database would wait for each other.
+        foreach (var database in (string[])["a", "b", "c"])
+        {
+            var create = new WriteCommand { Operation = new CreateDatabaseOperation(database, false) };
+            (await cluster[0].WriteAsync(create, InProcessCluster.Options.RequestTimeout, null, CancellationToken.None))
+                .Should()
+                .BeOfType<WriteResult.Done>();
+        }
+
+        await MakeFirstAsync(cluster);
+        await MakeAsync(cluster, "greedy", 1);
+        await MakeAsync(cluster, "other", 2);
+        await cluster.UntilAsync(() => Enumerable.Range(0, 3).All(n => cluster[n].Tokens?.All.Count == 3), "all nodes know the tokens");
+
+        // One on each node, so that only the leader's limit applies.
+        using var first = await BeginAsync(cluster[0], "greedy", TransactionMode.Immediate, "a");
+        using var second = await BeginAsync(cluster[1], "greedy", TransactionMode.Immediate, "b");
+        using var third = Open(cluster[2], "greedy", TransactionMode.Immediate, "c");
+        var refusal = await third.BeginAsync(InProcessCluster.Options.RequestTimeout, CancellationToken.None);
+
+        refusal.Should().BeOfType<Failure>().Which.Code.Should().Be(FailureCode.Overloaded);
+        refusal!.Detail.Should().StartWith("The leader has reached its limit");
+        using var other = await BeginAsync(cluster[2], "other", TransactionMode.Immediate, "c");
+    }
+
+    private static readonly TimeSpan _lifetime = TimeSpan.FromHours(1);
+
+    private static async Task<ClientTransaction> BeginAsync(ClusterNode node, string token, TransactionMode mode, string database = "main")
+    {
+        var transaction = Open(node, token, mode, database);
+        (await transaction.BeginAsync(InProcessCluster.Options.RequestTimeout, CancellationToken.None)).Should().BeNull();
+        return transaction;
+    }
+
+    private static ClientTransaction Open(ClusterNode node, string token, TransactionMode mode, string database)
+    {
+        var options = new TransactionOptions
+        {
+            Mode = mode,
+            Database = database,
+            Client = "127.0.0.1",
+            Token = node.Tokens!.All.Single(t => t.Name == token),
+        };
+        var transaction = node.OpenTransaction(options, out var failure);
+        failure.Should().BeNull();
+        return transaction!;
+    }
+
+    private static async Task MakeAsync(InProcessCluster cluster, string name, byte hash) =>
+        (
+            await cluster[0]
+                .ChangeTokensAsync(
+                    new CreateTokenOperation(
+                        name,
+                        TokenRole.Write,
+                        [],
+                        (long)_lifetime.TotalMilliseconds,
+                        Enumerable.Repeat(hash, 32).ToArray(),
+                        MustBeFirst: false
+                    ),
+                    CancellationToken.None
+                )
+        )
+            .Should()
+            .BeOfType<WriteResult.Done>();
+
+    private sealed class Clock : TimeProvider
+    {
+        public TimeSpan Offset { get; set; }
+
+        public override DateTimeOffset GetUtcNow() => base.GetUtcNow() + Offset;
+    }
+
+    private static async Task MakeFirstAsync(InProcessCluster cluster) =>
+        (
+            await cluster[0]
+                .ChangeTokensAsync(
+                    new CreateTokenOperation("admin", TokenRole.Admin, [], null, new byte[32], MustBeFirst: true),
+                    CancellationToken.None
+                )
+        )
+            .Should()
+            .BeOfType<WriteResult.Done>();
+}

@@ -1,0 +1,669 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Raft;
+using DistDb.Node.Replication;
+using DistDb.Node.Replication.Integrity;
+using DistDb.Node.Replication.Reads;
+using DistDb.Node.Replication.Writes;
+using DistDb.Node.Transport;
+using DistDb.Tests.Support;
+
+namespace DistDb.Tests.Integration.Replication;
+
+/// <summary>Damaged or modified replicas are detected, reported and repaired, and clients never read wrong data.</summary>
+public sealed class VerificationTests
+{
+    private static readonly ReplicationOptions _verified = InProcessCluster.Options with { VerifyInterval = TimeSpan.FromHours(1) };
+    private static readonly ReplicationOptions _shortLogs = _verified with { LogTailEntriesMax = 20, CheckpointEntries = 10 };
+
+    [Fact]
+    public async Task Verification_succeeds_for_identical_replicas()
+    {
+        await using var cluster = await InProcessCluster.StartAsync();
+        await InsertAsync(cluster, 0, "x", 20);
+        foreach (var node in (int[])[0, 1, 2])
+        {
+            var result = await VerifyAsync(cluster, node);
+            result.Outcome.Should().Be(VerificationOutcome.Equal);
+            result.Nodes.Select(n => n.Health).Should().AllBeEquivalentTo(NodeHealth.Healthy).And.HaveCount(3);
+            result.Differences.Should().BeEmpty();
+        }
+
+        await cluster.CheckAsync();
+    }
+
+    [Fact]
+    public async Task Verification_reports_unreachable_nodes()
+    {
+        await using var cluster = await InProcessCluster.StartAsync();
+        await cluster.CrashAsync(2);
+        var result = await VerifyAsync(cluster, 1);
+        result.Outcome.Should().Be(VerificationOutcome.Incomplete);
+        result.Nodes.Single(n => n.Node == new NodeId(2)).Health.Should().Be(NodeHealth.Silent);
+    }
+
+    [Theory]
+    [InlineData("UPDATE w SET k = -1 WHERE token = 'x3'", "w", "rowid = 4")]
+    [InlineData("DELETE FROM w WHERE token = 'x3'", "w", "rowid = 4")]
+    [InlineData("INSERT INTO w VALUES ('mine', 77)", "w", "rowid = 11")]
+    [InlineData("DROP TABLE w", "sqlite_schema", "type = 'table', name = 'w'")]
+    [InlineData("CREATE TABLE other(a)", "sqlite_schema", "type = 'table', name = 'other'")]
+    [InlineData("UPDATE _distdb_state SET master_node = 1", "_distdb_state", "id = 1")]
+    public async Task Changes_to_the_files_of_a_stopped_node_are_detected_and_repaired(string change, string table, string key)
+    {
+        await using var cluster = await InProcessCluster.StartAsync(_ => _verified);
+        await InsertAsync(cluster, 0, "x", 10);
+        await cluster.SettleAsync();
+        await cluster.CrashAsync(2);
+        cluster.Tamper(2, change);
+        await cluster.StartAsync(2);
+        await cluster.UntilAsync(() => cluster.QuarantineFiles(2).Length > 0, "the bad file is kept aside");
+        await WaitUntilHealedAsync(cluster, 2);
+        cluster.Messages.Should().Contain(m => m.Contains($"table {table}:") && m.Contains(key), string.Join("\n", cluster.Messages));
+        await InsertAsync(cluster, 2, "after", 3);
+        await cluster.CheckAsync();
+        (await VerifyAsync(cluster, 2)).Outcome.Should().Be(VerificationOutcome.Equal);
+    }
+
+    [Fact]
+    public async Task An_unverified_leader_transfers_leadership_to_a_verified_node()
+    {
+        await using var cluster = await InProcessCluster.StartAsync(_ => _verified);
+        await InsertAsync(cluster, 0, "x", 3);
+        await cluster.UntilAsync(() => cluster[1].Verification?.Outcome == VerificationOutcome.Equal, "node 1 is verified");
+        await cluster.SettleAsync();
+        await cluster.CrashAsync(2);
+        var held = cluster.Network.Hold(letter => letter.Message is VerifyReport && letter.To == 2);
+        await cluster.StartAsync(2);
+        await cluster.UntilAsync(() => cluster[2].IsReady && held.Count >= 2, "node 2 is up and others have reported to it");
+        await cluster.ElectAsync(2);
+        await cluster.CrashAsync(0);
+        var write = cluster.InsertAsync(1, "at once");
+        await cluster.UntilAsync(() => write.IsCompleted, "the write is done, though node 1 has told nothing of itself since they met");
+        (cluster[1].Role, cluster[2].Role).Should().Be((Role.Leader, Role.Follower));
+
+        // No other node is verified either, so the leader stays, and the write waits for its verification.
+        await cluster.CrashAsync(1);
+        await cluster.StartAsync(0);
+        await cluster.ElectAsync(2);
+        var waiting = cluster.InsertAsync(2, "later");
+        cluster[0].Report(default);
+        await cluster.UntilAsync(
+            () => cluster.Network.Delivered.Any(l => l is { From: 0, To: 2, Message: NodeReport { IsVerified: false } }),
+            "node 0 is not better"
+        );
+        held.Release();
+        await cluster.UntilAsync(() => waiting.IsCompleted, "the write is done");
+        await cluster.StartAsync(1);
+        await cluster.CheckAsync();
+    }
+
+    /// <summary>Two of three nodes start and cannot compare their content.</summary>
+    /// <param name="isStopped">Whether they were stopped gracefully; otherwise they crashed.</param>
+    /// <param name="isChanged">Whether another program modified a file of each node in the meantime.</param>
+    /// <param name="counts">Whether they accept writes without a verification.</param>
+    [Theory]
+    [InlineData(true, false, true)]
+    [InlineData(true, true, false)]
+    [InlineData(false, false, false)]
+    public async Task Unchanged_files_after_a_clean_shutdown_are_trusted(bool isStopped, bool isChanged, bool counts)
+    {
+        await using var cluster = await InProcessCluster.StartAsync(_ => _verified with { RequestTimeout = TimeSpan.FromSeconds(2) });
+        await InsertAsync(cluster, 0, "x", 3);
+        await cluster.UntilAsync(
+            () => Enumerable.Range(0, 3).All(n => cluster[n].Verification?.Outcome == VerificationOutcome.Equal),
+            "all are verified"
+        );
+        await cluster.SettleAsync();
+        foreach (var node in (int[])[2, 1, 0])
+        {
+            await (isStopped ? cluster.StopAsync(node) : cluster.CrashAsync(node));
+            if (isChanged)
+            {
+                cluster.Tamper(node, "UPDATE w SET k = 5 WHERE token = 'x1'");
+            }
+        }
+
+        using (cluster.Network.Drop(letter => letter.Message is VerifyReport))
+        {
+            await cluster.StartAsync(0);
+            await cluster.StartAsync(1);
+            await cluster.ElectAsync(0, 1);
+            var write = await cluster.InsertAsync(1, "later");
+            (write is WriteResult.Done).Should().Be(counts, $"{write}");
+        }
+
+        await cluster.StartAsync(2);
+        await cluster.UntilAsync(
+            () => Enumerable.Range(0, 3).All(n => cluster[n].Verification?.Outcome == VerificationOutcome.Equal),
+            "all are compared nevertheless"
+        );
+        File.Exists(cluster.FolderOf(0).CleanShutdownMarkerPath).Should().BeFalse("it holds for one start");
+        await cluster.CheckAsync();
+    }
+
+    [Fact]
+    public async Task Installed_snapshots_must_be_verified_even_after_a_clean_shutdown()
+    {
+        await using var cluster = await InProcessCluster.StartAsync(_ => _shortLogs);
+        await InsertAsync(cluster, 0, "x", 3);
+        await cluster.UntilAsync(
+            () => Enumerable.Range(0, 3).All(n => cluster[n].Verification?.Outcome == VerificationOutcome.Equal),
+            "all are verified"
+        );
+        await cluster.SettleAsync();
+        await cluster.StopAsync(2);
+        await InsertAsync(cluster, 0, "y", 100);
+        await cluster.UntilAsync(
+            () => cluster[0].FirstLogIndex > new LogIndex(20) && cluster[1].FirstLogIndex > new LogIndex(20),
+            "the logs are cut"
+        );
+        var held = cluster.Network.Hold(letter => letter.Message is VerifyReport && letter.To == 2);
+        await cluster.StartAsync(2);
+        await cluster.UntilAsync(
+            () => cluster[2].IsReady && cluster[2].AppliedIndex >= cluster[0].FirstLogIndex && held.Count >= 2,
+            "the copy is there, and others have reported"
+        );
+
+        var strong = cluster.TokensAsync(2, isStrong: true);
+        cluster[2].Report(default);
+        await cluster.UntilAsync(
+            () => cluster.Network.Sent.Any(l => l is { From: 2, Message: NodeReport }),
+            "node 2 has said whether it counts"
+        );
+        cluster
+            .Network.Sent.Where(l => l.From == 2)
+            .Select(l => l.Message)
+            .OfType<NodeReport>()
+            .Should()
+            .OnlyContain(report => !report.IsVerified);
+        strong.IsCompleted.Should().BeFalse();
+
+        held.Release();
+        await cluster.UntilAsync(() => strong.IsCompleted, "the read is answered");
+        (await strong).Should().HaveCount(103);
+        await cluster.CheckAsync();
+    }
+
+    [Fact]
+    public async Task Only_strong_reads_wait_until_the_node_is_verified()
+    {
+        await using var cluster = await InProcessCluster.StartAsync(_ => _verified);
+        await InsertAsync(cluster, 0, "x", 3);
+        await cluster.SettleAsync();
+        await cluster.CrashAsync(2);
+        cluster.Tamper(2, "UPDATE w SET token = 'wrong' WHERE token = 'x1'");
+        var held = cluster.Network.Hold(letter => letter.Message is VerifyReport && letter.To == 2);
+        await cluster.StartAsync(2);
+        await cluster.UntilAsync(() => cluster[2].IsReady && held.Count >= 2, "the node is up and others have reported to it");
+        (await cluster.TokensAsync(2)).Should().Contain("wrong", "local reads do not contact other nodes");
+        var strong = cluster.TokensAsync(2, isStrong: true);
+        strong.IsCompleted.Should().BeFalse();
+        held.Release();
+        await cluster.UntilAsync(() => strong.IsCompleted, "the read is answered");
+
+        // The read must not return wrong rows: it fails, or waits for the repair.
+        (await Record.ExceptionAsync(() => strong))?.Message.Should().Contain("NotDone");
+        await WaitUntilHealedAsync(cluster, 2);
+        (await cluster.TokensAsync(2, isStrong: true)).Should().Equal("x0", "x1", "x2");
+    }
+
+    [Fact]
+    public async Task Verification_without_a_majority_changes_nothing()
+    {
+        await using var cluster = await InProcessCluster.StartAsync();
+        await InsertAsync(cluster, 0, "x", 5);
+        await cluster.SettleAsync();
+        foreach (var node in (int[])[1, 2])
+        {
+            await cluster.CrashAsync(node);
+            cluster.Tamper(node, $"UPDATE w SET k = {node} WHERE token = 'x2'");
+            await cluster.StartAsync(node);
+        }
+
+        await cluster.SettleAsync();
+        var result = await VerifyAsync(cluster, 0, repairs: true);
+        result.Outcome.Should().Be(VerificationOutcome.NoMajority);
+        result.Nodes.Select(n => n.Health).Should().AllBeEquivalentTo(NodeHealth.Undecided);
+        result.Differences.Should().ContainSingle().Which.Should().BeEquivalentTo(new { Table = "w", Keys = (string[])["rowid = 3"] });
+        cluster.Messages.Should().Contain(m => m.Contains("no majority"));
+        for (var node = 0; node < 3; node++)
+        {
+            cluster.QuarantineFiles(node).Should().BeEmpty();
+            await cluster.UntilAsync(() => cluster[node].IsReady, $"node {node} serves");
+        }
+    }
+
+    [Fact]
+    public async Task Manual_verification_repairs_replicas_only_on_request()
+    {
+        await using var cluster = await InProcessCluster.StartAsync();
+        await InsertAsync(cluster, 0, "x", 5);
+        await cluster.SettleAsync();
+        await cluster.CrashAsync(1);
+        cluster.Tamper(1, "DELETE FROM w WHERE token IN ('x1', 'x3')");
+        await cluster.StartAsync(1);
+        await cluster.SettleAsync();
+        var found = await VerifyAsync(cluster, 2);
+        found.Outcome.Should().Be(VerificationOutcome.Differs);
+        found.Nodes.Single(n => n.Health == NodeHealth.Differs).Node.Should().Be(new NodeId(1));
+        found.Differences.Single().Keys.Should().Equal("rowid = 2", "rowid = 4");
+        await cluster.UntilAsync(() => cluster[1].Verification is not null, "node 1 has the result");
+        cluster[1].Verification!.Differences.Should().BeEquivalentTo(found.Differences, "every node knows the result");
+        cluster.QuarantineFiles(1).Should().BeEmpty();
+        await VerifyAsync(cluster, 2, repairs: true);
+        await WaitUntilHealedAsync(cluster, 1);
+        cluster.QuarantineFiles(1).Should().NotBeEmpty();
+        await cluster.CheckAsync();
+    }
+
+    [Fact]
+    public async Task A_damaged_leader_transfers_leadership_and_is_repaired()
+    {
+        await using var cluster = await InProcessCluster.StartAsync();
+        await InsertAsync(cluster, 0, "x", 5);
+        await cluster.SettleAsync();
+        await cluster.CrashAsync(0);
+        cluster.Tamper(0, "UPDATE w SET token = 'wrong' WHERE token = 'x1'");
+        await cluster.StartAsync(0);
+        await cluster.ElectAsync(0);
+        await VerifyAsync(cluster, 1, repairs: true);
+        await WaitUntilHealedAsync(cluster, 0);
+        cluster[0].Role.Should().NotBe(Role.Leader);
+        await InsertAsync(cluster, 0, "after", 3);
+        await cluster.CheckAsync();
+    }
+
+    [Fact]
+    public async Task A_replica_with_different_results_is_repaired()
+    {
+        await using var cluster = await InProcessCluster.StartAsync();
+        (await cluster.InsertAsync(0, "x", k: 1)).Should().BeOfType<WriteResult.Done>();
+        await cluster.SettleAsync();
+        await cluster.CrashAsync(2);
+        cluster.Tamper(2, "DELETE FROM w");
+        await cluster.StartAsync(2);
+        (await cluster[0].WriteAsync("main", [InProcessCluster.Sql("UPDATE w SET k = k + 1")], false, null, default))
+            .Should()
+            .BeOfType<WriteResult.Done>();
+        await WaitUntilHealedAsync(cluster, 2);
+        cluster.Messages.Should().Contain(m => m.Contains("differs from the leader's"));
+        (await cluster.TokensAsync(2, isStrong: true)).Should().Equal("x");
+        await cluster.CheckAsync();
+    }
+
+    [Fact]
+    public async Task A_node_under_repair_rejects_requests_and_continues_after_a_restart()
+    {
+        await using var cluster = await InProcessCluster.StartAsync();
+        await InsertAsync(cluster, 0, "x", 5);
+        await cluster.SettleAsync();
+        await cluster.CrashAsync(2);
+        cluster.Tamper(2, "DELETE FROM w");
+        await cluster.StartAsync(2);
+        await cluster.SettleAsync();
+        using (var offers = cluster.Network.Drop(letter => letter.Message is SnapshotOffer))
+        {
+            await VerifyAsync(cluster, 0, repairs: true);
+            await cluster.UntilAsync(() => cluster[2].Repair?.QuarantineFolder is not null, "the node is without a database");
+            cluster[2].IsReady.Should().BeFalse();
+            Refused(await cluster[2].QueryAsync("main", InProcessCluster.Sql("SELECT 1"), false, default, default));
+            (await cluster[2].WriteAsync("main", [InProcessCluster.Sql("DELETE FROM w")], false, null, default))
+                .Should()
+                .BeOfType<WriteResult.NotDone>()
+                .Which.Failure.Code.Should()
+                .Be(FailureCode.Repairing);
+            await cluster.CrashAsync(2);
+            await cluster.StartAsync(2);
+            cluster[2].Repair!.Reason.Should().Contain("differs");
+            Refused(await cluster[2].QueryAsync("main", InProcessCluster.Sql("SELECT 1"), true, default, default));
+            await InsertAsync(cluster, 1, "meanwhile", 3);
+        }
+
+        await WaitUntilHealedAsync(cluster, 2);
+        cluster.QuarantineFiles(2).Should().Contain(f => f.EndsWith(".db", StringComparison.Ordinal));
+        await cluster.CheckAsync();
+
+        static void Refused(QueryResult result)
+        {
+            var failure = result.Should().BeOfType<QueryResult.NotDone>().Which.Failure;
+            failure.Code.Should().Be(FailureCode.Repairing);
+            failure.Detail.Should().Contain("being replaced");
+        }
+    }
+
+    [Fact]
+    public async Task Missing_and_outdated_databases_are_replaced()
+    {
+        await using var cluster = await InProcessCluster.StartAsync(_ => _shortLogs);
+        cluster.SaveDatabase(2);
+        await InsertAsync(cluster, 0, "x", 100);
+        await cluster.UntilAsync(
+            () => cluster[1].FirstLogIndex > new LogIndex(20) && cluster[2].FirstLogIndex > new LogIndex(20),
+            "the logs are cut"
+        );
+        await cluster.CrashAsync(1);
+        cluster.WipeDatabase(1);
+        await cluster.StartAsync(1);
+        await WaitUntilHealedAsync(cluster, 1);
+        cluster.Messages.Should().Contain(m => m.Contains("is missing"));
+        await cluster.CrashAsync(2);
+        cluster.LoseUnsynced(2);
+        await cluster.StartAsync(2);
+        await WaitUntilHealedAsync(cluster, 2);
+        cluster.Messages.Should().Contain(m => m.Contains("older copy"));
+        cluster.QuarantineFiles(2).Should().NotBeEmpty();
+        await InsertAsync(cluster, 1, "after", 3);
+        await cluster.CheckAsync();
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(100)]
+    [InlineData(4096)]
+    [InlineData(3 * 4096)]
+    public async Task Truncated_database_files_are_replaced(int bytes)
+    {
+        await using var cluster = await InProcessCluster.StartAsync(_ => _shortLogs);
+        await InsertAsync(cluster, 0, "x", 100);
+        await cluster.UntilAsync(() => cluster[2].FirstLogIndex > new LogIndex(20), "the log is cut");
+        await cluster.CrashAsync(2);
+        cluster.Truncate(2, bytes);
+        await cluster.StartAsync(2);
+        await WaitUntilHealedAsync(cluster, 2);
+        await cluster.CheckAsync();
+    }
+
+    [Fact]
+    public async Task Overwritten_pages_are_reported_with_the_first_unreadable_row()
+    {
+        await using var cluster = await InProcessCluster.StartAsync(_ => _verified);
+        (
+            await cluster[0]
+                .WriteAsync(
+                    "main",
+                    [
+                        InProcessCluster.Sql(
+                            "WITH RECURSIVE c(n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM c WHERE n < 2000) INSERT "
+                                + "INTO w SELECT 'row ' || n, n FROM c"
+                        ),
+                    ],
+                    false,
+                    null,
+                    default
+                )
+        )
+            .Should()
+            .BeOfType<WriteResult.Done>();
+        await cluster.SettleAsync();
+        await cluster.CrashAsync(2);
+        cluster.OverwritePage(2, "row 1234");
+        await cluster.StartAsync(2);
+        await WaitUntilHealedAsync(cluster, 2);
+        cluster
+            .Messages.Should()
+            .Contain(m => m.Contains("node 2 is damaged") && m.Contains("table w: node 2 cannot read it completely, rowid = 1"));
+        await cluster.CheckAsync();
+    }
+
+    [Fact]
+    public async Task Queries_that_detect_damage_start_a_repair()
+    {
+        await using var cluster = await InProcessCluster.StartAsync();
+        (
+            await cluster[0]
+                .WriteAsync(
+                    "main",
+                    [
+                        InProcessCluster.Sql(
+                            "WITH RECURSIVE c(n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM c WHERE n < 2000) INSERT "
+                                + "INTO w SELECT 'row ' || n, n FROM c"
+                        ),
+                    ],
+                    false,
+                    null,
+                    default
+                )
+        )
+            .Should()
+            .BeOfType<WriteResult.Done>();
+        await cluster.SettleAsync();
+        await cluster.CrashAsync(2);
+        cluster.OverwritePage(2, "row 1234");
+        await cluster.StartAsync(2);
+        await cluster.SettleAsync();
+        (await cluster[2].QueryAsync("main", InProcessCluster.Sql("SELECT token FROM w NOT INDEXED"), false, default, default))
+            .Should()
+            .BeOfType<QueryResult.NotDone>()
+            .Which.Failure.Code.Should()
+            .Be(FailureCode.Repairing);
+        await WaitUntilHealedAsync(cluster, 2);
+        (await cluster.TokensAsync(2)).Should().HaveCount(2001);
+        await cluster.CheckAsync();
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Replaced_files_of_a_running_node_are_not_used(bool isRead)
+    {
+        await using var cluster = await InProcessCluster.StartAsync();
+        await InsertAsync(cluster, 0, "x", 5);
+        await cluster.SettleAsync();
+        await cluster.TokensAsync(2);
+        cluster.ReplaceFile(2, byNodes: 1);
+        if (isRead)
+        {
+            (await cluster[2].QueryAsync("main", InProcessCluster.Sql("SELECT * FROM w"), true, default, default))
+                .Should()
+                .BeOfType<QueryResult.NotDone>()
+                .Which.Failure.Code.Should()
+                .Be(FailureCode.Repairing);
+        }
+        else
+        {
+            await InsertAsync(cluster, 0, "y", 1);
+        }
+
+        await WaitUntilHealedAsync(cluster, 2);
+        cluster.Messages.Should().Contain(m => m.Contains("deleted or replaced"));
+        await InsertAsync(cluster, 2, "after", 3);
+        await cluster.CheckAsync();
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(3)]
+    public async Task Damage_on_all_nodes_fails_only_the_affected_statements(int size)
+    {
+        await using var cluster = await InProcessCluster.StartAsync(_ => _verified with { Raft = new() }, size);
+        (await cluster[0].WriteAsync("main", [InProcessCluster.Sql("CREATE INDEX i ON w(k)")], false, null, default))
+            .Should()
+            .BeOfType<WriteResult.Done>();
+        await InsertAsync(cluster, 0, "x", 3);
+        await cluster.SettleAsync();
+        int[] nodes = [.. Enumerable.Range(0, size)];
+        foreach (var node in nodes)
+        {
+            await cluster.CrashAsync(node);
+            cluster.Tamper(
+                node,
+                "PRAGMA writable_schema = ON; UPDATE sqlite_master SET sql = 'CREATE INDEX i ON w(token)' WHERE name = 'i'"
+            );
+        }
+
+        await Task.WhenAll(nodes.Select(node => cluster.StartAsync(node)));
+
+        // Test each node twice, because each of these writes could make a node replace its files.
+        foreach (var node in nodes.Concat(nodes))
+        {
+            (await WriteAsync(node, "DELETE FROM w WHERE length(token) > 0"))
+                .Should()
+                .BeOfType<WriteResult.NotDone>()
+                .Which.Failure.Detail.Should()
+                .Contain("damaged")
+                .And.Contain("REINDEX");
+            await InsertAsync(cluster, node, $"after {node} ", 1);
+        }
+
+        nodes.Should().OnlyContain(node => cluster[node].Repair == null);
+        (await VerifyAsync(cluster, 0)).Outcome.Should().Be(VerificationOutcome.Equal);
+        (await WriteAsync(0, "REINDEX")).Should().BeOfType<WriteResult.Done>();
+        (await WriteAsync(0, "DELETE FROM w WHERE length(token) > 0")).Should().BeOfType<WriteResult.Done>();
+
+        Task<WriteResult> WriteAsync(int node, string sql) =>
+            cluster[node].WriteAsync("main", [InProcessCluster.Sql(sql)], false, null, default);
+    }
+
+    /// <summary>An extension can fail during the commit, when the entry is already in the log.</summary>
+    [Theory]
+    [InlineData(1)]
+    [InlineData(3)]
+    public async Task Commits_rejected_by_SQLite_on_all_nodes_undo_only_writes_to_that_database(int size)
+    {
+        var extensions = Directory.CreateTempSubdirectory("distdb-module-");
+        await TestModule.CompileAsync(extensions.FullName);
+        await using var cluster = await InProcessCluster.StartAsync(
+            _ => _verified with { Raft = new() },
+            size,
+            new() { Extensions = SqliteExtensions.Read(extensions.FullName) }
+        );
+        int[] nodes = [.. Enumerable.Range(0, size)];
+        await DoAsync("CREATE VIRTUAL TABLE f USING tally");
+        (await WriteAsync("INSERT INTO f VALUES (-1)"))
+            .Should()
+            .BeOfType<WriteResult.NotDone>()
+            .Which.Failure.Detail.Should()
+            .Contain("rejected the commit")
+            .And.Contain("Nothing was changed");
+
+        await cluster.UntilAsync(() => nodes.All(node => cluster[node].Repair == null), "the nodes agree on what the entry does");
+        await InsertAsync(cluster, size - 1, "after", 3);
+        await DoAsync("INSERT INTO f VALUES (1)");
+        await cluster.CheckAsync();
+        extensions.Delete(recursive: true);
+
+        async Task DoAsync(string sql) => (await WriteAsync(sql)).Should().BeOfType<WriteResult.Done>();
+        Task<WriteResult> WriteAsync(string sql) => cluster[0].WriteAsync("main", [InProcessCluster.Sql(sql)], false, null, default);
+    }
+
+    [Fact]
+    public async Task A_damaged_single_node_stops_with_instructions()
+    {
+        await using var cluster = await InProcessCluster.StartAsync(_ => _verified with { Raft = new() }, size: 1);
+        (
+            await cluster[0]
+                .WriteAsync(
+                    "main",
+                    [
+                        InProcessCluster.Sql(
+                            "WITH RECURSIVE c(n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM c WHERE n < 2000) INSERT "
+                                + "INTO w SELECT 'row ' || n, n FROM c"
+                        ),
+                    ],
+                    false,
+                    null,
+                    default
+                )
+        )
+            .Should()
+            .BeOfType<WriteResult.Done>();
+        await cluster.CrashAsync(0);
+        cluster.OverwritePage(0, "row 1234");
+        await cluster.StartAsync(0);
+        (await cluster.FailureAsync(0)).Should().Contain("damaged").And.Contain("No other node").And.Contain("backup");
+        cluster.QuarantineFiles(0).Should().BeEmpty();
+        await cluster.CrashAsync(0);
+    }
+
+    [Fact]
+    public async Task A_starting_cluster_runs_at_most_two_verifications()
+    {
+        await using var cluster = await InProcessCluster.StartAsync(_ => _verified, size: 5);
+        await cluster.UntilAsync(() => Enumerable.Range(0, 5).All(n => cluster[n].Verification is not null), "all have a result");
+        (await cluster.TokensAsync(4, isStrong: true)).Should().BeEmpty();
+        cluster
+            .Network.Sent.Where(l => l.Message is VerifyReport)
+            .Select(l => ((VerifyReport)l.Message).Index)
+            .Distinct()
+            .Should()
+            .HaveCountLessThanOrEqualTo(2);
+    }
+
+    [Fact]
+    public async Task An_unverified_leader_rejects_writes()
+    {
+        await using var cluster = await InProcessCluster.StartAsync(_ => _verified with { RequestTimeout = TimeSpan.FromSeconds(1) });
+        await InsertAsync(cluster, 0, "x", 3);
+        await cluster.SettleAsync();
+        foreach (var node in (int[])[0, 1, 2])
+        {
+            await cluster.CrashAsync(node);
+        }
+
+        cluster.Tamper(1, "UPDATE w SET token = 'wrong' WHERE token = 'x1'");
+        using (cluster.Network.Drop(letter => letter.Message is VerifyReport))
+        {
+            foreach (var node in (int[])[0, 1, 2])
+            {
+                await cluster.StartAsync(node);
+            }
+
+            await cluster.ElectAsync(1);
+            (await cluster.InsertAsync(2, "early"))
+                .Should()
+                .BeOfType<WriteResult.NotDone>()
+                .Which.Failure.Detail.Should()
+                .Contain("until its data is verified against a majority");
+        }
+
+        await WaitUntilHealedAsync(cluster, 1);
+        await InsertAsync(cluster, 1, "late", 2);
+        await cluster.CheckAsync();
+    }
+
+    [Fact]
+    public async Task An_unverified_leader_does_not_send_snapshots()
+    {
+        // Only node 2 can decide whether 0 or 1 is right, after it has caught up. It needs log entries that node 1 no longer has, and node
+        // 1 must not send a snapshot.
+        await using var cluster = await InProcessCluster.StartAsync(node => node == 1 ? _shortLogs : _verified);
+        await cluster.CrashAsync(2);
+        await InsertAsync(cluster, 0, "x", 60);
+        await cluster.SettleAsync();
+        await cluster.CrashAsync(1);
+        cluster.Tamper(1, "UPDATE w SET token = 'wrong' WHERE token = 'x1'");
+        await cluster.StartAsync(1);
+        await cluster.ElectAsync(1);
+        await cluster.UntilAsync(() => cluster[1].Verification is { Outcome: VerificationOutcome.NoMajority }, "0 and 1 differ");
+        cluster[1].FirstLogIndex.Should().BeGreaterThan(cluster[0].FirstLogIndex);
+        await cluster.StartAsync(2);
+        await WaitUntilHealedAsync(cluster, 1);
+        await InsertAsync(cluster, 1, "after", 2);
+        await cluster.CheckAsync();
+    }
+
+    private static async Task<VerificationResult> VerifyAsync(InProcessCluster cluster, int node, bool repairs = false) =>
+        (await cluster[node].VerifyAsync(repairs, default).WaitAsync(TimeSpan.FromSeconds(60)))
+            .Should()
+            .BeOfType<VerifyAnswer.Done>()
+            .Subject.Result;
+
+    private static Task WaitUntilHealedAsync(InProcessCluster cluster, int node) =>
+        cluster.UntilAsync(
+            () =>
+                cluster.QuarantineFiles(node).Length > 0 | cluster.Messages.Any(m => m.Contains("accepts requests again"))
+                && cluster[node].Repair is null
+                && cluster[node].Verification is { } v
+                && v.Nodes.Single(n => n.Node == new NodeId(node)).Health == NodeHealth.Healthy,
+            $"node {node} is healed and verified"
+        );
+
+    private static async Task InsertAsync(InProcessCluster cluster, int node, string prefix, int count)
+    {
+        for (var i = 0; i < count; i++)
+        {
+            (await cluster.InsertAsync(node, $"{prefix}{i}")).Should().BeOfType<WriteResult.Done>();
+        }
+    }
+}

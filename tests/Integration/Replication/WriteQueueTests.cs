@@ -1,0 +1,222 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Raft;
+using DistDb.Node.Replication;
+using DistDb.Node.Replication.Transactions;
+using DistDb.Node.Replication.Writes;
+using DistDb.Node.Transport;
+
+namespace DistDb.Tests.Integration.Replication;
+
+public sealed class WriteQueueTests
+{
+    private static readonly Term _term = new(1);
+
+    private long _sequence;
+
+    [Fact]
+    public void Batches_contain_the_oldest_writes_within_the_limits()
+    {
+        var queue = Create(new() { BatchWritesMax = 3, BatchBytesMax = 10_000 });
+        foreach (var bytes in (int[])[1, 1, 1, 1, 20_000, 6_000, 6_000])
+        {
+            queue.Enqueue(Write(bytes)).Should().BeNull();
+        }
+
+        Take(queue).Should().Equal(1, 2, 3);
+        Take(queue).Should().Equal([4], "the next would exceed the bytes");
+        Take(queue).Should().Equal([5], "one write always fits");
+        Take(queue).Should().Equal(6);
+        Take(queue).Should().Equal(7);
+        queue.IsEmpty.Should().BeTrue();
+        Take(queue).Should().BeEmpty();
+    }
+
+    [Theory]
+    [InlineData(4, 1 << 20)]
+    [InlineData(100, 45_000)]
+    public void Token_can_fill_only_its_share(int countMax, int bytesMax)
+    {
+        var queue = Create(new() { PendingWritesMax = countMax, PendingBytesMax = bytesMax });
+        for (var round = 0; round < 2; round++)
+        {
+            Enumerable.Range(0, 10).Count(_ => Enqueue("greedy") is null).Should().Be(4);
+            Enqueue("other").Should().BeNull();
+            Take(queue).Should().HaveCount(5);
+        }
+
+        Failure? Enqueue(string token)
+        {
+            var write = Write(9900);
+            return queue.Enqueue(write with { Command = write.Command with { Token = token, Role = TokenRole.Write } });
+        }
+    }
+
+    [Fact]
+    public void Returned_writes_are_taken_first_and_in_order()
+    {
+        var queue = Create(new() { BatchWritesMax = 3 });
+        for (var i = 0; i < 5; i++)
+        {
+            queue.Enqueue(Write(1));
+        }
+
+        var taken = queue.TakeBatch(_term, out _);
+        queue.TryPutBack(taken.Skip(1), _term).Should().BeTrue();
+        Take(queue).Should().Equal(2, 3, 4);
+    }
+
+    [Fact]
+    public void A_full_queue_rejects_writes_and_their_duplicates()
+    {
+        var queue = Create(new() { PendingWritesMax = 2 });
+        for (var i = 0; i < 4; i++)
+        {
+            queue.Enqueue(Write(1)).Should().BeNull();
+        }
+
+        var refused = Write(1);
+        queue.Enqueue(refused)!.Code.Should().Be(FailureCode.Overloaded);
+        queue.TakeBatch(_term, out _).Should().HaveCount(4);
+        queue.Enqueue(refused)!.Code.Should().Be(FailureCode.Overloaded);
+        queue.Enqueue(Write(1)).Should().BeNull();
+    }
+
+    [Fact]
+    public void The_byte_limit_applies_only_to_queued_writes()
+    {
+        var queue = Create(new() { PendingBytesMax = 10_000 });
+        queue.Enqueue(Write(50_000)).Should().BeNull("one write always fits");
+        queue.Enqueue(Write(1))!.Code.Should().Be(FailureCode.Overloaded);
+        var taken = queue.TakeBatch(_term, out _);
+        queue.Enqueue(Write(15_000)).Should().BeNull();
+        queue.TryPutBack(taken, _term).Should().BeTrue();
+        queue.Enqueue(Write(1))!.Code.Should().Be(FailureCode.Overloaded);
+        queue.End().Should().HaveCount(2);
+        queue.Begin(_term);
+        queue.Enqueue(Write(15_000)).Should().BeNull();
+    }
+
+    [Fact]
+    public void Cleared_writes_are_accepted_again()
+    {
+        var queue = Create(new());
+        var write = Write(1);
+        queue.Enqueue(write);
+        queue.End().Select(w => w.Command.Id.Sequence).Should().Equal(1);
+        queue.Enqueue(write).Should().BeNull();
+        queue.IsEmpty.Should().BeTrue("this node does not lead");
+        queue.Begin(_term);
+        queue.Enqueue(write).Should().BeNull();
+        queue.IsEmpty.Should().BeFalse();
+    }
+
+    [Fact]
+    public void Transactions_and_writes_are_processed_in_order_of_arrival()
+    {
+        var queue = Create(new());
+        var first = Transaction("main");
+        var second = Transaction("main");
+        queue.Enqueue(Write(1));
+        queue.AddTurn(first, _term);
+        queue.Enqueue(Write(1));
+        queue.AddTurn(second, _term);
+        queue.Enqueue(Write(1));
+        queue.Enqueue(Write(1, "other"));
+        queue
+            .TakeBatch(_term, out var begun)
+            .Select(w => w.Command.Id.Sequence)
+            .Should()
+            .Equal([1], "its turn comes when what was before it is done");
+        begun.Should().BeEmpty();
+        queue.TakeBatch(_term, out begun).Select(w => w.Command.Id.Sequence).Should().Equal([4], "other databases do not wait");
+        begun.Should().Equal(first);
+        queue.IsEmpty.Should().BeTrue();
+        queue.HasAside.Should().BeTrue();
+        var commit = Write(1);
+        queue.Enqueue(commit with { Command = commit.Command with { Interactive = new(first.Id) } });
+        queue.TakeBatch(_term, out begun).Select(w => w.Command.Id.Sequence).Should().Equal([5], "the commit is its own");
+        queue.EndTurn(first);
+        queue.TakeBatch(_term, out begun).Select(w => w.Command.Id.Sequence).Should().Equal([2], "it came before the second");
+        begun.Should().BeEmpty();
+        queue.TakeBatch(_term, out begun).Should().BeEmpty();
+        begun.Should().Equal(second);
+        queue.EndTurn(second);
+        Take(queue).Should().Equal(3);
+        queue.Size.Should().Be((0, 0L));
+    }
+
+    [Fact]
+    public void Expired_writes_do_not_wait_for_a_transaction_to_end()
+    {
+        var queue = Create(new());
+        queue.AddTurn(Transaction("main"), _term);
+        queue.Enqueue(Write(1) with { RemainingMs = 0 });
+        queue.TakeBatch(_term, out _).Should().BeEmpty();
+        queue.HasExpiredAside.Should().BeTrue();
+        Take(queue).Should().Equal(1);
+        queue.HasAside.Should().BeFalse();
+    }
+
+    [Fact]
+    public void Expired_writes_behind_a_transaction_are_answered_even_if_the_leader_is_unverified()
+    {
+        var queue = Create(new());
+        queue.AddTurn(Transaction("main"), _term);
+        queue.Enqueue(Write(1) with { RemainingMs = 0 });
+        queue.Enqueue(Write(1));
+        queue.TakeBatch(_term, out _).Should().BeEmpty();
+        queue.HasUrgent.Should().BeTrue();
+        queue.TakeUrgent(_term).Select(w => w.Command.Id.Sequence).Should().Equal(1);
+        queue.HasUrgent.Should().BeFalse();
+        queue.Size.Writes.Should().Be(1);
+    }
+
+    [Fact]
+    public void Transactions_of_another_term_get_no_turn()
+    {
+        var queue = Create(new());
+        queue.AddTurn(Transaction("main"), _term.Next);
+        queue.TakeBatch(_term, out var begun).Should().BeEmpty();
+        begun.Should().BeEmpty();
+        queue.IsEmpty.Should().BeTrue();
+    }
+
+    [Fact]
+    public void Batches_of_another_term_get_no_writes_and_return_none()
+    {
+        var queue = Create(new());
+        queue.Enqueue(Write(1));
+        queue.TakeBatch(_term.Next, out _).Should().BeEmpty();
+        var taken = queue.TakeBatch(_term, out _);
+        queue.End();
+        queue.Begin(_term.Next);
+        queue.TryPutBack(taken, _term).Should().BeFalse();
+        queue.IsEmpty.Should().BeTrue();
+    }
+
+    private static WriteQueue Create(ReplicationOptions options)
+    {
+        var queue = new WriteQueue(options);
+        queue.Begin(_term);
+        return queue;
+    }
+
+    private static IEnumerable<long> Take(WriteQueue queue) => queue.TakeBatch(_term, out _).Select(w => w.Command.Id.Sequence);
+
+    private static LeaderTransaction Transaction(string database) =>
+        new(Guid.NewGuid(), new(1), new(database, TokenRole.Write, null, null, false, null));
+
+    private ForwardedWrite Write(int bytes, string database = "main") =>
+        new(
+            new(1),
+            1,
+            10_000,
+            0,
+            new()
+            {
+                Id = new(1, 7, ++_sequence),
+                Database = database,
+                Statements = [InProcessCluster.Sql(new string(' ', bytes))],
+            }
+        );
+}

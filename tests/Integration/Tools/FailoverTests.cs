@@ -1,0 +1,88 @@
+using DistDb.Tests.Support;
+using DistDb.Tools;
+using DistDb.Tools.Client;
+
+namespace DistDb.Tests.Integration.Tools;
+
+public sealed class FailoverTests
+{
+    [Fact]
+    public async Task Tools_use_the_first_reachable_address()
+    {
+        await using var cluster = await FakeCluster.StartAsync(3);
+        await cluster.Nodes[0].DisposeAsync();
+
+        var result = await FakeCluster.RunToolAsync("members", "--url", $"{cluster.Nodes[0].Address},{cluster.Nodes[2].Address}", "--csv");
+
+        result.ExitCode.Should().Be(ExitCode.Success, result.Error);
+        result
+            .Output.Should()
+            .StartWith("node,address,role,suffrage,reachable\r\n0,")
+            .And.Contain($"\r\n2,{cluster.Nodes[2].Address},node,voter,yes\r\n");
+    }
+
+    [Fact]
+    public async Task Tools_report_the_cluster_as_unreachable_if_no_node_responds()
+    {
+        await using var cluster = await FakeCluster.StartAsync(2);
+        await cluster.Nodes[0].DisposeAsync();
+        await cluster.Nodes[1].DisposeAsync();
+
+        var result = await FakeCluster.RunToolAsync("members", "--url", $"{cluster.Nodes[0].Address},{cluster.Nodes[1].Address}");
+
+        result.ExitCode.Should().Be(ExitCode.Unreachable);
+        result.Error.Should().Contain($"{cluster.Nodes[0].Address} cannot be reached: connection refused");
+    }
+
+    [Fact]
+    public async Task Tools_discover_other_nodes_and_switch_to_them_after_a_failure()
+    {
+        await using var cluster = await FakeCluster.StartAsync(3);
+        using var connection = await OpenAsync(cluster.Nodes[1]);
+        Uri? movedTo = null;
+        connection.Moved = node => movedTo = node;
+        connection.Nodes.Should().HaveCount(3);
+        await cluster.Nodes[1].DisposeAsync();
+
+        var answer = await connection.SendAsync(
+            node => connection.Client.QueryAsync(node, NodeRequest.Query("SELECT 7"), default),
+            default
+        );
+
+        answer.Rows[0][0].Integer.Should().Be(7);
+        connection.Current.Should().Be(movedTo).And.NotBe(new Uri(cluster.Nodes[1].Address));
+    }
+
+    [Fact]
+    public async Task Tools_skip_nodes_that_are_not_ready_but_do_not_retry_rejected_requests()
+    {
+        await using var cluster = await FakeCluster.StartAsync(2);
+        using var connection = await OpenAsync(cluster.Nodes[0]);
+        cluster.Nodes[0].Intercept = _ => new(503, "repairing");
+
+        (await SendAsync()).Rows[0][0].Integer.Should().Be(1);
+        cluster.Nodes[1].Intercept = _ => new(400, "sql_error");
+        var refused = async () => await SendAsync();
+
+        (await refused.Should().ThrowAsync<NodeProblemException>()).Which.Code.Should().Be("sql_error");
+        cluster.Nodes.Select(node => node.Requests.Count).Should().Equal(1, 2);
+
+        Task<RowsAnswer> SendAsync() =>
+            connection.SendAsync(node => connection.Client.QueryAsync(node, NodeRequest.Query("SELECT 1"), default), default);
+    }
+
+    [Fact]
+    public async Task Json_and_csv_cannot_be_combined()
+    {
+        var result = await FakeCluster.RunToolAsync("members", "--json", "--csv");
+
+        result.ExitCode.Should().Be(ExitCode.WrongUsage);
+        result.Error.Should().Contain("Use either --json or --csv.");
+    }
+
+    private static Task<ClusterConnection> OpenAsync(FakeNode node) =>
+        ClusterConnection.OpenAsync(
+            new([new(node.Address)], "127.0.0.1", 1, TimeSpan.FromSeconds(10), Json: false, Token: null, Trust: null),
+            default
+        );
+}

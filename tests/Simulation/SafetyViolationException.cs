@@ -1,4 +1,0 @@
-namespace DistDb.Tests.Simulation;
-
-/// <summary>A guarantee of Raft was violated.</summary>
-internal sealed class SafetyViolationException(string property, string detail) : Exception($"{property}: {detail}");

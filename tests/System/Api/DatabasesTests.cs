@@ -1,0 +1,124 @@
+using System.Text.Json;
+using DistDb.Tests.Support;
+
+namespace DistDb.Tests.System.Api;
+
+/// <summary><c>GET /databases</c>.</summary>
+[Collection(nameof(ApiTests))]
+public sealed class DatabasesTests(ApiCluster api)
+{
+    private ProcessCluster Cluster => api.Cluster;
+
+    [Fact]
+    public async Task Database_whose_tables_cannot_be_listed_does_not_hide_the_others()
+    {
+        await DoAsync("main", "CREATE DATABASE hiding");
+        await DoAsync("hiding", "CREATE TABLE pragma_table_list (a)");
+
+        var answer = await Cluster.Master.GetAsync("/databases");
+        await DoAsync("main", "DROP DATABASE hiding");
+
+        Find(answer, "hiding").GetProperty("problem").GetString().Should().StartWith("Its tables cannot be listed");
+        Find(answer, "main").GetProperty("problem").GetString().Should().BeNull();
+    }
+
+    [Fact]
+    public async Task Every_node_lists_only_user_defined_schema_objects()
+    {
+        await DoAsync("main", "CREATE DATABASE listed WITH foreign_keys = off");
+        await DoAsync(
+            "listed",
+            "CREATE TABLE \"Żółw 'x'\" (id INTEGER PRIMARY KEY AUTOINCREMENT, name varchar(20) NOT NULL DEFAULT "
+                + "'a', twice AS (id * 2), free)"
+        );
+        await DoAsync("listed", "CREATE TABLE pairs (a TEXT, b INT, PRIMARY KEY (b, a)) WITHOUT ROWID");
+        await DoAsync("listed", "CREATE INDEX by_a ON pairs (a)");
+        await DoAsync("listed", "CREATE VIRTUAL TABLE docs USING fts5 (body)");
+        await DoAsync("listed", "CREATE TABLE gone (x)");
+        await DoAsync("listed", "CREATE VIEW broken AS SELECT x FROM gone");
+        await DoAsync("listed", "DROP TABLE gone");
+        var index = await DoAsync("listed", "CREATE VIEW shown AS SELECT b, b + 1 AS more FROM pairs");
+        foreach (var node in Cluster.Nodes)
+        {
+            (await node.PostAsync($$"""{"command":"query","query":"SELECT 1","min_index":{{index}}}""")).IsOk.Should().BeTrue();
+            var answer = await node.GetAsync("/databases");
+            answer.Status.Should().Be(200, answer.Text);
+            answer.Index.Should().BeGreaterThanOrEqualTo(index);
+            answer.Json.GetProperty("node").GetInt32().Should().Be(node.Id);
+            Names(answer.Json.GetProperty("databases")).Should().BeInAscendingOrder(StringComparer.Ordinal).And.Contain(["main", "listed"]);
+
+            var database = Find(answer, "listed");
+            database.GetProperty("bytes").GetInt64().Should().BePositive();
+            database.GetProperty("foreign_keys").GetBoolean().Should().BeFalse();
+            Find(answer, "main").GetProperty("foreign_keys").GetBoolean().Should().BeTrue();
+            database
+                .GetProperty("tables")
+                .EnumerateArray()
+                .Select(Describe)
+                .Should()
+                .Equal(
+                    "broken view: ",
+                    "docs virtual: body ",
+                    "pairs table: a TEXT not null key, b INT not null key",
+                    "shown view: b INT, more ",
+                    "Żółw 'x' table: id INTEGER key, name VARCHAR(20) not null = 'a', twice  generated, free "
+                );
+            database.GetProperty("tables")[0].GetProperty("problem").GetString().Should().Contain("no such table: main.gone");
+            Names(Find(answer, "main").GetProperty("tables"))
+                .Should()
+                .Contain("t")
+                .And.NotContain(n => n.StartsWith('_') || n.StartsWith("sqlite", StringComparison.Ordinal));
+        }
+
+        await DoAsync("main", "DROP DATABASE listed");
+        Names((await Cluster.Master.GetAsync("/databases")).Json.GetProperty("databases")).Should().NotContain("listed");
+    }
+
+    [Fact]
+    public async Task Sizes_include_the_write_ahead_log()
+    {
+        await DoAsync("main", "CREATE DATABASE sized");
+        await DoAsync("sized", "CREATE TABLE t (content BLOB)");
+        await DoAsync("sized", "INSERT INTO t VALUES (zeroblob(900000))");
+        var answer = await Cluster.Master.GetAsync("/databases");
+        var pages = await Cluster.Master.PostAsync(
+            """{"command":"query","database":"sized","query":"SELECT page_count, page_size FROM pragma_page_count, pragma_page_size"}"""
+        );
+        var row = pages.Json.GetProperty("rows")[0];
+        var bytes = Find(answer, "sized").GetProperty("bytes").GetInt64();
+        bytes.Should().BeGreaterThan(900_000).And.Be(row[0].GetInt64() * row[1].GetInt64());
+        await DoAsync("main", "DROP DATABASE sized");
+    }
+
+    private static string?[] Names(JsonElement array) => [.. array.EnumerateArray().Select(e => e.GetProperty("name").GetString())];
+
+    private static JsonElement Find(Answer answer, string database) =>
+        answer.Json.GetProperty("databases").EnumerateArray().Single(d => d.GetProperty("name").GetString() == database);
+
+    private static string Describe(JsonElement table) =>
+        $"{table.GetProperty("name")} {table.GetProperty("kind")}: "
+        + $"{string.Join(", ", table.GetProperty("columns").EnumerateArray().Select(DescribeColumn))}";
+
+    private static string DescribeColumn(JsonElement column) =>
+        $"{column.GetProperty("name")} {column.GetProperty("type")}"
+        + (column.GetProperty("not_null").GetBoolean() ? " not null" : "")
+        + (column.GetProperty("primary_key").GetBoolean() ? " key" : "")
+        + (column.GetProperty("default") is { ValueKind: JsonValueKind.String } text ? $" = {text}" : "")
+        + (column.GetProperty("generated").GetBoolean() ? " generated" : "");
+
+    private async Task<long> DoAsync(string database, string sql)
+    {
+        var answer = await Cluster.Master.PostAsync(
+            JsonSerializer.SerializeToUtf8Bytes(
+                new
+                {
+                    command = "exec",
+                    query = sql,
+                    database,
+                }
+            )
+        );
+        answer.IsOk.Should().BeTrue(answer.Text);
+        return answer.Index;
+    }
+}

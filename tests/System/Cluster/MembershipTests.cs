@@ -1,0 +1,198 @@
+using System.Text.RegularExpressions;
+
+namespace DistDb.Tests.System.Cluster;
+
+/// <summary>Nodes join, leave, lose their files and move; the master role is transferred.</summary>
+public sealed class MembershipTests(ITestOutputHelper output)
+{
+    [Fact]
+    public Task New_node_joins_catches_up_and_votes() => RunAsync(["--log-tail", "30"], async cluster =>
+        {
+            await using var writers = await ClusterWriters.StartAsync(cluster, "join");
+            await writers.WaitForTotalAsync(200);
+            var joined = cluster.Add(3, "--join", Base(cluster[2]));
+            joined.Start();
+            await cluster.WaitForMembersAsync("0 1 2 3");
+            await writers.StopAndCheckAsync();
+            writers.Failures.Should().BeEmpty("clients notice nothing");
+
+            // The majority is now three of four, so the new node's vote is required.
+            cluster[1].Kill();
+            (await joined.ExecOnceAsync("after", "INSERT INTO rows_join VALUES ('after', 3)")).Status.Should().Be(200);
+            await cluster.RestartAsync(cluster[1]);
+
+            // The node must restart without --join and without its original peers.
+            joined.Kill();
+            await cluster.RestartAsync(joined);
+            await cluster.ConvergeAsync();
+        });
+
+    [Fact]
+    public Task Removed_node_logs_the_reason_and_stops() => RunAsync([], async cluster =>
+        {
+            var leader = await cluster.FindLeaderAsync();
+            var victim = cluster.Nodes.Last(n => n != leader && n != cluster.Master);
+            var witness = cluster.Nodes.First(n => n != victim);
+            (await witness.DeleteAsync($"/cluster/members/{victim.Id}")).Status.Should().Be(200);
+            (await victim.WaitForExitAsync()).Should().Be(1);
+            victim.Log.Should().Contain("was removed from this cluster");
+            (await witness.DeleteAsync($"/cluster/members/{victim.Id}")).Code.Should().Be("no_such_node");
+
+            victim.Start();
+            (await victim.WaitForExitAsync()).Should().Be(1, "the cluster rejects it again");
+            victim.Current().Should().Contain("was removed from this cluster");
+
+            victim.Start("--rebuild", "--join", Base(witness));
+            await cluster.WaitForMembersAsync("0 1 2");
+            await cluster.WaitUntilReadyAsync();
+            await cluster.ConvergeAsync();
+        });
+
+    [Fact]
+    public async Task Dead_node_is_removed_and_can_join_again()
+    {
+        await using var cluster = await ProcessCluster.StartAsync(3, "--remove-dead-after", "10s");
+        var victim = cluster[3];
+        victim.Kill();
+        await cluster.WaitForMembersAsync("0 1 2");
+        CountRemovals().Should().Be(1);
+
+        victim.Start("--rebuild", "--join", Base(cluster[1]));
+        await cluster.WaitForMembersAsync("0 1 2 3");
+        CountRemovals().Should().Be(1, "its silence before it joined does not count");
+
+        int CountRemovals() => cluster.Nodes.Sum(n => Regex.Count(n.Log, "Removing node 3 .* has not responded for 00:00:10"));
+    }
+
+    [Fact]
+    public Task Leader_can_be_removed_but_the_master_cannot() => RunAsync([], async cluster =>
+        {
+            var refused = await cluster[1].DeleteAsync("/cluster/members/0");
+            refused.Code.Should().Be("conflict");
+            refused.Detail.Should().Contain("is the master");
+
+            var leader = await cluster.FindLeaderAsync();
+            var candidate = cluster.Nodes.First(n => n != leader);
+            (await candidate.PostAsync("/cluster/promote", $$"""{"id": {{candidate.Id}}}""")).Status.Should().Be(200);
+            var answer = await candidate.DeleteAsync($"/cluster/members/{leader.Id}");
+            answer.Status.Should().Be(200, answer.Text);
+            (await leader.WaitForExitAsync()).Should().Be(1);
+            (await candidate.ExecAsync("CREATE TABLE t (a)")).Status.Should().Be(200);
+        });
+
+    [Fact]
+    public Task Master_role_can_be_moved_to_another_node() => RunAsync([], async cluster =>
+        {
+            (await cluster[1].PostAsync("/cluster/promote", """{"id": 7}""")).Code.Should().Be("no_such_node");
+            (await cluster[1].PostAsync("/cluster/promote", """{"node": 1}""")).Code.Should().Be("bad_request");
+
+            cluster[0].Kill();
+            (await cluster[1].ExecAsync("CREATE TABLE t (a)")).Code.Should().Be("not_master");
+            await cluster.WaitUntilAsync("a node that is down cannot become the master", async () =>
+                (await cluster[1].PostAsync("/cluster/promote", """{"id": 0}""")).Code == "conflict"
+            );
+            (await cluster[1].PostAsync("/cluster/promote", """{"id": 2}""")).Json.GetProperty("master").GetInt32().Should().Be(2);
+            (await cluster[2].ExecAsync("CREATE TABLE t (a)")).Status.Should().Be(200);
+
+            cluster[0].Start();
+            await cluster.WaitUntilReadyAsync();
+            var refused = await cluster[0].ExecAsync("CREATE TABLE u (a)");
+            refused.Code.Should().Be("not_master");
+            refused.Json.GetProperty("master").GetString().Should().Be(Base(cluster[2]));
+            (await cluster[0].ExecAsync("INSERT INTO t VALUES (1)")).Status.Should().Be(200);
+        });
+
+    [Fact]
+    public Task Node_that_lost_its_files_votes_only_after_catching_up() => RunAsync([], async cluster =>
+        {
+            (await cluster.Master.ExecAsync("CREATE TABLE t (a)")).Status.Should().Be(200);
+            cluster[2].Kill();
+            (await cluster[1].ExecAsync("INSERT INTO t VALUES ('kept by 0 and 1')")).Status.Should().Be(200);
+            await cluster.WaitUntilAsync("both have it", async () =>
+                await cluster[0].StatusAsync() is { } a
+                && await cluster[1].StatusAsync() is { } b
+                && a.GetProperty("applied_index").GetInt64() == b.GetProperty("applied_index").GetInt64()
+            );
+
+            // Only node 0 still has the row: node 1 has lost its files, and node 2 never had it. Nodes 1 and 2 must not form a majority.
+            cluster[0].Kill();
+            cluster[1].Kill();
+            Directory.Delete(cluster[1].Folder, recursive: true);
+            cluster[1].Start();
+            cluster[2].Start();
+            await cluster.WaitUntilAsync("they have met", async () =>
+                await cluster[1].StatusAsync() is { } s
+                && s.GetProperty("peers")
+                    .EnumerateArray()
+                    .Any(p => p.GetProperty("id").GetInt32() == 2 && p.GetProperty("reachable").GetBoolean())
+            );
+            var answer = await cluster[2].PostAsync("""{"command":"query","query":"SELECT * FROM t","consistency":"strong"}""");
+            answer.Code.Should().Be("no_quorum", "an election among those two would lose the row");
+
+            cluster[0].Start();
+            await cluster.WaitUntilReadyAsync();
+            await cluster.WaitForMembersAsync("0 1 2");
+            (await cluster[1].PostAsync("""{"command":"query","query":"SELECT * FROM t","consistency":"strong"}"""))
+                .Rows.Should()
+                .Be("[[\"kept by 0 and 1\"]]");
+            await cluster.ConvergeAsync();
+        });
+
+    [Fact]
+    public Task Node_can_change_its_address() => RunAsync([], async cluster =>
+        {
+            var leader = await cluster.FindLeaderAsync();
+            var moving = cluster.Nodes.Last(n => n != leader && n != cluster.Master);
+            (await moving.StopAsync()).Should().Be(0);
+            var moved = cluster.Add(
+                moving.Id,
+                "--peers",
+                string.Join(',', cluster.Nodes.Where(n => n != moving).Select(n => $"{n.Id}={Base(n)}"))
+            );
+            cluster.Forget(moving);
+            var answer = await cluster.Master.PostAsync("/cluster/members", $$"""{"id": {{moved.Id}}, "address": "{{Base(moved)}}"}""");
+            answer.Status.Should().Be(200, answer.Text);
+            moved.Start();
+            await cluster.WaitUntilReadyAsync();
+            await cluster.WaitUntilAsync("the master reaches it there", async () =>
+                (await cluster.Master.GetAsync("/cluster/members"))
+                    .Json.GetProperty("members")
+                    .EnumerateArray()
+                    .Any(m => m.GetProperty("address").GetString() == Base(moved) && m.GetProperty("reachable").GetBoolean())
+            );
+            (await moved.ExecOnceAsync("moved", "INSERT INTO none VALUES (1)")).Code.Should().Be("sql_error", "the leader answers it");
+            (await cluster.Master.ExecAsync("CREATE TABLE t (a)")).Status.Should().Be(200);
+            await cluster.ConvergeAsync();
+        });
+
+    [Fact]
+    public Task Rolling_restart_causes_no_failed_writes() => RunAsync([], async cluster =>
+        {
+            await using var writers = await ClusterWriters.StartAsync(cluster, "rolling");
+            foreach (var node in cluster.Nodes)
+            {
+                (await node.StopAsync()).Should().Be(0);
+                await cluster.RestartAsync(node);
+                await writers.WaitForProgressAsync(20);
+            }
+
+            output.WriteLine(await writers.StopAndCheckAsync());
+            writers.Failures.Should().BeEmpty("an orderly stop costs no more than a moment");
+        });
+
+    private static string Base(ProcessNode node) => node.Address.GetLeftPart(UriPartial.Authority);
+
+    private async Task RunAsync(string[] options, Func<ProcessCluster, Task> test)
+    {
+        await using var cluster = await ProcessCluster.StartAsync(2, options);
+        try
+        {
+            await test(cluster);
+        }
+        catch
+        {
+            output.WriteLine(cluster.Logs);
+            throw;
+        }
+    }
+}

@@ -1,0 +1,151 @@
+using System.Globalization;
+using System.Text.Json;
+using DistDb.Tests.Support;
+
+namespace DistDb.Tests.System.Cluster;
+
+/// <summary>New clusters that start from a backup in a folder.</summary>
+public sealed class RestoreFromTests : IDisposable
+{
+    private readonly DirectoryInfo _place = Directory.CreateTempSubdirectory("distdb-restore-from-");
+
+    private string Backups => _place.CreateSubdirectory("backups").FullName;
+
+    private string[] Tars => Directory.GetFiles(Backups, "*.tar");
+
+    private string[] Options =>
+        ["--backup-to", Backups, "--archive", Path.Combine(_place.FullName, "log"), "--archive-every", "1s", "--timeout", "60s"];
+
+    public void Dispose() => _place.Delete(recursive: true);
+
+    [Fact]
+    public async Task All_databases_are_rolled_forward_once()
+    {
+        long point;
+        await using (var old = await StartOldAsync())
+        {
+            await RunAsync(old.Master, "CREATE DATABASE later");
+            await RunAsync(old.Master, "CREATE TABLE l AS SELECT 5 AS a", "later");
+            point = (await RunAsync(old.Master, "INSERT INTO t VALUES (2)")).Index;
+            await RunAsync(old.Master, "DROP DATABASE early");
+            await old.WaitUntilArchivedAsync((await RunAsync(old.Master, "INSERT INTO t VALUES (3)")).Index);
+        }
+
+        await using (var past = await ProcessCluster.StartAsync(0, [.. Options[2..], "--restore-from", Tars.Single(), "--at", $"{point}"]))
+        {
+            await ShouldContainAsync(past.Master, "[[1],[2]]", "early", "later");
+        }
+
+        await using (var cluster = await ProcessCluster.StartAsync(2, [.. Options, "--restore-from", Backups]))
+        {
+            await ShouldContainAsync(cluster[2], "[[1],[2],[3]]", "later");
+            (await RunAsync(cluster[1], "SELECT a FROM l", "later")).Rows.Should().Be("[[5]]");
+            await cluster.WaitUntilAsync("the new cluster has its own backup", () => Tars.Length > 1);
+            await cluster.WaitUntilArchivedAsync((await RunAsync(cluster.Master, "INSERT INTO t VALUES (4)")).Index);
+            await cluster.WaitForMembersAsync("0 1 2");
+
+            await cluster.Master.StopAsync();
+            Directory.Delete(cluster.Master.Folder, recursive: true);
+            await cluster.RestartAsync(cluster.Master);
+            await ShouldContainAsync(cluster.Master, "[[1],[2],[3],[4]]", "later");
+            cluster.Master.Current().Should().NotContain("Restoring ", "an empty node does not make the cluster new");
+        }
+
+        await using var third = await ProcessCluster.StartAsync(0, [.. Options, "--restore-from", Backups]);
+        await ShouldContainAsync(third.Master, "[[1],[2],[3],[4]]", "later");
+    }
+
+    [Fact]
+    public async Task Time_between_the_last_write_and_an_orderly_stop_is_restored()
+    {
+        string time;
+        await using (var old = await StartOldAsync())
+        {
+            await RunAsync(old.Master, "INSERT INTO t VALUES (2)");
+            var idle = DateTimeOffset.UtcNow.AddMilliseconds(2);
+            await old.WaitUntilAsync("the time has passed", () => DateTimeOffset.UtcNow > idle);
+            time = idle.ToString("yyyy-MM-dd HH:mm:ss.ffffffzz", CultureInfo.InvariantCulture);
+            await old.Master.StopAsync();
+        }
+
+        await using var cluster = await ProcessCluster.StartAsync(0, [.. Options[2..], "--restore-from", Backups, "--at", time]);
+
+        await ShouldContainAsync(cluster.Master, "[[1],[2]]", "early");
+    }
+
+    [Fact]
+    public async Task Cluster_is_not_ready_until_there_is_a_good_backup()
+    {
+        await (await StartOldAsync()).DisposeAsync();
+        var tar = Tars.Single();
+        var content = await File.ReadAllBytesAsync(tar);
+        File.Delete(tar);
+        await using var cluster = ProcessCluster.Create(0, _ => ["--backup-to", Backups, "--archive", "other"]);
+
+        await ShouldFailAsync("There is no backup");
+        Tars.Should().BeEmpty();
+        await File.WriteAllBytesAsync(tar, content[..^5000]);
+        await ShouldFailAsync("The file is damaged");
+
+        await File.WriteAllBytesAsync(tar, content);
+        await ShouldFailAsync("has no log of the backup's cluster");
+        var entry = Path.GetFileNameWithoutExtension(tar).Split('-')[^1];
+        await ShouldFailAsync("the entry in --at is ambiguous", "--at", entry);
+
+        cluster.Master.Start("--restore-from", tar, "--at", entry);
+        await cluster.WaitUntilReadyAsync();
+        await ShouldContainAsync(cluster.Master, "[[1]]", "early");
+
+        async Task ShouldFailAsync(string reason, params string[] options)
+        {
+            cluster.Master.Start(["--restore-from", Backups, .. options]);
+            await cluster.WaitUntilAsync(reason, async () =>
+                cluster.Logs.Contains(reason) && await cluster.Master.StatusAsync() is not null
+            );
+            (await cluster.Master.IsReadyAsync()).Should().BeFalse();
+            (await cluster.Master.QueryAsync("SELECT 1")).Code.Should().Be("not_ready");
+            (await cluster.Master.ExecAsync("CREATE TABLE x(a)")).Code.Should().Be("not_ready");
+            cluster.Master.Kill();
+        }
+    }
+
+    private static async Task<Answer> RunAsync(ProcessNode node, string query, string database = "main")
+    {
+        var request = new Dictionary<string, string>
+        {
+            ["command"] = "run",
+            ["query"] = query,
+            ["database"] = database,
+        };
+        var answer = await node.PostAsync(JsonSerializer.Serialize(request));
+        answer.IsOk.Should().BeTrue(answer.Text);
+        return answer;
+    }
+
+    private static async Task ShouldContainAsync(ProcessNode node, string rows, params string[] databases)
+    {
+        (await RunAsync(node, "SELECT a FROM t")).Rows.Should().Be(rows);
+        var found = (await node.GetAsync("/databases")).Json.GetProperty("databases").EnumerateArray();
+        found.Select(d => d.GetProperty("name").GetString()).Should().BeEquivalentTo([.. databases, "main", "history_query"]);
+    }
+
+    /// <summary>Starts a cluster with one backup, which contains the row 1 and the database "early".</summary>
+    private async Task<ProcessCluster> StartOldAsync()
+    {
+        var old = await ProcessCluster.StartAsync(0);
+        try
+        {
+            await RunAsync(old.Master, "CREATE TABLE t AS SELECT 1 AS a");
+            await RunAsync(old.Master, "CREATE DATABASE early");
+            await old.Master.StopAsync();
+            old.Master.Start(Options);
+            await old.WaitUntilAsync("there is a backup", async () => Tars.Length > 0 && await old.Master.IsReadyAsync());
+            return old;
+        }
+        catch
+        {
+            await old.DisposeAsync();
+            throw;
+        }
+    }
+}

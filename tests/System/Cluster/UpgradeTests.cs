@@ -1,0 +1,176 @@
+using System.Formats.Tar;
+using System.Globalization;
+using System.IO.Compression;
+using System.Security.Cryptography;
+using DistDb.Tests.Support;
+using Microsoft.Data.Sqlite;
+
+namespace DistDb.Tests.System.Cluster;
+
+/// <summary>Data folders and backups of earlier versions.</summary>
+public sealed class UpgradeTests(ITestOutputHelper output)
+{
+    /// <summary>Its data is written by the test. For a release, RELEASE_FIXTURE names the file that keeps it (CONTRIBUTING.md).</summary>
+    private const string ThisVersion = "this version";
+
+    private const string InsertUser = "INSERT INTO users (username, r, b) VALUES (?, random(), randomblob(100))";
+
+    public static TheoryData<string> Releases => [ThisVersion, .. FixturesLike("release-*.tar.gz")];
+
+    public static TheoryData<string> Backups => [.. FixturesLike("backup-*")];
+
+    [Theory]
+    [MemberData(nameof(Releases))]
+    public async Task Data_of_a_release_can_be_used(string release)
+    {
+        await using var cluster = ProcessCluster.Create(2, _ => []);
+        var archive = Repository.Fixture(release);
+        if (release == ThisVersion)
+        {
+            archive = Environment.GetEnvironmentVariable("RELEASE_FIXTURE") ?? Path.Combine(cluster.Folder, "release.tar.gz");
+            await WriteFixtureAsync(archive);
+        }
+
+        await ExtractAsync(archive, cluster.Folder);
+        var before = ContentHash.Of(cluster[0].DatabasePath);
+
+        // Set the clocks to the time of the last write, because idempotency keys expire after a day.
+        var clock = Path.Combine(cluster.Folder, "clock");
+        await File.WriteAllTextAsync(
+            clock,
+            ((long)(TimeOf(cluster[0].DatabasePath) - DateTime.UtcNow).TotalMilliseconds).ToString(CultureInfo.InvariantCulture)
+        );
+        foreach (var node in cluster.Nodes)
+        {
+            // The nodes' addresses have changed.
+            node.Start("--peers", string.Join(',', cluster.Nodes.Select(n => $"{n.Id}={n.Address}")), "--clock-offset-file", clock);
+        }
+
+        try
+        {
+            await cluster.WaitUntilReadyAsync();
+            (await cluster.ConvergeAsync()).Should().Be(before, "all that was there is there");
+            var status = (await cluster[2].StatusAsync())!.Value;
+            status.GetProperty("master").GetInt32().Should().Be(1, "it had been promoted");
+            status.GetProperty("suffrage").GetString().Should().Be("voter");
+
+            (await cluster[1].ExecOnceAsync("user-50", InsertUser, "user 50")).Status.Should().Be(200);
+            await AssertUsableAsync(cluster[1]);
+            await cluster.ConvergeAsync();
+        }
+        catch
+        {
+            output.WriteLine(cluster.Logs);
+            throw;
+        }
+    }
+
+    [Theory]
+    [MemberData(nameof(Backups))]
+    public async Task Backup_of_an_earlier_version_can_be_restored(string backup)
+    {
+        await using var cluster = await ProcessCluster.StartAsync(nodeCount: 0);
+
+        await RunAsync(cluster, $"distdb restore main --from '{Repository.Fixture(backup)}' --replace");
+
+        await AssertUsableAsync(cluster.Master);
+    }
+
+    [Theory]
+    [InlineData("master 2")]
+    [InlineData("master 2 --rebuild --join http://127.0.0.1:9")]
+    [InlineData("recover 0 2 --force --yes")]
+    public async Task Folder_from_before_the_first_release_is_refused_and_can_be_imported(string command)
+    {
+        await using var cluster = await ProcessCluster.StartAsync(nodeCount: 0);
+        var old = Directory.CreateDirectory(Path.Combine(cluster.Folder, "it's old")).FullName;
+        await ExtractAsync(Repository.Fixture("unreleased-0.2.0.tar.gz"), old);
+        var before = Describe(old);
+
+        string[] arguments = [.. command.Split(' '), "--data", old, "--base-port", $"{FreePorts.Find(3)}"];
+        using var node = DistDbProcess.Start(cluster.Folder, new Dictionary<string, string>(), arguments);
+
+        (await node.WaitForExitAsync(TimeSpan.FromSeconds(60))).Should().Be(1);
+        node.Errors.Should().Contain("before 0.3").And.NotContain("   at ");
+        await RunAsync(cluster, node.Errors.Split('\n').Single(line => line.StartsWith("  distdb import", StringComparison.Ordinal)));
+        await AssertUsableAsync(cluster.Master);
+        Describe(old).Should().Equal(before);
+    }
+
+    private static IEnumerable<string> FixturesLike(string pattern) =>
+        new DirectoryInfo(Repository.Fixture("")).GetFiles(pattern).Select(file => file.Name);
+
+    /// <summary>The old rows, trigger and full-text index work with new writes.</summary>
+    private static async Task AssertUsableAsync(ProcessNode master)
+    {
+        (await master.QueryAsync("SELECT count(*) FROM users")).Rows.Should().Be("[[50]]");
+        (await master.ExecAsync(InsertUser, "new")).Status.Should().Be(200);
+        (await master.QueryAsync("SELECT n FROM words WHERE word = 'new'")).Rows.Should().Be("[[1]]");
+        (await master.QueryAsync("SELECT count(*) FROM notes WHERE notes MATCH 'note'")).Rows.Should().Be("[[50]]");
+        (await master.ExecAsync("ALTER TABLE users ADD COLUMN later")).Status.Should().Be(200);
+    }
+
+    private static async Task WriteFixtureAsync(string archive)
+    {
+        await using var cluster = await ProcessCluster.StartAsync();
+        string[] schema =
+        [
+            "CREATE TABLE users (id INTEGER PRIMARY KEY, username TEXT UNIQUE, created_at DEFAULT CURRENT_TIMESTAMP, r REAL, b BLOB)",
+            "CREATE VIRTUAL TABLE notes USING fts5(body)",
+            "CREATE TABLE words (word TEXT PRIMARY KEY, n INTEGER NOT NULL DEFAULT 1) WITHOUT ROWID",
+            "CREATE TRIGGER count_words AFTER INSERT ON users BEGIN INSERT INTO words (word) VALUES (new.username); END",
+        ];
+        foreach (var sql in schema)
+        {
+            (await cluster.Master.ExecAsync(sql)).Status.Should().Be(200);
+        }
+
+        for (var i = 1; i <= 50; i++)
+        {
+            (await cluster[1].ExecOnceAsync($"user-{i}", InsertUser, $"user {i}")).Status.Should().Be(200);
+        }
+
+        (await cluster[1].ExecAsync("INSERT INTO notes (body) SELECT 'a note about ' || username FROM users")).Status.Should().Be(200);
+        (await cluster.Master.PostAsync("/cluster/promote", """{"id":1}""")).Status.Should().Be(200);
+        await cluster.ConvergeAsync();
+        await Task.WhenAll(cluster.Nodes.Select(node => node.StopAsync()));
+
+        await using var content = new GZipStream(new FileStream(archive, FileMode.CreateNew), CompressionLevel.SmallestSize);
+        await TarFile.CreateFromDirectoryAsync(cluster.Folder, content, includeBaseDirectory: false);
+    }
+
+    private static async Task ExtractAsync(string archive, string folder)
+    {
+        await using var content = new GZipStream(File.OpenRead(archive), CompressionMode.Decompress);
+        await TarFile.ExtractToDirectoryAsync(content, folder, overwriteFiles: true);
+    }
+
+    private static async Task RunAsync(ProcessCluster cluster, string command)
+    {
+        var (exitCode, printed) = await BashCommand.RunAsync(cluster.Folder, command, ("DISTDB_URL", cluster.Master.Address.ToString()));
+        exitCode.Should().Be(0, printed);
+    }
+
+    /// <summary>All folders and files, with their content.</summary>
+    private static List<string> Describe(string folder) =>
+        [
+            .. Directory
+                .GetFileSystemEntries(folder, "*", SearchOption.AllDirectories)
+                .Select(path => File.Exists(path) ? $"{path} {Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(path)))}" : path)
+                .Order(),
+        ];
+
+    /// <summary>Returns the time of the last insert.</summary>
+    private static DateTime TimeOf(string path)
+    {
+        using var connection = new SqliteConnection($"Data Source={path};Mode=ReadOnly;Pooling=False");
+        connection.Open();
+        using var command = connection.CreateCommand();
+        command.CommandText = "SELECT max(created_at) FROM users";
+        return DateTime.Parse(
+            (string)command.ExecuteScalar()!,
+            CultureInfo.InvariantCulture,
+            DateTimeStyles.AssumeUniversal | DateTimeStyles.AdjustToUniversal
+        );
+    }
+}

@@ -1,0 +1,86 @@
+using System.Data.Common;
+using Dapper;
+using DistDb.Data;
+using DistDb.Tests.Support;
+using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.Diagnostics;
+
+namespace DistDb.Tests.System.EntityFramework;
+
+/// <summary>SaveChanges fails although SQLite has accepted its statements. EF's SQLite provider is the reference.</summary>
+public sealed class FailedSaveTests(SharedNode shared) : IClassFixture<SharedNode>
+{
+    private const string Table = "CREATE TABLE Customers (Id INTEGER PRIMARY KEY, Version, Name TEXT";
+
+    [Theory]
+    [InlineData("ignored", $"{Table} UNIQUE ON CONFLICT IGNORE); INSERT INTO Customers VALUES (1, 0, 'c')")]
+    [InlineData("trigger", $"{Table}); CREATE TRIGGER t BEFORE INSERT ON Customers WHEN new.Name = 'c' BEGIN SELECT RAISE(IGNORE); END")]
+    [InlineData("overflow", $"{Table}); INSERT INTO Customers VALUES (2147483645, 0, 'old')")]
+    [InlineData("interceptor", $"{Table})")]
+    [InlineData("deferred", $"{Table} REFERENCES names DEFERRABLE INITIALLY DEFERRED); CREATE TABLE names (name PRIMARY KEY)")]
+    public async Task Nothing_is_saved(string cause, string schema)
+    {
+        (await shared.Cluster.Master.ExecAsync($"CREATE DATABASE failed_{cause}")).IsOk.Should().BeTrue();
+        var servers = $"Servers={shared.Cluster.Master.Address};Database=failed_{cause}";
+        var theirs = await SaveAsync(Options().UseSqlite("Data Source=:memory:"), schema, Add);
+        var ours = await SaveAsync(Options().UseDistDb(servers), schema, Add);
+        ours.Should().Be(theirs);
+        ours.Saved.Should().Be(0);
+
+        DbContextOptionsBuilder<Shop> Options() =>
+            new DbContextOptionsBuilder<Shop>().LogTo(
+                (id, _) => cause == "interceptor" && id == RelationalEventId.CommandExecuted,
+                _ => throw new InvalidOperationException("Rejected.")
+            );
+
+        static void Add(Shop shop) => shop.Customers.AddRange(new() { Name = "a" }, new() { Name = "b" }, new() { Name = "c" });
+    }
+
+    [Theory]
+    [InlineData(AutoTransactionBehavior.WhenNeeded, 1)]
+    [InlineData(AutoTransactionBehavior.Always, 0)]
+    public async Task Single_row_is_undone_only_with_a_transaction(AutoTransactionBehavior behavior, int saved)
+    {
+        const string Schema = $"{Table}); INSERT INTO Customers VALUES (2147483647, 0, 'old')";
+        (await shared.Cluster.Master.ExecAsync($"CREATE DATABASE single_{saved}")).IsOk.Should().BeTrue();
+        var servers = $"Servers={shared.Cluster.Master.Address};Database=single_{saved}";
+        var theirs = await SaveAsync(new DbContextOptionsBuilder<Shop>().UseSqlite("Data Source=:memory:"), Schema, Add);
+        var ours = await SaveAsync(new DbContextOptionsBuilder<Shop>().UseDistDb(servers), Schema, Add);
+        ours.Should().Be(theirs);
+        ours.Saved.Should().Be(saved);
+
+        void Add(Shop shop)
+        {
+            shop.Database.AutoTransactionBehavior = behavior;
+            shop.Customers.Add(new() { Name = "a" });
+        }
+    }
+
+    [Fact]
+    public async Task Failed_commit_ends_the_transaction_on_the_node()
+    {
+        using var requests = new RecordingHandler();
+        await using var source = new DistDbDataSource($"Servers={shared.Cluster.Master.Address}", requests);
+        await using var connection = await source.OpenConnectionAsync();
+        await connection.ExecuteAsync("CREATE TABLE p (id PRIMARY KEY); CREATE TABLE c (p REFERENCES p DEFERRABLE INITIALLY DEFERRED)");
+        await using var transaction = connection.BeginTransaction();
+        await connection.ExecuteAsync("INSERT INTO c VALUES (1)");
+        (await transaction.Awaiting(t => t.CommitAsync()).Should().ThrowAsync<DistDbException>()).Which.Code.Should().Be("constraint");
+        var again = await shared.Cluster.Master.PostAsync(requests.Take()[^1].Path, """{"commit":true}""");
+        again.Code.Should().Be("no_such_transaction", "an open transaction would block other writes");
+    }
+
+    private static async Task<(string Error, int Saved)> SaveAsync(DbContextOptionsBuilder<Shop> options, string schema, Action<Shop> add)
+    {
+        await using var shop = new Shop(options.Options);
+        await shop.Database.OpenConnectionAsync();
+        var connection = shop.Database.GetDbConnection();
+        await connection.ExecuteAsync(schema);
+        add(shop);
+        var error = (await shop.Awaiting(s => s.SaveChangesAsync()).Should().ThrowAsync<Exception>()).Which;
+        return (
+            error is DbException ? "DbException" : error.GetType().Name,
+            await connection.ExecuteScalarAsync<int>("SELECT count(*) FROM Customers WHERE Name IN ('a', 'b')")
+        );
+    }
+}

@@ -1,0 +1,208 @@
+using System.Globalization;
+using DistDb.Node.Database.Files;
+using DistDb.Tests.Support;
+using DistDb.Tools;
+
+namespace DistDb.Tests.System.Tools;
+
+public sealed class CsvImportTests(SharedNode shared) : IClassFixture<SharedNode>, IDisposable
+{
+    private static int _tableCount;
+
+    private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("distdb-csv-");
+    private readonly string _table = string.Create(CultureInfo.InvariantCulture, $"csv{Interlocked.Increment(ref _tableCount)}");
+
+    private ProcessNode Node => shared.Cluster.Master;
+
+    public void Dispose() => _folder.Delete(recursive: true);
+
+    [Theory]
+    [InlineData("TEXT", "3\n3.5\n1.10\n1e3\n", """[["3"],["3.5"],["1.10"],["1e3"]]""")]
+    [InlineData("VARCHAR(9)", "3\n00601\n", """[["3"],["00601"]]""")]
+    [InlineData("INTEGER", "3\n00601\n+5\n1e3\nx\n9223372036854775807\n", """[[3],[601],[5],[1000],["x"],[9223372036854775807]]""")]
+    [InlineData("REAL", "3\n1.10\n47.779833\n9e999\n.5\n", "[[3.0],[1.1],[47.779833],[9e999],[0.5]]")]
+    [InlineData("DECIMAL(9,2)", "3\n1.10\n2.0\n47.779833\n2026-01-31\n", """[[3],[1.1],[2],[47.779833],["2026-01-31"]]""")]
+    [InlineData("", "3\n5\n", "[[3],[5]]")]
+    [InlineData("", "3\n1.10\n", """[["3"],["1.10"]]""")]
+    [InlineData("BLOB", "AP8=\n\"\"\n", """[[{"base64":"AP8="}],[{"base64":""}]]""")]
+    public async Task CSV_values_are_converted_to_the_column_type(string type, string csv, string rows)
+    {
+        (await Node.ExecAsync($"CREATE TABLE {_table} (v {type})")).IsOk.Should().BeTrue();
+
+        await ImportAsync("v\n" + csv);
+
+        (await RowsAsync()).Should().Be(rows);
+    }
+
+    [Theory]
+    [InlineData("1\n-5\n0\n", "INTEGER", "[[1],[-5],[0]]")]
+    [InlineData("1.5\n2.0\n", "REAL", "[[1.5],[2.0]]")]
+    [InlineData("3\n3.5\n", "NUMERIC", "[[3],[3.5]]")]
+    [InlineData("3\n3.5\n2.0\n", "TEXT", """[["3"],["3.5"],["2.0"]]""")]
+    [InlineData("3\n314e59\n", "TEXT", """[["3"],["314e59"]]""")]
+    [InlineData("1.5\n1.10\n", "TEXT", """[["1.5"],["1.10"]]""")]
+    [InlineData("3\n00601\n", "TEXT", """[["3"],["00601"]]""")]
+    [InlineData("3\n+5\n", "TEXT", """[["3"],["+5"]]""")]
+    [InlineData("3\n1e3\n", "TEXT", """[["3"],["1e3"]]""")]
+    [InlineData("3\n-0\n", "TEXT", """[["3"],["-0"]]""")]
+    [InlineData("9223372036854775807\n", "INTEGER", "[[9223372036854775807]]")]
+    [InlineData("9223372036854775808\n", "TEXT", """[["9223372036854775808"]]""")]
+    [InlineData("0.1000000000000000055511151231257827\n", "TEXT", """[["0.1000000000000000055511151231257827"]]""")]
+    [InlineData("\"\"\n1\n", "TEXT", """[[""],["1"]]""")]
+    [InlineData("\n1\n", "INTEGER", "[[null],[1]]")]
+    public async Task New_columns_are_numeric_only_if_all_values_are_preserved(string csv, string type, string rows)
+    {
+        await ImportAsync("v\n" + csv);
+
+        (await RowsAsync()).Should().Be(rows);
+        (await Node.QueryAsync($"SELECT type FROM pragma_table_info('{_table}')")).Scalar.GetString().Should().Be(type);
+    }
+
+    [Theory]
+    [InlineData(";", "a;b\n1;x,y\n")]
+    [InlineData("\\t", "a\tb\n1\tx,y\n")]
+    [InlineData("\t", "a\tb\n1\tx,y\n")]
+    [InlineData("|", "a|b\n1|\"x,y\"\n")]
+    [InlineData(" ", "a b\n1 x,y\n")]
+    public async Task Any_single_character_can_separate_fields(string separator, string csv)
+    {
+        await ImportAsync(csv, "--separator", separator);
+
+        (await RowsAsync()).Should().Be("""[[1,"x,y"]]""");
+    }
+
+    [Theory]
+    [InlineData(";;")]
+    [InlineData("\"")]
+    [InlineData("")]
+    [InlineData("\\n")]
+    public async Task Invalid_separators_are_rejected(string separator)
+    {
+        var result = await RunAsync("a\n1\n", "--separator", separator);
+
+        result.ExitCode.Should().Be(ExitCode.WrongUsage);
+        result.Error.Should().Contain($"'{separator}' is not a valid separator; use a single character");
+    }
+
+    [Fact]
+    public async Task CSV_files_exported_from_spreadsheets_can_be_imported()
+    {
+        (await Node.ExecAsync($"CREATE TABLE {_table} (id INTEGER PRIMARY KEY, name TEXT NOT NULL, note TEXT, age INTEGER)"))
+            .IsOk.Should()
+            .BeTrue();
+
+        await ImportAsync("\ufeffid,name,note,age,,\r\n1,Ann,,41,,\r\n2,,x,\r\n3,\"\",,7,,,,\r\n");
+
+        (await RowsAsync()).Should().Be("""[[1,"Ann",null,41],[2,"","x",null],[3,"",null,7]]""");
+    }
+
+    [Theory]
+    [InlineData("a,b\n1,2,3\n", "line 2 has 3 fields, but the header line has 2 columns")]
+    [InlineData("a,,b\n1,2,3\n", "the header line contains a column without a name")]
+    [InlineData("a,c\n1,2\n", "has no column \"c\"; it has a, b")]
+    [InlineData("a,b\n1,AP8=\n1,text!\n", "line 3: the column \"b\" is declared as BLOB, whose values must be base64")]
+    [InlineData("a\n\"\"\n", "CHECK constraint failed")]
+    [InlineData("", "the file is empty")]
+    public async Task Invalid_CSV_files_are_rejected_without_importing_any_row(string csv, string reason)
+    {
+        (await Node.ExecAsync($"CREATE TABLE {_table} (a INTEGER CHECK (typeof(a) = 'integer'), b BLOB)")).IsOk.Should().BeTrue();
+
+        var result = await RunAsync(csv);
+
+        result.ExitCode.Should().Be(ExitCode.Failure);
+        result.Error.Should().Contain(reason);
+        (await RowsAsync()).Should().Be("[]");
+        (await Node.QueryAsync($"SELECT count(*) FROM sqlite_master WHERE name LIKE '{_table}_import%'")).Scalar.GetInt64().Should().Be(0);
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    public async Task Exported_rows_are_identical_after_import(int seed)
+    {
+        const string Columns = "(i INTEGER, r REAL, n NUMERIC, t TEXT, b BLOB)";
+        var values = TestValues.All(seed).ToList();
+        var original = Path.Combine(_folder.FullName, "original.db");
+        using (var connection = PlainSqlite.Open(original))
+        {
+            PlainSqlite.Run(connection, $"CREATE TABLE {_table} {Columns}");
+            using var transaction = connection.BeginTransaction();
+            foreach (var value in values)
+            {
+                using var command = connection.CreateCommand();
+                command.CommandText = $"INSERT INTO {_table} VALUES ($i, $r, $n, $t, $b)";
+                command.Parameters.AddWithValue("$i", value is long ? value : DBNull.Value);
+                command.Parameters.AddWithValue("$r", value is double ? value : DBNull.Value);
+                command.Parameters.AddWithValue("$n", value is long or double ? value : DBNull.Value);
+                command.Parameters.AddWithValue("$t", value is string ? value : DBNull.Value);
+                command.Parameters.AddWithValue("$b", value as byte[] ?? (object)DBNull.Value);
+                command.ExecuteNonQuery();
+            }
+
+            transaction.Commit();
+        }
+
+        (await FakeCluster.RunToolAsync("restore", _table, "--from", original, "--url", Node.Address.ToString())).ExitCode.Should().Be(0);
+        (await Node.ExecAsync($"CREATE TABLE {_table} {Columns}")).IsOk.Should().BeTrue();
+        await ExportAsync(_table);
+
+        (await RunAsync(csv: null)).Error.Should().BeEmpty();
+
+        var copy = DatabaseContent.Of(Node.DatabasePath).Where(line => line.StartsWith($"{_table}: ", StringComparison.Ordinal));
+        copy.Should().Equal(DatabaseContent.Of(original).Where(line => line.StartsWith($"{_table}: ", StringComparison.Ordinal)));
+    }
+
+    [Fact]
+    public async Task Imported_CSV_files_are_identical_after_export()
+    {
+        // One column per text, with a number in the second row.
+        var texts = TestValues.Texts.Where(text => text.Length < 1000).ToList();
+        var csv =
+            string.Join(',', texts.Select((_, i) => $"c{i}"))
+            + "\r\n"
+            + string.Join(',', texts.Select(Field))
+            + "\r\n"
+            + string.Join(',', texts.Select(_ => "42"))
+            + "\r\n";
+
+        await ImportAsync(csv);
+        await ExportAsync("main");
+
+        (await File.ReadAllTextAsync(Path.Combine(_folder.FullName, "data.csv"))).Should().Be(csv);
+
+        static string Field(string text) =>
+            text.Length == 0 || text.AsSpan().IndexOfAny(",\"\r\n\ufeff") >= 0
+                ? $"\"{text.Replace("\"", "\"\"", StringComparison.Ordinal)}\""
+                : text;
+    }
+
+    private async Task ExportAsync(string database)
+    {
+        var (exitCode, output) = await BashCommand.RunAsync(
+            _folder.FullName,
+            $"distdb shell --url {Node.Address} --database {database} --csv -c 'SELECT * FROM {_table} ORDER BY rowid' > data.csv"
+        );
+        exitCode.Should().Be(0, output);
+    }
+
+    private async Task<string> RowsAsync() => (await Node.QueryAsync($"SELECT * FROM {_table} ORDER BY rowid")).Rows;
+
+    private async Task ImportAsync(string csv, params string[] options)
+    {
+        var result = await RunAsync(csv, options);
+        result.ExitCode.Should().Be(ExitCode.Success, result.Error);
+    }
+
+    /// <param name="csv">The file's content; null to keep the existing file.</param>
+    /// <param name="options">Additional arguments.</param>
+    private async Task<ToolResult> RunAsync(string? csv, params string[] options)
+    {
+        var path = Path.Combine(_folder.FullName, "data.csv");
+        if (csv is not null)
+        {
+            await File.WriteAllTextAsync(path, csv);
+        }
+
+        return await FakeCluster.RunToolAsync(["import", "main", path, "--table", _table, "--url", Node.Address.ToString(), .. options]);
+    }
+}

@@ -1,0 +1,105 @@
+using DistDb.Node.Archive;
+using DistDb.Node.Backups;
+using DistDb.Node.Database.Files;
+
+namespace DistDb.Tests.Unit.Backups;
+
+public sealed class BackupSourceTests : IDisposable
+{
+    private readonly DirectoryInfo _backups = Directory.CreateTempSubdirectory("distdb-backup-source-");
+
+    public void Dispose() => _backups.Delete(recursive: true);
+
+    [Theory]
+    [InlineData("last", 12)]
+    [InlineData("11", 11)]
+    [InlineData("1", 10)]
+    [InlineData("2026-01-31T11:30:00Z", 11)]
+    [InlineData("2026-01-31T12:00:00.500Z", 11)]
+    public async Task Newest_backup_before_the_point_is_selected(string at, int index)
+    {
+        for (var hour = 10; hour <= 12; hour++)
+        {
+            File.WriteAllText(Path.Combine(_backups.FullName, $"distdb-20260131T{hour}0000Z-{hour}.tar"), "");
+        }
+
+        (await BackupSource.FindAsync(_backups.FullName, PointInTimeTarget.Parse(at), _backups.FullName, default))
+            .Location.Should()
+            .EndWith($"-{index}.tar");
+    }
+
+    [Theory]
+    [InlineData("last", "100000Z-aaaaaaaa-50", "110000Z-aaaaaaaa-2")]
+    [InlineData("last", "110000Z-aaaaaaaa-50", "100000Z-aaaaaaaa-50")]
+    [InlineData("last", "110000Z-bbbbbbbb-2", "100000Z-aaaaaaaa-50")]
+    [InlineData("last", "110000Z-bbbbbbbb-2", "100000Z-50")]
+    [InlineData("2026-01-31T10:30:00Z", "100000Z-aaaaaaaa-50", null, "110000Z-bbbbbbbb-2")]
+    [InlineData("60", "110000Z-bbbbbbbb-2", null, "100000Z-aaaaaaaa-50")]
+    public async Task Entries_rank_the_backups_of_a_cluster_and_times_rank_clusters(
+        string at,
+        string best,
+        string? older,
+        string? other = null
+    )
+    {
+        foreach (var name in new[] { best, older, other }.OfType<string>())
+        {
+            File.WriteAllText(PathOf(name), "");
+        }
+
+        (await BackupSource.FindAsync(_backups.FullName, PointInTimeTarget.Parse(at), _backups.FullName, default))
+            .Should()
+            .Be(new BackupSource(PathOf(best), older is null ? null : PathOf(older)));
+    }
+
+    [Theory]
+    [InlineData(true, "100000Z-50")]
+    [InlineData(false, "110000Z-2")]
+    public async Task Backups_with_old_names_are_ranked_by_their_content(bool isSameCluster, string best)
+    {
+        var cluster = Guid.NewGuid();
+        await WriteAsync("100000Z-50", 50, cluster);
+        await WriteAsync("110000Z-2", 2, isSameCluster ? cluster : Guid.NewGuid());
+
+        (await BackupSource.FindAsync(_backups.FullName, PointInTimeTarget.Last, _backups.FullName, default))
+            .Location.Should()
+            .Be(PathOf(best));
+    }
+
+    [Fact]
+    public async Task Damage_anywhere_in_a_backup_is_found_or_harmless()
+    {
+        await WriteAsync("100000Z-50", 50, Guid.NewGuid());
+        var (path, folder) = (PathOf("100000Z-50"), _backups.CreateSubdirectory("extracted").FullName);
+        var good = await File.ReadAllBytesAsync(path);
+        var main = await File.ReadAllBytesAsync(Path.Combine(_backups.FullName, "50", "main.db"));
+        for (var i = 0; i < good.Length; i += 37)
+        {
+            var flipped = (byte[])good.Clone();
+            flipped[i] ^= 0x15;
+            foreach (var bad in (byte[][])[flipped, good[..i]])
+            {
+                await File.WriteAllBytesAsync(path, bad);
+                if (await Record.ExceptionAsync(() => BackupReader.ExtractAsync(path, folder, _ => true, default)) is { } error)
+                {
+                    error.Should().BeOfType<InvalidDataException>();
+                }
+                else
+                {
+                    (await File.ReadAllBytesAsync(Path.Combine(folder, "main.db"))).SequenceEqual(main).Should().BeTrue();
+                }
+            }
+        }
+    }
+
+    private string PathOf(string name) => Path.Combine(_backups.FullName, $"distdb-20260131T{name}.tar");
+
+    private async Task WriteAsync(string name, long index, Guid cluster)
+    {
+        var folder = _backups.CreateSubdirectory($"{index}").FullName;
+        var backup = new BackupDescription("main", index, 0, cluster, ForeignKeys: true);
+        BackupFile.Write(Path.Combine(folder, "empty"), DatabaseFile.PathIn(folder, "main"), backup);
+        await using var file = File.Create(PathOf(name));
+        await (await BackupWriter.OfAsync([backup], folder, default)).WriteToAsync(file, default);
+    }
+}

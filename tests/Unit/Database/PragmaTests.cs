@@ -1,0 +1,255 @@
+using DistDb.Data.Core;
+using DistDb.Node.Commands;
+using DistDb.Node.Database.Reads;
+using DistDb.Node.Database.Statements;
+using DistDb.Node.Database.Writes;
+using DistDb.Tests.Support.Sql;
+using static DistDb.Tests.Support.Sql.TestDatabase;
+
+namespace DistDb.Tests.Unit.Database;
+
+/// <summary>Each PRAGMA has its documented effect or is rejected; none is silently ignored.</summary>
+public sealed class PragmaTests : IDisposable
+{
+    private readonly TestDatabase _db = new();
+
+    public PragmaTests() =>
+        _db.Do(
+            "CREATE TABLE parent(id INTEGER PRIMARY KEY)",
+            "CREATE TABLE child(parent REFERENCES parent(id) ON DELETE CASCADE)",
+            "INSERT INTO parent VALUES (1)",
+            "INSERT INTO child VALUES (1)"
+        );
+
+    public void Dispose() => _db.Dispose();
+
+    /// <summary>If this fails for a new PRAGMA, decide whether clients may use it: see <see cref="PragmaRules"/>.</summary>
+    [Fact]
+    public void All_SQLite_pragmas_are_classified()
+    {
+        string[] unavailable =
+        [
+            "cache_spill",
+            "case_sensitive_like",
+            "checkpoint_fullfsync",
+            "count_changes",
+            "default_cache_size",
+            "empty_result_callbacks",
+            "full_column_names",
+            "fullfsync",
+            "hard_heap_limit",
+            "query_only",
+            "short_column_names",
+            "soft_heap_limit",
+            "temp_store_directory",
+            "threads",
+            "writable_schema",
+        ];
+        var pragmas = _db.Rows("PRAGMA pragma_list").Rows.Select(row => row[0].Text).ToList();
+        pragmas.Where(name => PragmaRules.UseOf(name) == PragmaUse.None).Should().BeSubsetOf(unavailable);
+        pragmas.Should().Contain(unavailable);
+    }
+
+    [Theory]
+    [InlineData("PRAGMA secure_delete", "1")]
+    [InlineData("PRAGMA busy_timeout", "10000")]
+    [InlineData("PRAGMA busy_timeout = 3", "10000")]
+    [InlineData("PRAGMA journal_mode", "wal")]
+    [InlineData("PRAGMA journal_mode = WAL", "wal")]
+    [InlineData("PRAGMA main.journal_mode(delete)", "wal")]
+    [InlineData("PRAGMA foreign_keys", "1")]
+    [InlineData("PRAGMA synchronous", "2")]
+    [InlineData("PRAGMA recursive_triggers", "0")]
+    [InlineData("PRAGMA legacy_alter_table", "0")]
+    [InlineData("PRAGMA encoding", "UTF-8")]
+    [InlineData("PRAGMA user_version", "0")]
+    [InlineData("PRAGMA analysis_limit = 400", "0")]
+    [InlineData("PRAGMA mmap_size = 134217728", "0")]
+    [InlineData("PRAGMA temp_store = MEMORY", "0")]
+    public void Pragmas_return_the_effective_value(string sql, string expected)
+    {
+        var value = _db.Value(sql);
+        (value.Kind == SqlValueKind.Text ? value.Text : value.ToString()).Should().Be(expected);
+    }
+
+    [Theory]
+    [InlineData("PRAGMA foreign_keys = on")]
+    [InlineData("PRAGMA foreign_keys = 1;")]
+    [InlineData("PRAGMA foreign_keys = 2")]
+    [InlineData("PRAGMA recursive_triggers = OFF")]
+    [InlineData("PRAGMA synchronous = NORMAL")]
+    [InlineData("PRAGMA encoding = 'UTF-8'")]
+    [InlineData("PRAGMA legacy_alter_table(false)")]
+    public void Compatible_pragma_settings_are_accepted_without_effect(string sql)
+    {
+        _db.Rows(sql).Columns.Should().BeEmpty();
+
+        _db.Value("PRAGMA synchronous").Should().Be(SqlValue.From(2));
+        _db.Value("PRAGMA foreign_keys").Should().Be(SqlValue.From(1));
+    }
+
+    /// <summary>Many programs send these before they close a connection.</summary>
+    [Theory]
+    [InlineData("PRAGMA wal_checkpoint(TRUNCATE)", "0", "0", "0")]
+    [InlineData("PRAGMA optimize")]
+    [InlineData("PRAGMA optimize = 0x10002;")]
+    [InlineData("PRAGMA incremental_vacuum(10)")]
+    [InlineData("PRAGMA shrink_memory")]
+    public void Maintenance_pragmas_succeed_without_effect(string sql, params string[] expected)
+    {
+        _db.Rows(sql).Rows.SelectMany(row => row).Select(value => value.ToString()).Should().Equal(expected);
+    }
+
+    [Fact]
+    public void Database_list_hides_the_file_path_and_the_temporary_schema_is_empty()
+    {
+        foreach (
+            var sql in (string[])["PRAGMA database_list", "SELECT * FROM pragma_database_list", "SELECT * FROM pragma_database_list() AS d"]
+        )
+        {
+            _db.Rows(sql).Columns.Should().Equal("seq", "name", "file");
+            _db.Rows(sql).Rows.Should().ContainSingle().Which[2].Text.Should().BeEmpty("a client must not see the path of the file");
+        }
+
+        _db.Do("CREATE VIEW files AS SELECT file FROM pragma_database_list");
+        _db.Rows("SELECT * FROM files").Rows.Should().BeEmpty();
+        _db.Value("SELECT name FROM (SELECT 1) JOIN pragma_table_info('parent')").Text.Should().Be("id");
+        _db.Rows("PRAGMA temp.table_info(\"parent\")").Rows.Should().BeEmpty();
+        _db.Rows("PRAGMA main.table_info(\"parent\")").Rows.Should().HaveCount(1);
+    }
+
+    [Fact]
+    public void User_version_and_application_id_are_rolled_back()
+    {
+        _db.Do("PRAGMA user_version = 7", "PRAGMA application_id = -5");
+        _db.Fail(_db.Transaction(Sql("PRAGMA user_version = 8"), Sql("INSERT INTO child VALUES (9)")))
+            .Code.Should()
+            .Be(FailureCode.Constraint);
+
+        _db.Value("PRAGMA user_version").Should().Be(SqlValue.From(7));
+        _db.Value("PRAGMA application_id").Should().Be(SqlValue.From(-5));
+    }
+
+    [Fact]
+    public void Replacing_a_parent_table_without_foreign_keys_keeps_its_children()
+    {
+        Succeed(
+            "PRAGMA foreign_keys = OFF",
+            "CREATE TABLE new_parent(id INTEGER PRIMARY KEY, name)",
+            "INSERT INTO new_parent(id) SELECT id FROM parent",
+            "DROP TABLE parent",
+            "ALTER TABLE new_parent RENAME TO parent",
+            "PRAGMA foreign_keys = ON"
+        );
+
+        _db.Value("SELECT count(*) FROM child").Should().Be(SqlValue.From(1));
+        _db.Fail("INSERT INTO child VALUES (2)").Code.Should().Be(FailureCode.Constraint, "they are enforced again");
+    }
+
+    [Fact]
+    public void Foreign_keys_enabled_in_a_transaction_are_enforced_after_it()
+    {
+        Succeed("PRAGMA foreign_keys = OFF", "PRAGMA foreign_keys = ON", "DELETE FROM parent");
+
+        _db.Value("SELECT count(*) FROM child").Should().Be(SqlValue.From(1), "a migration behind another one must not cascade");
+    }
+
+    [Fact]
+    public void Deferred_foreign_keys_are_checked_at_the_end_of_the_transaction()
+    {
+        Succeed(
+            "PRAGMA defer_foreign_keys = ON",
+            "INSERT INTO child VALUES (2)",
+            "INSERT INTO parent VALUES (2)",
+            "PRAGMA defer_foreign_keys = OFF"
+        );
+
+        _db.Fail(_db.Transaction(Sql("PRAGMA defer_foreign_keys = ON"), Sql("INSERT INTO child VALUES (3)")))
+            .Code.Should()
+            .Be(FailureCode.Constraint);
+        _db.Fail(
+                _db.Transaction(
+                    Sql("PRAGMA defer_foreign_keys = ON"),
+                    Sql("INSERT INTO child VALUES (3)"),
+                    Sql("PRAGMA defer_foreign_keys = OFF")
+                )
+            )
+            .Should()
+            .BeEquivalentTo(new { Code = FailureCode.Constraint, StatementIndex = 2 });
+        _db.Fail(_db.Transaction(Sql("INSERT INTO child VALUES (3)"), Sql("INSERT INTO parent VALUES (3)")))
+            .StatementIndex.Should()
+            .Be(0, "it was for one transaction");
+    }
+
+    [Fact]
+    public void Legacy_alter_table_applies_to_one_transaction()
+    {
+        _db.Do("CREATE TABLE t(a)", "CREATE VIEW v AS SELECT a FROM t");
+
+        Succeed(
+            "PRAGMA legacy_alter_table = ON",
+            "ALTER TABLE t RENAME TO old_t",
+            "CREATE TABLE t(a, b)",
+            "INSERT INTO t(a) SELECT a FROM old_t",
+            "DROP TABLE old_t"
+        );
+        _db.Do("INSERT INTO t VALUES (5, 6)");
+        _db.Value("SELECT a FROM v").Should().Be(SqlValue.From(5));
+
+        _db.Do("ALTER TABLE t RENAME TO u");
+        _db.Value("SELECT a FROM v").Should().Be(SqlValue.From(5), "the view follows again");
+    }
+
+    [Fact]
+    public void Pragma_without_subsequent_statements_is_rejected_with_advice()
+    {
+        foreach (var sql in (string[])["PRAGMA foreign_keys = OFF", "PRAGMA defer_foreign_keys = ON", "PRAGMA legacy_alter_table = ON"])
+        {
+            _db.Fail(sql).Detail.Should().ContainAll("none follow", "\"transaction\"", "migrate()");
+            _db.Query(sql).Should().BeOfType<ReadOutcome.Failed>().Which.Failure.Detail.Should().Contain("none follow");
+        }
+    }
+
+    [Fact]
+    public void Unsupported_pragma_is_rejected_without_suggesting_another_command()
+    {
+        var reason = _db.Fail("PRAGMA writable_schema = ON").Detail;
+
+        reason.Should().Contain("is not available. Available:");
+        _db.Query("PRAGMA writable_schema = ON").Should().BeOfType<ReadOutcome.Failed>().Which.Failure.Detail.Should().Be(reason);
+    }
+
+    [Fact]
+    public void Pragma_at_the_end_of_a_transaction_is_rejected()
+    {
+        _db.Fail(_db.Transaction(Sql("DELETE FROM child"), Sql("PRAGMA foreign_keys = OFF"), Sql("PRAGMA defer_foreign_keys = OFF")))
+            .Should()
+            .Match<Failure>(f => f.StatementIndex == 1 && f.Detail.Contains("none follow"));
+    }
+
+    [Fact]
+    public void Schema_pragmas_work_in_a_transaction_with_an_id()
+    {
+        var write = _db.Transaction(
+            Sql("PRAGMA foreign_key_check"),
+            Sql("PRAGMA table_info(parent)"),
+            Sql("PRAGMA user_version"),
+            Sql("DELETE FROM child")
+        ) with
+        {
+            IdempotencyKey = "k",
+        };
+
+        var results = _db.Execute(write).Should().BeOfType<WriteOutcome.Succeeded>().Which.Results;
+
+        results[0].Rows!.Rows.Should().BeEmpty();
+        results[1].Rows!.Rows.Single()[1].Text.Should().Be("id");
+        results[2].Rows!.Rows.Single()[0].Should().Be(SqlValue.From(0));
+    }
+
+    private void Succeed(params string[] statements)
+    {
+        var outcome = _db.Execute(_db.Transaction([.. statements.Select(s => Sql(s))]));
+        outcome.Should().BeOfType<WriteOutcome.Succeeded>((outcome as WriteOutcome.Failed)?.Failure.Detail);
+    }
+}

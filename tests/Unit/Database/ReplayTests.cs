@@ -1,0 +1,160 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Database.Writes;
+using DistDb.Tests.Support.Sql;
+using Microsoft.Data.Sqlite;
+using static DistDb.Tests.Support.Sql.TestDatabase;
+
+namespace DistDb.Tests.Unit.Database;
+
+public sealed class ReplayTests : IDisposable
+{
+    private readonly TestDatabase _database = new();
+
+    public ReplayTests() => _database.Do("CREATE TABLE t(id INTEGER PRIMARY KEY, a UNIQUE)");
+
+    public void Dispose() => _database.Dispose();
+
+    [Fact]
+    public void Replay_with_the_same_effect_as_on_the_leader_returns_results()
+    {
+        _database.Writer.Begin(_database.NextEntry());
+        Replay("INSERT INTO t(a) VALUES (5) RETURNING a", new(1, 1), collectRows: true)
+            .Single()
+            .Rows!.Rows.Single()
+            .Single()
+            .Integer.Should()
+            .Be(5);
+        Replay("INSERT INTO t(a) VALUES (6) RETURNING a", new(1, 2), collectRows: false).Single().Rows.Should().BeNull();
+        _database.Writer.Commit();
+        _database.Value("SELECT sum(a) FROM t").Integer.Should().Be(11);
+    }
+
+    [Theory]
+    [InlineData("UPDATE t SET a = 1", 1, 0, "changed 1 rows")]
+    [InlineData("INSERT INTO t(a) VALUES (5)", 1, 7, "last id 7")]
+    [InlineData("INSERT INTO nosuch VALUES (5)", 1, 1, "no such table: nosuch")]
+    [InlineData("INSERT INTO t VALUES (1, 1), (2, 1)", 2, 2, "UNIQUE constraint failed")]
+    [InlineData("DELETE FROM _distdb_requests", 0, 0, "reserved")]
+    public void Replay_with_a_different_effect_is_a_divergence(string sql, int rows, int id, string how)
+    {
+        _database.Writer.Begin(_database.NextEntry());
+        this.Invoking(test => test.Replay(sql, new(rows, id), false))
+            .Should()
+            .Throw<ReplayMismatchException>()
+            .WithMessage($"*{_database.Path}*entry 2, write 0*{how}*remains at entry 1*")
+            .Which.Should()
+            .BeEquivalentTo(new { Entry = 2, Ordinal = 0 });
+        _database.Writer.Rollback();
+        _database.Value("SELECT count(*) FROM t").Integer.Should().Be(0);
+        _database.Writer.AppliedIndex.Should().Be(1);
+    }
+
+    [Fact]
+    public void Replayed_idempotency_key_is_known_after_becoming_leader()
+    {
+        var command = _database.Command(Sql("INSERT INTO t(a) VALUES (5) RETURNING id"), "k");
+        _database.Writer.Begin(_database.NextEntry());
+        _database.Writer.Replay(new(command, new(1, 1)), 0, collectRows: false);
+        _database.Writer.Commit();
+        _database
+            .Execute(command)
+            .Should()
+            .BeOfType<WriteOutcome.Duplicate>()
+            .Subject.Results.Single()
+            .Rows!.Rows.Single()
+            .Single()
+            .Integer.Should()
+            .Be(1);
+    }
+
+    [Fact]
+    public void Divergence_digest_depends_on_the_local_result_and_is_never_zero()
+    {
+        ulong[] digests =
+        [
+            Digest("INSERT INTO t(a) VALUES (5)", new(0, 0)),
+            Digest("INSERT INTO t(a) VALUES (5), (6)", new(0, 0)),
+            Digest("INSERT INTO t VALUES (7, 5)", new(0, 0)),
+            Digest("INSERT INTO t VALUES (1, 1), (2, 1)", new(2, 2)),
+            Digest("INSERT INTO nosuch VALUES (5)", new(1, 1)),
+            Digest("INSERT INTO t(a) VALUES (5)", new(0, 0), ordinal: 1),
+        ];
+        digests.Should().OnlyHaveUniqueItems().And.NotContain(0UL);
+        Digest("INSERT INTO t(a) VALUES (8)", new(3, 3)).Should().Be(digests[0], "what the leader recorded is no part of it");
+    }
+
+    [Fact]
+    public void Overruled_write_has_its_local_effect_and_leaves_no_trace_if_it_fails()
+    {
+        _database.Do("INSERT INTO t(a) VALUES (1)");
+        _database.Writer.Begin(_database.NextEntry());
+        Overrule("UPDATE t SET a = a + 10", new(0, 0), 0)
+            .Should()
+            .BeOfType<WriteOutcome.Succeeded>()
+            .Which.Effect.RowsAffected.Should()
+            .Be(1);
+        Overrule("INSERT INTO t VALUES (2, 2), (3, 11)", new(2, 3), 1)
+            .Should()
+            .BeOfType<WriteOutcome.Failed>()
+            .Which.Failure.Code.Should()
+            .Be(FailureCode.Constraint);
+        Overrule("INSERT INTO t(a) VALUES (12)", new(1, 2), 2).Should().BeOfType<WriteOutcome.Succeeded>();
+        _database.Writer.SetOverruled(ulong.MaxValue);
+        _database.Writer.Commit();
+        _database.Value("SELECT group_concat(a) FROM (SELECT a FROM t ORDER BY a)").Text.Should().Be("11,12");
+
+        _database.Restart();
+        _database.Writer.ReadOverruled().Should().Equal(new Dictionary<long, ulong> { [3] = ulong.MaxValue });
+    }
+
+    [Fact]
+    public void Overruled_write_that_rolls_back_its_entry_sets_TransactionLost()
+    {
+        _database.Do("INSERT INTO t(a) VALUES (1)");
+        var entry = _database.NextEntry();
+        _database.Writer.Begin(entry);
+        Overrule("INSERT INTO t(a) VALUES (2)", new(1, 2), 0);
+        Overrule("INSERT OR ROLLBACK INTO t(a) VALUES (1)", new(1, 3), 1).Should().BeOfType<WriteOutcome.Failed>();
+        _database.Writer.TransactionLost.Should().BeTrue();
+        _database.Writer.Rollback();
+        _database.Writer.Begin(entry);
+        Overrule("INSERT INTO t(a) VALUES (2)", new(1, 2), 0);
+        _database.Writer.Commit();
+        _database.Value("SELECT group_concat(a) FROM t").Text.Should().Be("1,2");
+        _database.Writer.ReadOverruled().Should().BeEmpty("a rollback takes that as well, and nothing was noted since");
+    }
+
+    [Fact]
+    public void Internal_table_of_a_later_version_is_added_to_a_file()
+    {
+        using (var connection = new SqliteConnection($"Data Source={_database.Path};Pooling=False"))
+        {
+            _database.Writer.Dispose();
+            connection.Open();
+            using var command = connection.CreateCommand();
+            command.CommandText = "DROP TABLE _distdb_overruled";
+            command.ExecuteNonQuery();
+        }
+
+        _database.Restart();
+        _database.Writer.ReadOverruled().Should().BeEmpty();
+        _database.Do("CREATE TABLE more(a)");
+    }
+
+    private WriteOutcome Overrule(string sql, WriteEffect effect, int ordinal) =>
+        _database.Writer.Apply(new(_database.Command(Sql(sql)), effect), ordinal, collectRows: false);
+
+    private ulong Digest(string sql, WriteEffect recorded, int ordinal = 0)
+    {
+        _database.Writer.Begin(_database.NextEntry());
+        var digest = this.Invoking(_ => _database.Writer.Replay(new(_database.Command(Sql(sql)), recorded), ordinal, false))
+            .Should()
+            .Throw<ReplayMismatchException>()
+            .Which.Effect;
+        _database.Writer.Rollback();
+        return digest;
+    }
+
+    private IReadOnlyList<StatementResult> Replay(string sql, WriteEffect effect, bool collectRows) =>
+        _database.Writer.Replay(new(_database.Command(Sql(sql)), effect), 0, collectRows);
+}

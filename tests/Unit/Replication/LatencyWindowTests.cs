@@ -1,0 +1,76 @@
+using DistDb.Node.Replication;
+
+namespace DistDb.Tests.Unit.Replication;
+
+public sealed class LatencyWindowTests
+{
+    private readonly ManualTime _time = new();
+    private readonly LatencyWindow _window;
+
+    public LatencyWindowTests()
+    {
+        _window = new(_time);
+    }
+
+    [Fact]
+    public void Quantiles_without_samples_are_null()
+    {
+        _window.QuantileMs(0.99).Should().BeNull();
+    }
+
+    [Fact]
+    public void Quantiles_cover_the_last_complete_second()
+    {
+        _window.Add(TimeSpan.FromMilliseconds(10));
+        _window.QuantileMs(0.99).Should().BeNull("the second is not over");
+        _time.Seconds++;
+        _window.QuantileMs(0.99).Should().BeInRange(10, 12);
+        _time.Seconds++;
+        _window.QuantileMs(0.99).Should().BeNull();
+    }
+
+    [Fact]
+    public void Quantiles_are_null_after_a_pause()
+    {
+        _window.Add(TimeSpan.FromMilliseconds(10));
+        _time.Seconds += 60;
+        _window.QuantileMs(0.99).Should().BeNull();
+    }
+
+    [Fact]
+    public void The_99th_percentile_excludes_the_slowest_samples()
+    {
+        for (var i = 0; i < 990; i++)
+        {
+            _window.Add(TimeSpan.FromMilliseconds(1));
+        }
+
+        for (var i = 0; i < 10; i++)
+        {
+            _window.Add(TimeSpan.FromSeconds(1));
+        }
+
+        _time.Seconds++;
+        _window.QuantileMs(0.99).Should().BeInRange(1, 1.2);
+        _window.QuantileMs(1).Should().BeInRange(1000, 1200);
+    }
+
+    [Fact]
+    public void Extreme_durations_are_counted()
+    {
+        _window.Add(TimeSpan.Zero);
+        _window.Add(TimeSpan.MaxValue);
+        _time.Seconds++;
+        _window.QuantileMs(0.5).Should().BeLessThan(0.01);
+        _window.QuantileMs(1).Should().BeGreaterThan(3_600_000);
+    }
+
+    private sealed class ManualTime : TimeProvider
+    {
+        public long Seconds { get; set; } = 1000;
+
+        public override long TimestampFrequency => 1;
+
+        public override long GetTimestamp() => Seconds;
+    }
+}

@@ -1,0 +1,63 @@
+using DistDb.Node.Raft;
+using DistDb.Node.Replication.Integrity;
+
+namespace DistDb.Tests.Unit.Replication;
+
+public sealed class ReplayVoteTallyTests
+{
+    private const ulong Recorded = LocalReplayResults.AsRecorded;
+
+    /// <summary>
+    /// Votes of nodes 0, 1, ...: <c>r</c> for the recorded effect, another letter for a different one, <c>-</c> for no vote.
+    /// </summary>
+    [Theory]
+    [InlineData("r--", 3, null)]
+    [InlineData("rr-", 3, 'r')]
+    [InlineData("rrx", 3, 'r')]
+    [InlineData("rx-", 3, null)]
+    [InlineData("rxx", 3, 'x')]
+    [InlineData("-xx", 3, 'x')]
+    [InlineData("rxy", 3, null)]
+    [InlineData("---", 3, null)]
+    [InlineData("rx", 2, null)]
+    [InlineData("xx", 2, 'x')]
+    [InlineData("rrxx-", 5, null)]
+    [InlineData("rrxxr", 5, 'r')]
+    [InlineData("rrxxx", 5, 'x')]
+    [InlineData("r-xxx", 5, 'x')]
+    [InlineData("rxxyy", 5, null)]
+    [InlineData("--xxx", 5, 'x')]
+    [InlineData("rxxrr", 3, 'x')]
+    [InlineData("rx-rr", 3, null)]
+    [InlineData("rxxxxx", 6, 'x')]
+    [InlineData("rrrxxx", 6, null)]
+    public void The_majority_of_voters_determines_the_correct_result(string opinions, int voters, char? majority)
+    {
+        Judge(opinions, voters).Majority.Should().Be(majority is { } c ? Opinion(c) : null);
+    }
+
+    [Fact]
+    public void The_description_lists_the_votes_and_the_missing_nodes()
+    {
+        var judge = Judge("rx-x-r", 5);
+        judge.Quorum.Should().Be(3);
+        judge.VoterCount.Should().Be(5);
+        judge
+            .Describe()
+            .Should()
+            .Be(
+                "node 0 has the recorded result, nodes 1 and 3 observed a different result (0000000000000078), "
+                    + "nodes 2 and 4 have not reported"
+            );
+        judge.Opponents(Recorded).Should().Equal(new NodeId(1), new NodeId(3));
+        judge.Opponents(Opinion('x')).Should().Equal([new NodeId(0), new NodeId(5)], "members that do not vote may hold it as well");
+    }
+
+    private static ReplayVoteTally Judge(string opinions, int voters) =>
+        new(
+            new(Enumerable.Range(0, opinions.Length).Select(n => new Member(new(n), n < voters, LogId: 1, Address: ""))),
+            opinions.Select((c, n) => (c, n)).Where(o => o.c != '-').ToDictionary(o => new NodeId(o.n), o => Opinion(o.c))
+        );
+
+    private static ulong Opinion(char c) => c == 'r' ? Recorded : c;
+}
