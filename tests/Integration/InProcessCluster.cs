@@ -294,19 +294,19 @@ internal sealed class InProcessCluster : IAsyncDisposable
         command.ExecuteNonQuery();
     }
 
-    public async Task UntilAsync(Func<bool> condition, string what)
+    public Task UntilAsync(Func<bool> condition, string what)
     {
-        var started = Stopwatch.GetTimestamp();
-        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(2));
-        while (!condition())
+        return Wait.UntilAsync(what, IsMet, Describe);
+
+        bool IsMet()
         {
-            _watch.ThrowIfAnyNodeFailed();
-            if (Stopwatch.GetElapsedTime(started) > _timeout)
+            var isMet = condition();
+            if (!isMet)
             {
-                throw new TimeoutException($"Not reached: {what}.\n{Describe()}");
+                _watch.ThrowIfAnyNodeFailed();
             }
 
-            await poll.WaitForNextTickAsync();
+            return isMet;
         }
     }
 

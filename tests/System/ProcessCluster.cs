@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Globalization;
 using System.Text;
 using System.Text.Json;
@@ -13,9 +12,6 @@ namespace DistDb.Tests.System;
 /// </summary>
 internal sealed class ProcessCluster : IAsyncDisposable
 {
-    /// <summary>Longer than any operation takes, even on a busy machine.</summary>
-    private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(60);
-
     private readonly DirectoryInfo _folder;
     private readonly List<ProcessNode> _nodes;
 
@@ -254,20 +250,8 @@ internal sealed class ProcessCluster : IAsyncDisposable
 
     /// <summary>Waits for a condition.</summary>
     /// <exception cref="TimeoutException">The condition was not met in time; the message contains the nodes' logs.</exception>
-    public async Task WaitUntilAsync(string condition, Func<Task<bool>> isTrue, TimeSpan? limit = null)
-    {
-        var started = Stopwatch.GetTimestamp();
-        using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
-        while (!await isTrue())
-        {
-            if (Stopwatch.GetElapsedTime(started) > (limit ?? _timeout))
-            {
-                throw new TimeoutException($"Waited in vain until {condition}.\n{Logs}");
-            }
-
-            await timer.WaitForNextTickAsync();
-        }
-    }
+    public Task WaitUntilAsync(string condition, Func<Task<bool>> isTrue, TimeSpan? limit = null) =>
+        Wait.UntilAsync(condition, isTrue, () => Logs, limit);
 
     public Task WaitUntilAsync(string condition, Func<bool> isTrue, TimeSpan? limit = null) =>
         WaitUntilAsync(condition, () => Task.FromResult(isTrue()), limit);

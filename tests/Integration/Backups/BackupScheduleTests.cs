@@ -345,14 +345,8 @@ public sealed class BackupScheduleTests : IDisposable
     }
 
     /// <summary>Waits until the schedule has logged the given number of messages and is waiting for its next run.</summary>
-    private async Task UntilWaitingAsync(int count)
-    {
-        using var timeoutSource = new CancellationTokenSource(TimeSpan.FromSeconds(60));
-        while (_notes.Collector.Count != count || _time.WaitingCount == 0)
-        {
-            await Task.Delay(5, timeoutSource.Token);
-        }
-    }
+    private Task UntilWaitingAsync(int count) =>
+        Wait.UntilAsync($"there are {count} messages", () => _notes.Collector.Count == count && _time.WaitingCount > 0);
 
     private string LastNote() => $"{_notes.LatestRecord.Level}: {_notes.LatestRecord.Message}";
 }

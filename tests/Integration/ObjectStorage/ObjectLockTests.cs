@@ -117,17 +117,9 @@ public sealed class ObjectLockTests : IAsyncLifetime
 
     private async Task RenewAsync()
     {
-        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(60));
-        while (_time.WaitingCount == 0)
-        {
-            await Task.Delay(5, timeout.Token);
-        }
-
+        await Wait.UntilAsync("the renewal is scheduled", () => _time.WaitingCount > 0);
         var before = _server.Read("folder/lock");
         _time.Advance(TimeSpan.FromSeconds(30));
-        while (_server.Read("folder/lock").AsSpan().SequenceEqual(before))
-        {
-            await Task.Delay(5, timeout.Token);
-        }
+        await Wait.UntilAsync("the lock is renewed", () => !_server.Read("folder/lock").AsSpan().SequenceEqual(before));
     }
 }

@@ -1,4 +1,5 @@
 using DistDb.Node.Replication.Reads;
+using DistDb.Tests.Support;
 using static DistDb.Tests.Integration.Replication.LeadershipWindowTests;
 
 namespace DistDb.Tests.Integration.Replication;
@@ -18,10 +19,7 @@ public sealed class CompactionTests
         (await CountFreeAsync()).Should().OnlyContain(free => free > 0, "these are too few to be removed automatically");
 
         await WriteAsync("VACUUM");
-        while ((await CountFreeAsync()).Any(free => free > 0))
-        {
-            await Task.Delay(50);
-        }
+        await Wait.UntilAsync("no page is free", async () => (await CountFreeAsync()).All(free => free == 0));
 
         await cluster.CheckAsync();
 

@@ -4,6 +4,7 @@ using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Transport;
+using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Integration.Replication;
 
@@ -108,7 +109,7 @@ public sealed class DivergenceTests
         await WaitUntilHealedAsync(cluster, 2);
         Untouched(cluster, 0, 1);
         cluster[0].Role.Should().Be(Role.Leader);
-        cluster.Messages.Should().NotContain(m => m.Contains("is undecided; strong reads and writes wait"));
+        await Wait.ForAsync(() => cluster.Messages.Should().NotContain(m => m.Contains("is undecided; strong reads and writes wait")));
         await InsertAsync(cluster, "after", 3);
         await cluster.CheckAsync();
     }

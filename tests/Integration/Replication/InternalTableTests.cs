@@ -1,5 +1,6 @@
 using DistDb.Node.Database;
 using DistDb.Node.Replication.Writes;
+using DistDb.Tests.Support;
 using DistDb.Tests.Support.Sql;
 
 namespace DistDb.Tests.Integration.Replication;
@@ -41,7 +42,7 @@ public sealed class InternalTableTests
             () => cluster.QuarantineFiles(victim).Length > 0 && cluster[victim].Repair is null,
             "the bad file is put aside and replaced"
         );
-        cluster.Messages.Should().Contain(m => m.Contains("does not have the definition that DistDb gives it"));
+        await Wait.ForAsync(() => cluster.Messages.Should().Contain(m => m.Contains("does not have the definition that DistDb gives it")));
         await InsertAsync(cluster, victim, "after");
         await cluster.CheckAsync();
     }

@@ -4,6 +4,7 @@ using DistDb.Node.Database.Statements;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
+using DistDb.Tests.Support;
 using DistDb.Tests.Support.Sql;
 
 namespace DistDb.Tests.Integration.Replication;
@@ -88,7 +89,7 @@ public sealed class QueryHistoryTests
         cluster.DeleteDatabase(0, "history_query");
         await cluster.StartAsync(0);
         await cluster.UntilAsync(() => cluster[0].IsReady, "the node is back");
-        cluster.Messages.Should().Contain(m => m.Contains("It was recreated"));
+        await Wait.ForAsync(() => cluster.Messages.Should().Contain(m => m.Contains("It was recreated")));
         await DoAsync(cluster[0], "main", "INSERT INTO t VALUES (1)");
         (await ReadAsync(cluster, 0, "SELECT query FROM queries ORDER BY id"))[^1].Should().Be("INSERT INTO t VALUES (1)");
         await cluster.CheckAsync();

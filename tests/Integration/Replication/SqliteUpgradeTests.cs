@@ -72,7 +72,7 @@ public sealed class SqliteUpgradeTests
                 .HaveCount(1);
         }
 
-        cluster.Messages.Should().ContainMatch("*Database \"main\": The view \"old\" does not compile*");
+        await Wait.ForAsync(() => cluster.Messages.Should().ContainMatch("*Database \"main\": The view \"old\" does not compile*"));
         await cluster.CrashAsync(2);
         await cluster.StartAsync(2);
         await cluster.SettleAsync();
@@ -96,7 +96,9 @@ public sealed class SqliteUpgradeTests
             () => cluster.Messages.Any(m => m.Contains("would violate a constraint", StringComparison.Ordinal)),
             "it says why"
         );
-        cluster.Messages.Should().ContainMatch("*(rowid = 1; rowid = 2)*p_rounded*(rowid = 1): CHECK constraint failed*");
+        await Wait.ForAsync(() =>
+            cluster.Messages.Should().ContainMatch("*(rowid = 1; rowid = 2)*p_rounded*(rowid = 1): CHECK constraint failed*")
+        );
         cluster[0].SqliteVersion.Should().Be(Prerequisites.InstalledSqlite.Version);
         await DoAsync(cluster, "DELETE FROM p WHERE v = 1.0");
     }

@@ -1,4 +1,5 @@
 using DistDb.Node.Replication.Reads;
+using DistDb.Tests.Support;
 using static DistDb.Tests.Integration.Replication.LeadershipWindowTests;
 
 namespace DistDb.Tests.Integration.Replication;
@@ -29,10 +30,7 @@ public sealed class TableStatisticsTests
         {
             foreach (var node in Enumerable.Range(0, 3))
             {
-                while (await StatisticsAsync(node) != statistics)
-                {
-                    await Task.Delay(20);
-                }
+                await Wait.UntilAsync($"node {node} has {statistics}", async () => await StatisticsAsync(node) == statistics);
             }
         }
 

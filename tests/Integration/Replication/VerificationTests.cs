@@ -59,7 +59,9 @@ public sealed class VerificationTests
         await cluster.StartAsync(2);
         await cluster.UntilAsync(() => cluster.QuarantineFiles(2).Length > 0, "the bad file is kept aside");
         await WaitUntilHealedAsync(cluster, 2);
-        cluster.Messages.Should().Contain(m => m.Contains($"table {table}:") && m.Contains(key), string.Join("\n", cluster.Messages));
+        await Wait.ForAsync(() =>
+            cluster.Messages.Should().Contain(m => m.Contains($"table {table}:") && m.Contains(key), string.Join("\n", cluster.Messages))
+        );
         await InsertAsync(cluster, 2, "after", 3);
         await cluster.CheckAsync();
         (await VerifyAsync(cluster, 2)).Outcome.Should().Be(VerificationOutcome.Equal);
@@ -226,7 +228,7 @@ public sealed class VerificationTests
         result.Outcome.Should().Be(VerificationOutcome.NoMajority);
         result.Nodes.Select(n => n.Health).Should().AllBeEquivalentTo(NodeHealth.Undecided);
         result.Differences.Should().ContainSingle().Which.Should().BeEquivalentTo(new { Table = "w", Keys = (string[])["rowid = 3"] });
-        cluster.Messages.Should().Contain(m => m.Contains("no majority"));
+        await Wait.ForAsync(() => cluster.Messages.Should().Contain(m => m.Contains("no majority")));
         for (var node = 0; node < 3; node++)
         {
             cluster.QuarantineFiles(node).Should().BeEmpty();
@@ -287,7 +289,7 @@ public sealed class VerificationTests
             .Should()
             .BeOfType<WriteResult.Done>();
         await WaitUntilHealedAsync(cluster, 2);
-        cluster.Messages.Should().Contain(m => m.Contains("differs from the leader's"));
+        await Wait.ForAsync(() => cluster.Messages.Should().Contain(m => m.Contains("differs from the leader's")));
         (await cluster.TokensAsync(2, isStrong: true)).Should().Equal("x");
         await cluster.CheckAsync();
     }
@@ -346,12 +348,12 @@ public sealed class VerificationTests
         cluster.WipeDatabase(1);
         await cluster.StartAsync(1);
         await WaitUntilHealedAsync(cluster, 1);
-        cluster.Messages.Should().Contain(m => m.Contains("is missing"));
+        await Wait.ForAsync(() => cluster.Messages.Should().Contain(m => m.Contains("is missing")));
         await cluster.CrashAsync(2);
         cluster.LoseUnsynced(2);
         await cluster.StartAsync(2);
         await WaitUntilHealedAsync(cluster, 2);
-        cluster.Messages.Should().Contain(m => m.Contains("older copy"));
+        await Wait.ForAsync(() => cluster.Messages.Should().Contain(m => m.Contains("older copy")));
         cluster.QuarantineFiles(2).Should().NotBeEmpty();
         await InsertAsync(cluster, 1, "after", 3);
         await cluster.CheckAsync();
@@ -400,9 +402,11 @@ public sealed class VerificationTests
         cluster.OverwritePage(2, "row 1234");
         await cluster.StartAsync(2);
         await WaitUntilHealedAsync(cluster, 2);
-        cluster
-            .Messages.Should()
-            .Contain(m => m.Contains("node 2 is damaged") && m.Contains("table w: node 2 cannot read it completely, rowid = 1"));
+        await Wait.ForAsync(() =>
+            cluster
+                .Messages.Should()
+                .Contain(m => m.Contains("node 2 is damaged") && m.Contains("table w: node 2 cannot read it completely, rowid = 1"))
+        );
         await cluster.CheckAsync();
     }
 
@@ -466,7 +470,7 @@ public sealed class VerificationTests
         }
 
         await WaitUntilHealedAsync(cluster, 2);
-        cluster.Messages.Should().Contain(m => m.Contains("deleted or replaced"));
+        await Wait.ForAsync(() => cluster.Messages.Should().Contain(m => m.Contains("deleted or replaced")));
         await InsertAsync(cluster, 2, "after", 3);
         await cluster.CheckAsync();
     }

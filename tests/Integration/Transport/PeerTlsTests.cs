@@ -23,7 +23,7 @@ public sealed class PeerTlsTests : IDisposable
         await using var one = await CreateAsync(1, certificate: Load(_authority.Create([])));
         await using var zero = await RunAsync(0, [one], options: Trusting);
         one.SetPeers([zero]);
-        await UntilAsync("the link stands", () => zero.IsLinkedTo(one));
+        await Wait.UntilAsync("the link stands", () => zero.IsLinkedTo(one));
         one.Address.Scheme.Should().Be("https");
     }
 
@@ -44,7 +44,7 @@ public sealed class PeerTlsTests : IDisposable
         };
         await using var one = await CreateAsync(1, certificate: certificate);
         await using var zero = await RunAsync(0, [one], options: Trusting);
-        await UntilAsync("the certificate is refused", () => zero.ProblemWith(one)?.Contains(reason) == true);
+        await Wait.UntilAsync("the certificate is refused", () => zero.ProblemWith(one)?.Contains(reason) == true);
         zero.IsLinkedTo(one).Should().BeFalse();
         one.Log.Should().BeEmpty("the handshake did not begin");
     }
@@ -56,7 +56,7 @@ public sealed class PeerTlsTests : IDisposable
         await using var zero = await RunAsync(0, [], options: Trusting);
         var secured = new UriBuilder(one.Address) { Scheme = "https" }.Uri;
         zero.Transport.SetPeers(new Dictionary<NodeId, PeerRecord> { [one.Id] = new(secured, one.LogId) }, new Dictionary<NodeId, ulong>());
-        await UntilAsync("it does not speak TLS", () => zero.ProblemWith(one)?.Contains("the TLS connection failed") == true);
+        await Wait.UntilAsync("it does not speak TLS", () => zero.ProblemWith(one)?.Contains("the TLS connection failed") == true);
         one.Log.Should().BeEmpty("the handshake did not begin");
     }
 
@@ -68,7 +68,7 @@ public sealed class PeerTlsTests : IDisposable
         var before = new UriBuilder(one.Address) { Scheme = "http" }.Uri;
         zero.Transport.SetPeers(new Dictionary<NodeId, PeerRecord> { [one.Id] = new(before, one.LogId) }, new Dictionary<NodeId, ulong>());
         one.SetPeers([zero]);
-        await UntilAsync("the link uses TLS", () => zero.IsLinkedTo(one));
+        await Wait.UntilAsync("the link uses TLS", () => zero.IsLinkedTo(one));
     }
 
     private static X509Certificate2 Load((string Certificate, string Key) pem) => X509Certificate2.CreateFromPem(pem.Certificate, pem.Key);

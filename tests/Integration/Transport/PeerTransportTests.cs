@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using DistDb.Node.Commands;
 using DistDb.Node.Raft;
 using DistDb.Node.Transport;
+using DistDb.Tests.Support;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.Logging;
@@ -42,7 +43,7 @@ public sealed class PeerTransportTests : IAsyncDisposable
         var incoming = one.Transport.IdentityOf(zero.Id);
         zero.Transport.Send(one.Id, new FutureMessage());
         zero.Send(one, "behind it");
-        await UntilAsync("the next message has arrived", () => one.HasHeard(zero, "behind it"));
+        await Wait.UntilAsync("the next message has arrived", () => one.HasHeard(zero, "behind it"));
         one.Transport.IdentityOf(zero.Id).Should().BeSameAs(incoming, "the connection is still the same");
     }
 
@@ -53,7 +54,7 @@ public sealed class PeerTransportTests : IAsyncDisposable
         var before = one.Transport.PartCountOf(zero.Id);
         zero.Send(one, new string('x', 16 << 20));
         zero.Send(one, "behind it");
-        await UntilAsync("all has arrived", () => one.HasHeard(zero, "behind it"));
+        await Wait.UntilAsync("all has arrived", () => one.HasHeard(zero, "behind it"));
         (one.Transport.PartCountOf(zero.Id) - before).Should().BeGreaterThan(10);
         zero.Transport.PartCountOf(one.Id).Should().Be(0);
     }
@@ -83,8 +84,8 @@ public sealed class PeerTransportTests : IAsyncDisposable
 
         zero.SetPeers([]);
         zero.Send(one, "too late");
-        await UntilAsync("the last message arrives", () => one.HasHeard(zero, "message 999"));
-        await UntilAsync("the link from the one that left ends", () => one.ProblemWith(zero)?.Contains("not a member") == true);
+        await Wait.UntilAsync("the last message arrives", () => one.HasHeard(zero, "message 999"));
+        await Wait.UntilAsync("the link from the one that left ends", () => one.ProblemWith(zero)?.Contains("not a member") == true);
         zero.IsLinkedTo(one).Should().BeFalse();
         one.Heard.Should().NotContain((zero.Id, "too late"));
     }
@@ -111,7 +112,7 @@ public sealed class PeerTransportTests : IAsyncDisposable
     {
         var (zero, one) = await PairAsync();
         await StopAsync(one);
-        await UntilAsync("the link breaks", () => !zero.IsLinkedTo(one));
+        await Wait.UntilAsync("the link breaks", () => !zero.IsLinkedTo(one));
         await zero.TalkWithAsync(await ReturnAsync(one.Address, zero));
     }
 
@@ -127,7 +128,7 @@ public sealed class PeerTransportTests : IAsyncDisposable
         newcomer.Transport.IdentityOf(zero.Id)!.LogId.Should().Be(zero.LogId);
 
         await StopAsync(newcomer);
-        await UntilAsync("the guest is gone", () => zero.Transport.NonMembers.Count == 0);
+        await Wait.UntilAsync("the guest is gone", () => zero.Transport.NonMembers.Count == 0);
         zero.Transport.StateOf(newcomer.Id).IsConnected.Should().BeFalse();
     }
 
@@ -181,7 +182,7 @@ public sealed class PeerTransportTests : IAsyncDisposable
         var newcomer = await JoinAsync(7, gone.Address, one.Address, zero.Address, twice);
         await zero.TalkWithAsync(newcomer);
         await one.TalkWithAsync(newcomer);
-        await UntilAsync("the host that does not answer is named", () =>
+        await Wait.UntilAsync("the host that does not answer is named", () =>
             newcomer.Log.Any(l => l.Contains($"a node at {gone.Address.Authority}"))
         );
         newcomer.Transport.NonMembers.Should().Equal(zero.Id, one.Id);
@@ -194,7 +195,7 @@ public sealed class PeerTransportTests : IAsyncDisposable
         var newcomer = await JoinAsync(7, zero.Address);
         await zero.TalkWithAsync(newcomer);
         await StopAsync(zero);
-        await UntilAsync("the host is lost", () => newcomer.Transport.NonMembers.Count == 0);
+        await Wait.UntilAsync("the host is lost", () => newcomer.Transport.NonMembers.Count == 0);
         newcomer.IsLinkedTo(zero).Should().BeFalse();
         newcomer.Send(zero, "not delivered");
 
@@ -215,7 +216,7 @@ public sealed class PeerTransportTests : IAsyncDisposable
         await zero.TalkWithAsync(seven);
         await zero.TalkWithAsync(eight);
         var nine = await JoinAsync(9, zero.Address);
-        await UntilAsync("the third is refused", () =>
+        await Wait.UntilAsync("the third is refused", () =>
             nine.Log.Any(l => l.Contains("the limit of 2 connected non-member nodes is reached"))
         );
         zero.Transport.NonMembers.Should().Equal(seven.Id, eight.Id);
@@ -229,11 +230,11 @@ public sealed class PeerTransportTests : IAsyncDisposable
     {
         var zero = await StartAsync(0);
         var stranger = await StartAsync(7, zero);
-        await UntilAsync("it has tried often", () => zero.Knocks >= 10);
+        await Wait.UntilAsync("it has tried often", () => zero.Knocks >= 10);
         stranger.ProblemWith(zero).Should().Be("node 7 is not a member of this cluster; start it with --join to add it");
         stranger.IsLinkedTo(zero).Should().BeFalse();
-        zero.Log.Should().ContainSingle(l => l.Contains("node 7 is not a member"));
-        stranger.Log.Should().ContainSingle(l => l.Contains("node 7 is not a member"));
+        await Wait.ForAsync(() => zero.Log.Should().ContainSingle(l => l.Contains("node 7 is not a member")));
+        await Wait.ForAsync(() => stranger.Log.Should().ContainSingle(l => l.Contains("node 7 is not a member")));
         zero.Transport.IdentityOf(stranger.Id).Should().BeNull();
         zero.Transport.NonMembers.Should().BeEmpty();
     }
@@ -248,7 +249,9 @@ public sealed class PeerTransportTests : IAsyncDisposable
         newcomer.ClusterId = Guid.NewGuid();
         newcomer.SetPeers([]);
         await newcomer.RunAsync();
-        await UntilAsync("the reason is reported", () => newcomer.Log.Any(l => l.Contains("start this node with an empty data folder")));
+        await Wait.UntilAsync("the reason is reported", () =>
+            newcomer.Log.Any(l => l.Contains("start this node with an empty data folder"))
+        );
         zero.Transport.NonMembers.Should().BeEmpty();
     }
 
@@ -265,7 +268,7 @@ public sealed class PeerTransportTests : IAsyncDisposable
 
         zero.SetPeers([one], removed: [three]);
         one.SetPeers([zero], removed: [three]);
-        await UntilAsync("both have told it", () =>
+        await Wait.UntilAsync("both have told it", () =>
             new[] { zero, one }.All(n => three.ProblemWith(n)?.Contains("was removed from this cluster") == true)
         );
         three.Expulsions.Should().ContainSingle().Which.Should().StartWith("node 3 was removed from this cluster");
@@ -280,7 +283,7 @@ public sealed class PeerTransportTests : IAsyncDisposable
         var three = await JoinAsync(3);
         zero.SetPeers([], removed: [three]);
         three.SetPeers([zero]);
-        await UntilAsync("the reason is reported", () => !three.Expulsions.IsEmpty);
+        await Wait.UntilAsync("the reason is reported", () => !three.Expulsions.IsEmpty);
         zero.Transport.NonMembers.Should().BeEmpty();
     }
 
@@ -305,7 +308,7 @@ public sealed class PeerTransportTests : IAsyncDisposable
         var impostor = await StartAsync(0, Options with { GetSecrets = () => [new byte[32]] });
         var three = await StartAsync(3, impostor);
         impostor.SetPeers([], removed: [three]);
-        await UntilAsync("they do not understand each other", () =>
+        await Wait.UntilAsync("they do not understand each other", () =>
             three.ProblemWith(impostor)?.Contains("a different cluster secret") == true
         );
         three.Expulsions.Should().BeEmpty();
@@ -325,7 +328,7 @@ public sealed class PeerTransportTests : IAsyncDisposable
         await PeerFrames.SendAsync(connection.GetStream(), stranger.CreateResponse(challenge.Written), CancellationToken.None);
 
         (await connection.GetStream().ReadAsync(new byte[1])).Should().Be(0);
-        await UntilAsync("the reason is in its own log", () => zero.Log.Any(l => l.Contains("a different cluster secret")));
+        await Wait.UntilAsync("the reason is in its own log", () => zero.Log.Any(l => l.Contains("a different cluster secret")));
     }
 
     [Fact]
@@ -335,7 +338,7 @@ public sealed class PeerTransportTests : IAsyncDisposable
         using var connection = await KnockAsync(zero);
         await PeerFrames.SendAsync(connection.GetStream(), (byte[])[.. "DDBP"u8, 7 * 2, .. new byte[100]], CancellationToken.None);
         (await connection.GetStream().ReadAsync(new byte[1])).Should().Be(0);
-        await UntilAsync("it is logged", () =>
+        await Wait.UntilAsync("it is logged", () =>
             zero.Log.Any(l => l.Contains($"uses protocol version 7, this node version {ProtocolVersion.Current}; run the same version"))
         );
     }
@@ -347,7 +350,7 @@ public sealed class PeerTransportTests : IAsyncDisposable
         using var connection = await KnockAsync(zero);
         await connection.GetStream().WriteAsync(BitConverter.GetBytes(int.MinValue));
         (await connection.GetStream().ReadAsync(new byte[1])).Should().Be(0);
-        await UntilAsync("it is logged", () => zero.Log.Any(l => l.Contains("a frame that is too long")));
+        await Wait.UntilAsync("it is logged", () => zero.Log.Any(l => l.Contains("a frame that is too long")));
     }
 
     [Fact]
@@ -363,7 +366,7 @@ public sealed class PeerTransportTests : IAsyncDisposable
             new Dictionary<NodeId, PeerRecord> { [new(1)] = new(new(web.Urls.Single()), 101) },
             new Dictionary<NodeId, ulong>()
         );
-        await UntilAsync("it is reported", () => zero.Transport.StateOf(new(1)).Problem?.Contains("is not a DistDb node") == true);
+        await Wait.UntilAsync("it is reported", () => zero.Transport.StateOf(new(1)).Problem?.Contains("is not a DistDb node") == true);
     }
 
     [Fact]
@@ -374,7 +377,7 @@ public sealed class PeerTransportTests : IAsyncDisposable
         zero.SetPeers([first]);
         await zero.TalkWithAsync(first);
         var second = await TwinAsync(first.LogId, zero);
-        await UntilAsync("both have come", () => zero.Log.Any(l => l.Contains("If two processes run as node 2")));
+        await Wait.UntilAsync("both have come", () => zero.Log.Any(l => l.Contains("If two processes run as node 2")));
         zero.Log.Count(l => l.Contains("If two processes run as node 2")).Should().Be(1);
         second.LogId.Should().Be(first.LogId, "it runs on a copy of the folder");
     }
@@ -387,17 +390,17 @@ public sealed class PeerTransportTests : IAsyncDisposable
         zero.SetPeers([first]);
         await zero.TalkWithAsync(first);
         var second = await TwinAsync(999, zero);
-        await UntilAsync("the reason is reported", () =>
+        await Wait.UntilAsync("the reason is reported", () =>
             second.ProblemWith(zero)?.Contains($"another process runs as node 2 at {first.Address.GetLeftPart(UriPartial.Authority)}")
             == true
         );
         zero.Transport.IdentityOf(first.Id)!.LogId.Should().Be(first.LogId);
         await zero.TalkWithAsync(first);
-        await UntilAsync("it is logged", () => zero.Log.Any(l => l.Contains("another process runs as node 2")));
-        zero.Log.Should().ContainSingle(l => l.Contains("another process runs as node 2"));
+        await Wait.UntilAsync("it is logged", () => zero.Log.Any(l => l.Contains("another process runs as node 2")));
+        await Wait.ForAsync(() => zero.Log.Should().ContainSingle(l => l.Contains("another process runs as node 2")));
 
         await StopAsync(first);
-        await UntilAsync("the member is gone, and this may be its successor", () => second.IsLinkedTo(zero));
+        await Wait.UntilAsync("the member is gone, and this may be its successor", () => second.IsLinkedTo(zero));
         zero.Transport.StateOf(first.Id).Identity.Should().BeNull("no process listens at the member's address");
         zero.Transport.IdentityOf(first.Id)!.LogId.Should().Be(999);
     }
@@ -415,11 +418,11 @@ public sealed class PeerTransportTests : IAsyncDisposable
         copy.SetPeers([zero]);
         await copy.RunAsync();
 
-        await UntilAsync("it is rejected", () => copy.ProblemWith(zero)?.Contains("another process runs as node 2") == true);
+        await Wait.UntilAsync("it is rejected", () => copy.ProblemWith(zero)?.Contains("another process runs as node 2") == true);
         await zero.TalkWithAsync(first);
 
         await StopAsync(first);
-        await UntilAsync("it is followed", () => zero.Transport.StateOf(copy.Id).Identity is { IsAdvertised: true });
+        await Wait.UntilAsync("it is followed", () => zero.Transport.StateOf(copy.Id).Identity is { IsAdvertised: true });
         await zero.TalkWithAsync(copy);
     }
 
@@ -431,14 +434,14 @@ public sealed class PeerTransportTests : IAsyncDisposable
         await StopAsync(first);
         zero.SetPeers([first]);
         var second = await TwinAsync(999, zero);
-        await UntilAsync("nothing speaks against it", () => second.IsLinkedTo(zero));
+        await Wait.UntilAsync("nothing speaks against it", () => second.IsLinkedTo(zero));
 
         var again = await CreateAsync(2, port: first.Address.Port);
         _nodes.Add(again);
         again.SetPeers([zero]);
         await again.RunAsync();
 
-        await UntilAsync("the reason is reported", () => second.ProblemWith(zero)?.Contains("another process runs as node 2") == true);
+        await Wait.UntilAsync("the reason is reported", () => second.ProblemWith(zero)?.Contains("another process runs as node 2") == true);
         await zero.TalkWithAsync(again);
         second.IsLinkedTo(zero).Should().BeFalse();
     }
@@ -470,7 +473,7 @@ public sealed class PeerTransportTests : IAsyncDisposable
 
         var taken = await TwinAsync(999, zero);
 
-        await UntilAsync("it is let in", () => taken.IsLinkedTo(zero));
+        await Wait.UntilAsync("it is let in", () => taken.IsLinkedTo(zero));
     }
 
     [Fact]
@@ -486,14 +489,16 @@ public sealed class PeerTransportTests : IAsyncDisposable
                 strangers.Add((connection, EndAsync(connection)));
             }
 
-            await UntilAsync("all but the newest were dropped", () => strangers.Count(s => s.End.IsCompleted) == 42);
+            await Wait.UntilAsync("all but the newest were dropped", () => strangers.Count(s => s.End.IsCompleted) == 42);
 
             // The order of links that are opened at almost the same time may change.
             strangers.Take(34).Should().OnlyContain(s => s.End.IsCompleted);
-            await UntilAsync("it is logged", () =>
+            await Wait.UntilAsync("it is logged", () =>
                 zero.Log.Any(l => l.Contains("more than 8 connections are waiting for their handshake"))
             );
-            zero.Log.Should().ContainSingle(l => l.Contains("more than 8 connections are waiting for their handshake"));
+            await Wait.ForAsync(() =>
+                zero.Log.Should().ContainSingle(l => l.Contains("more than 8 connections are waiting for their handshake"))
+            );
 
             var one = await StartAsync(1, zero);
             zero.SetPeers([one]);
@@ -524,12 +529,12 @@ public sealed class PeerTransportTests : IAsyncDisposable
         one.KeepTalkingTo(zero);
         var knocks = one.Knocks;
         var heard = zero.Heard.Count;
-        await UntilAsync("messages came for longer than a silence may last", () => zero.Heard.Count > heard + 150);
+        await Wait.UntilAsync("messages came for longer than a silence may last", () => zero.Heard.Count > heard + 150);
         one.Knocks.Should().Be(knocks, "it speaks");
 
         await one.FallSilentAsync();
-        await UntilAsync("it is dialled anew", () => one.Knocks > knocks && zero.IsLinkedTo(one));
-        zero.Log.Should().Contain(l => l.Contains("stopped responding"));
+        await Wait.UntilAsync("it is dialled anew", () => one.Knocks > knocks && zero.IsLinkedTo(one));
+        await Wait.ForAsync(() => zero.Log.Should().Contain(l => l.Contains("stopped responding")));
 
         // The peer has sent nothing over the new link yet, but this must not count as silence.
         await zero.TalkWithAsync(one);
@@ -585,7 +590,7 @@ public sealed class PeerTransportTests : IAsyncDisposable
         var (zero, one) = (await StartAsync(0, patient), await StartAsync(1));
         await StopAsync(one);
         zero.SetPeers([one]);
-        await UntilAsync("node 1 is missed", () => zero.ProblemWith(one) is not null);
+        await Wait.UntilAsync("node 1 is missed", () => zero.ProblemWith(one) is not null);
         return (zero, one.Address);
     }
 

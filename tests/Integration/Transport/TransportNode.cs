@@ -4,6 +4,7 @@ using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using DistDb.Node.Raft;
 using DistDb.Node.Transport;
+using DistDb.Tests.Support;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
@@ -136,9 +137,9 @@ internal sealed class TransportNode : IAsyncDisposable, ILogger<PeerTransport>
     /// <summary>Waits until both nodes have exchanged messages.</summary>
     public async Task TalkWithAsync(TransportNode other)
     {
-        await UntilAsync($"{Id} and {other.Id} are linked", () => IsLinkedTo(other) && other.IsLinkedTo(this));
+        await Wait.UntilAsync($"{Id} and {other.Id} are linked", () => IsLinkedTo(other) && other.IsLinkedTo(this));
         var text = Guid.NewGuid().ToString();
-        await UntilAsync($"{Id} and {other.Id} hear each other", () =>
+        await Wait.UntilAsync($"{Id} and {other.Id} hear each other", () =>
         {
             Send(other, text);
             other.Send(this, text);
@@ -161,20 +162,6 @@ internal sealed class TransportNode : IAsyncDisposable, ILogger<PeerTransport>
     {
         _talk.Cancel();
         return _talking;
-    }
-
-    public static async Task UntilAsync(string condition, Func<bool> isTrue)
-    {
-        using var deadline = new CancellationTokenSource(TimeSpan.FromSeconds(60));
-        while (!isTrue())
-        {
-            if (deadline.IsCancellationRequested)
-            {
-                throw new TimeoutException($"Not within a minute: {condition}.");
-            }
-
-            await Task.Delay(5);
-        }
     }
 
     /// <summary>Ends the node and releases its port.</summary>

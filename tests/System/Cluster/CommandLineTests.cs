@@ -205,7 +205,7 @@ public sealed class CommandLineTests : IDisposable
         }
 
         (await cluster[0].WaitForExitAsync()).Should().Be(1);
-        cluster[0].Log.Should().Contain(cluster[0].DatabasePath);
+        await Wait.ForAsync(() => cluster[0].Log.Should().Contain(cluster[0].DatabasePath));
     }
 
     [Fact]
@@ -238,7 +238,7 @@ public sealed class CommandLineTests : IDisposable
         );
         node.Start();
         await WaitUntilAsync(node, node.IsReadyAsync);
-        node.Log.Should().Contain("timeout     7 s").And.Contain("from-variable");
+        await Wait.ForAsync(() => node.Log.Should().Contain("timeout     7 s").And.Contain("from-variable"));
         _folder.GetDirectories().Should().ContainSingle(d => d.Name == "from-variable");
         if (!OperatingSystem.IsWindows())
         {
@@ -305,14 +305,8 @@ public sealed class CommandLineTests : IDisposable
 
     private static async Task WaitUntilAsync(ProcessNode node, Func<Task<bool>> isTrue)
     {
-        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(60));
-        using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
-        while (!await isTrue())
-        {
-            timeout.IsCancellationRequested.Should().BeFalse(node.Log);
-            node.IsRunning.Should().BeTrue(node.Log);
-            await timer.WaitForNextTickAsync(CancellationToken.None);
-        }
+        await Wait.UntilAsync("the node is there", async () => !node.IsRunning || await isTrue(), () => node.Log);
+        node.IsRunning.Should().BeTrue(node.Log);
     }
 
     /// <param name="exitCode">1 for a failure, 2 for a usage error; null for either.</param>

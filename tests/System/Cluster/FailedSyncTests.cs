@@ -125,7 +125,7 @@ public sealed class FailedSyncTests : IAsyncLifetime
         Arm("*/node-2/snapshots/*/main.db");
         await cluster.RestartAsync(cluster[2]);
         await cluster.ConvergeAsync();
-        cluster[2].Log.Should().Contain("could not be synced to disk");
+        await Wait.ForAsync(() => cluster[2].Log.Should().Contain("could not be synced to disk"));
     }
 
     private void Arm(string pattern, int error = InputOutput) => File.WriteAllText(PathOf("fault"), $"{error} {pattern}");

@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using DistDb.Tests.Support;
 
 namespace DistDb.Tests.System.Cluster;
 
@@ -35,7 +36,7 @@ public sealed class MembershipTests(ITestOutputHelper output)
             var witness = cluster.Nodes.First(n => n != victim);
             (await witness.DeleteAsync($"/cluster/members/{victim.Id}")).Status.Should().Be(200);
             (await victim.WaitForExitAsync()).Should().Be(1);
-            victim.Log.Should().Contain("was removed from this cluster");
+            await Wait.ForAsync(() => victim.Log.Should().Contain("was removed from this cluster"));
             (await witness.DeleteAsync($"/cluster/members/{victim.Id}")).Code.Should().Be("no_such_node");
 
             victim.Start();

@@ -45,8 +45,7 @@ public sealed class ObjectStorageTests : IAsyncLifetime
 
         await cluster.WaitUntilAsync("a backup is being uploaded", () => Volatile.Read(ref uploads) > 0);
         var holder = cluster.Nodes.Single(n =>
-            Encoding.UTF8.GetString(_server.Read("backups/.distdb-backup.lock"))
-                .StartsWith($"node-{n.Id} ", StringComparison.Ordinal)
+            Encoding.UTF8.GetString(_server.Read("backups/.distdb-backup.lock")).StartsWith($"node-{n.Id} ", StringComparison.Ordinal)
         );
         holder.Kill();
         _server.Fault = _ => ObjectStoreFault.None;

@@ -194,13 +194,16 @@ public sealed class OptionTests : IDisposable
             ]);
             foreach (var (option, _, shown) in _nodeOptions)
             {
-                node.Log.Should().Contain(Fill(shown, node.Id), option);
+                await Wait.ForAsync(() => node.Log.Should().Contain(Fill(shown, node.Id), option));
             }
 
-            node.Log.Should()
-                .Contain(_authority.CertificatePath)
-                .And.Contain(_authority.CaPath)
-                .And.Contain($"\"data {_cluster.Folder}".TrimStart('"'));
+            await Wait.ForAsync(() =>
+                node
+                    .Log.Should()
+                    .Contain(_authority.CertificatePath)
+                    .And.Contain(_authority.CaPath)
+                    .And.Contain($"\"data {_cluster.Folder}".TrimStart('"'))
+            );
         }
 
         // The read is recorded by a separate write, some time later.

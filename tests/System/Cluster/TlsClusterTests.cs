@@ -31,12 +31,14 @@ public sealed class TlsClusterTests(TlsClusterTests.TlsCluster shared) : IClassF
             );
         done.Json.GetProperty("state").GetString().Should().Be("committed", done.Text);
         (await cluster[0].StrongQueryAsync("SELECT a FROM t")).Rows.Should().Be("[[7],[8]]");
-        cluster[1]
-            .Log.Should()
-            .Contain("with TLS")
-            .And.Contain(shared.Authority.CertificatePath)
-            .And.Contain("https://127.0.0.1")
-            .And.NotContain("http://");
+        await Wait.ForAsync(() =>
+            cluster[1]
+                .Log.Should()
+                .Contain("with TLS")
+                .And.Contain(shared.Authority.CertificatePath)
+                .And.Contain("https://127.0.0.1")
+                .And.NotContain("http://")
+        );
 
         (await RunAsync(0, "members", "--ca", shared.Authority.CaPath))
             .Output.Should()

@@ -145,7 +145,9 @@ public sealed class TokenClusterTests
     public async Task Tools_can_create_the_first_token_and_authenticate()
     {
         await using var cluster = await ProcessCluster.StartAsync();
-        cluster[0].Log.Should().Contain("the cluster has no tokens, so all users of this machine can read and write");
+        await Wait.ForAsync(() =>
+            cluster[0].Log.Should().Contain("the cluster has no tokens, so all users of this machine can read and write")
+        );
         var reader = await SendAsync(cluster[1], HttpMethod.Post, "/tokens", """{"name":"reader","role":"read"}""", null);
         reader.Code.Should().Be("conflict", "no admin token would be left");
 

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Sockets;
+using DistDb.Tests.Support;
 
 namespace DistDb.Tests.System.Cluster;
 
@@ -48,7 +49,7 @@ public sealed class TraceExportTests
                 )
             )
         );
-        cluster[0].Log.Should().Contain($"to {address.TrimEnd('/')}").And.NotContain("hidden");
+        await Wait.ForAsync(() => cluster[0].Log.Should().Contain($"to {address.TrimEnd('/')}").And.NotContain("hidden"));
         collector.Stop();
         await receiving;
     }

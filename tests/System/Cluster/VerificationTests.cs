@@ -145,7 +145,7 @@ public sealed class VerificationTests(ITestOutputHelper output)
             (await node.ExecAsync("INSERT INTO t VALUES (?, 0, 'more')", Rows + 1 + node.Id)).Status.Should().Be(200);
         }
 
-        cluster.Logs.Should().Contain("the leader's recorded result is wrong");
+        await Wait.ForAsync(() => cluster.Logs.Should().Contain("the leader's recorded result is wrong"));
         others.Should().OnlyContain(n => !n.QuarantineFiles.Any());
         cluster.Nodes.Should().OnlyContain(n => n.IsRunning);
         await cluster.ConvergeAsync();

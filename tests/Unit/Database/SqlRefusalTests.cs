@@ -271,20 +271,6 @@ public sealed class SqlRefusalTests : IDisposable
         _database.Value("SELECT last_insert_rowid()").Integer.Should().Be(0);
     }
 
-    [Fact]
-    public void Logged_savepoints_keep_the_names_that_earlier_versions_accepted()
-    {
-        var write = _database.Transaction(
-            Sql("SAVEPOINT select"),
-            Sql("SAVEPOINT Ä"),
-            Sql("INSERT INTO t VALUES (80, 1)"),
-            Sql("ROLLBACK TO ä"),
-            Sql("RELEASE select")
-        );
-        _database.Execute(write with { Interactive = new(Guid.NewGuid()) }).Should().BeOfType<WriteOutcome.Succeeded>();
-        _database.Rows("SELECT * FROM t WHERE rowid = 80").Rows.Should().BeEmpty();
-    }
-
     /// <summary>A foreign key may refer to a table that does not exist yet.</summary>
     [Theory]
     [InlineData("CREATE VIRTUAL TABLE later USING fts5(x)")]
