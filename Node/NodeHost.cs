@@ -284,6 +284,7 @@ internal static partial class NodeHost
         app.UseWhen(context => context.Request.Headers.Origin.Count > 0, UseCors);
 
         Use<AccessControl>(app, access => access.InvokeAsync);
+        app.Use(RequestErrors.InvokeAsync);
         ConsoleEndpoints.Map(app);
         QueryEndpoint.Map(app);
         TransactionEndpoints.Map(app);

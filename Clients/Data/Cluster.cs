@@ -28,9 +28,6 @@ internal sealed class Cluster
     /// </summary>
     private static readonly TimeSpan _grace = TimeSpan.FromSeconds(1);
 
-    private static readonly TimeSpan _pauseMin = TimeSpan.FromMilliseconds(50);
-    private static readonly TimeSpan _pauseMax = TimeSpan.FromSeconds(1);
-
     private static readonly ConcurrentDictionary<(string Servers, string? Token, string? Ca), Cluster> _known = [];
 
     private readonly Uri[] _servers;
@@ -229,7 +226,7 @@ internal sealed class Cluster
                 continue;
             }
 
-            var pause = Pause(tries / _servers.Length, failure);
+            var pause = Backoff.Delay((tries / _servers.Length) - 1, failure.RetryAfter);
             if (Left() is { } left && left <= pause)
             {
                 throw Explain(request, reported, mayBeDone);
@@ -428,12 +425,4 @@ internal sealed class Cluster
             { } inner => inner.Message,
             null => e.Message,
         };
-
-    /// <summary>Exponential backoff per round with jitter, so that clients do not all return at the same time.</summary>
-    private static TimeSpan Pause(int round, NodeFailure failure)
-    {
-        var doubled = _pauseMin * Math.Pow(2, Math.Min(round - 1, 10));
-        var chosen = doubled < _pauseMax ? doubled : _pauseMax;
-        return (failure.RetryAfter > chosen ? failure.RetryAfter : chosen) * (0.75 + (Random.Shared.NextDouble() / 2));
-    }
 }

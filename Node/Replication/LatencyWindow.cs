@@ -1,32 +1,24 @@
+using DistDb.Node.Telemetry;
+
 namespace DistDb.Node.Replication;
 
-/// <summary>
-/// Latency histogram of the last full second. Each bucket is a fifth wider than the previous one, which is the maximum error of a quantile.
-/// Thread safe.
-/// </summary>
+/// <summary>The latencies of the last full second. Thread safe.</summary>
 /// <param name="time">The clock.</param>
 internal sealed class LatencyWindow(TimeProvider time)
 {
-    private const int BucketsPerDoubling = 4;
-
-    // From a microsecond to more than an hour.
-    private const int BucketCount = 32 * BucketsPerDoubling;
-
     private readonly Lock _lock = new();
-    private int[] _current = new int[BucketCount];
-    private int[] _last = new int[BucketCount];
+    private LatencyHistogram _current = new();
+    private LatencyHistogram _last = new();
     private long _second;
 
     /// <summary>Adds a request.</summary>
     /// <param name="latency">Its duration.</param>
     public void Add(TimeSpan latency)
     {
-        var microseconds = Math.Max(1, latency.TotalMicroseconds);
-        var bucket = Math.Min(BucketCount - 1, (int)(Math.Log2(microseconds) * BucketsPerDoubling));
         lock (_lock)
         {
             Turn();
-            _current[bucket]++;
+            _current.Add(latency);
         }
     }
 
@@ -37,20 +29,7 @@ internal sealed class LatencyWindow(TimeProvider time)
         lock (_lock)
         {
             Turn();
-            var wanted = (long)Math.Ceiling(_last.Sum(c => (long)c) * share);
-            if (wanted == 0)
-            {
-                return null;
-            }
-
-            long count = 0;
-            var bucket = -1;
-            while (count < wanted)
-            {
-                count += _last[++bucket];
-            }
-
-            return Math.Round(Math.Pow(2, (bucket + 1.0) / BucketsPerDoubling) / 1000, 3);
+            return _last.Count == 0 ? null : Math.Round(_last.Percentile(share).TotalMilliseconds, 3);
         }
     }
 
@@ -63,10 +42,10 @@ internal sealed class LatencyWindow(TimeProvider time)
         }
 
         (_last, _current) = (_current, _last);
-        Array.Clear(_current);
+        _current.Clear();
         if (second != _second + 1)
         {
-            Array.Clear(_last);
+            _last.Clear();
         }
 
         _second = second;

@@ -3,6 +3,7 @@ using System.Diagnostics;
 using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Text.Json;
+using DistDb.Node.Telemetry;
 using DistDb.Node.Tls;
 
 namespace DistDb.Tools.Bench;

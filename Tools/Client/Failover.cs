@@ -1,3 +1,5 @@
+using DistDb.Data.Core;
+
 namespace DistDb.Tools.Client;
 
 /// <summary>
@@ -6,9 +8,6 @@ namespace DistDb.Tools.Client;
 /// </summary>
 internal static class Failover
 {
-    private static readonly TimeSpan _pauseMin = TimeSpan.FromMilliseconds(50);
-    private static readonly TimeSpan _pauseMax = TimeSpan.FromSeconds(1);
-
     /// <summary>Tries each node once without delay, then continues in rounds with pauses until the time is over.</summary>
     /// <param name="nodes">At least one node.</param>
     /// <param name="first">Index of the node to try first, modulo the number of nodes.</param>
@@ -47,7 +46,7 @@ internal static class Failover
                 continue;
             }
 
-            var pause = Pause(attempt / nodes.Count, failure);
+            var pause = Backoff.Delay(attempt / nodes.Count, (failure as NodeProblemException)?.RetryAfter ?? TimeSpan.Zero);
             if (TimeProvider.System.GetElapsedTime(start) + pause > timeout)
             {
                 throw reported;
@@ -55,14 +54,5 @@ internal static class Failover
 
             await Task.Delay(pause, cancellation).ConfigureAwait(false);
         }
-    }
-
-    /// <summary>Exponential backoff per round with jitter, so that clients do not all return at the same time.</summary>
-    private static TimeSpan Pause(int round, NodeException failure)
-    {
-        var asked = (failure as NodeProblemException)?.RetryAfter ?? TimeSpan.Zero;
-        var doubled = _pauseMin * Math.Pow(2, Math.Min(round, 10));
-        var chosen = doubled < _pauseMax ? doubled : _pauseMax;
-        return (asked > chosen ? asked : chosen) * (0.75 + (Random.Shared.NextDouble() / 2));
     }
 }

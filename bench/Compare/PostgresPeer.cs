@@ -1,6 +1,6 @@
 using System.Globalization;
+using DistDb.Node.Telemetry;
 using DistDb.Tools;
-using DistDb.Tools.Bench;
 
 namespace DistDb.Bench.Compare;
 

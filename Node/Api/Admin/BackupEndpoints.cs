@@ -181,50 +181,45 @@ internal static class BackupEndpoints
         });
 
     /// <summary>Runs a handler with its own temporary folder. Only a few run at the same time.</summary>
-    private static Task<IResult> TransferAsync(
+    private static async Task<IResult> TransferAsync(
         HttpContext context,
         ClusterNode node,
         TransferGate gate,
         Func<string, Task<IResult>> handle
-    ) => ClusterEndpoints.GuardAsync(context, async () =>
+    )
+    {
+        using var slot = gate.Enter(context);
+        var folder = Path.Combine(node.Transfers.Folder, Guid.NewGuid().ToString("n"));
+        try
         {
-            if (!gate.TryEnter(context))
-            {
-                return Problem.ToResult(gate.Refusal);
-            }
-
-            var folder = Path.Combine(node.Transfers.Folder, Guid.NewGuid().ToString("n"));
-            try
-            {
-                Directory.CreateDirectory(folder);
-                return await handle(folder).ConfigureAwait(false);
-            }
-            catch (Exception e)
-                when (e is StorageFailedException or (IOException and not BadHttpRequestException)
-                    && !context.Response.HasStarted
-                    && !context.RequestAborted.IsCancellationRequested
+            Directory.CreateDirectory(folder);
+            return await handle(folder).ConfigureAwait(false);
+        }
+        catch (Exception e)
+            when (e is StorageFailedException or (IOException and not BadHttpRequestException)
+                && !context.Response.HasStarted
+                && !context.RequestAborted.IsCancellationRequested
+            )
+        {
+            // The error concerns the copy, not the database. Its message is logged but not returned, because it contains paths of this
+            // node.
+            node.Transfers.ReportFailure(e);
+            return Problem.ToResult(
+                new(
+                    FailureCode.Overloaded,
+                    "This node could not write a copy to its disk, which may be full; see the node's log. "
+                        + "Nothing was changed; free disk space, or use another node."
                 )
+            );
+        }
+        finally
+        {
+            if (Directory.Exists(folder))
             {
-                // The error concerns the copy, not the database. Its message is logged but not returned, because it contains paths of this
-                // node.
-                node.Transfers.ReportFailure(e);
-                return Problem.ToResult(
-                    new(
-                        FailureCode.Overloaded,
-                        "This node could not write a copy to its disk, which may be full; see the node's log. "
-                            + "Nothing was changed; free disk space, or use another node."
-                    )
-                );
+                Directory.Delete(folder, recursive: true);
             }
-            finally
-            {
-                gate.Leave(context);
-                if (Directory.Exists(folder))
-                {
-                    Directory.Delete(folder, recursive: true);
-                }
-            }
-        });
+        }
+    }
 
     /// <summary>Writes a request's body to a file. Returns the error, or null.</summary>
     private static async Task<Failure?> ReceiveAsync(HttpContext context, string path)

@@ -31,76 +31,74 @@ internal static class ClusterEndpoints
         cluster.MapPut("/settings", ChangeSettingsAsync).Needs(TokenRole.Admin);
     }
 
-    private static Task<IResult> PromoteAsync(HttpContext context, ClusterNode node) => GuardAsync(context, async () =>
-        {
-            var request = await JsonBody.ReadAsync(context, ApiJsonContext.Default.PromoteRequest, """{"id": 2}""").ConfigureAwait(false);
-            return Answer(await node.PromoteAsync(new(request.Id), context.RequestAborted).ConfigureAwait(false), index =>
-                Results.Json(new PromoteAnswer(request.Id, index.Value, node.Id.Value), ApiJsonContext.Default.PromoteAnswer)
-            );
-        });
-
-    private static Task<IResult> UpdateAsync(HttpContext context, ClusterNode node, StatusBuilder status) => GuardAsync(context, async () =>
-        {
-            var request = await JsonBody
-                .ReadAsync(context, ApiJsonContext.Default.MemberRequest, """{"id": 2, "address": "http://127.0.0.1:9001"}""")
-                .ConfigureAwait(false);
-            return
-                Uri.TryCreate(request.Address, UriKind.Absolute, out var uri)
-                && (uri.Scheme == Uri.UriSchemeHttp || uri.Scheme == Uri.UriSchemeHttps)
-                ? Answer(
-                    await node.MoveMemberAsync(new(request.Id), uri.GetLeftPart(UriPartial.Authority), context.RequestAborted)
-                        .ConfigureAwait(false),
-                    status
-                )
-                : Problem.ToResult(
-                    new(
-                        FailureCode.BadRequest,
-                        $"\"{request.Address}\" is not a valid node address. Example: http://127.0.0.1:9001. Nothing was done."
-                    )
-                );
-        });
-
-    private static Task<IResult> RemoveAsync(int id, HttpContext context, ClusterNode node, StatusBuilder status) =>
-        GuardAsync(context, async () =>
-            node.Membership.Find(new(id)) is null
-                ? Problem.ToResult(MembershipPolicy.NoSuchNode(new(id), node.Membership))
-                : Answer(await node.RemoveMemberAsync(new(id), context.RequestAborted).ConfigureAwait(false), status)
+    private static async Task<IResult> PromoteAsync(HttpContext context, ClusterNode node)
+    {
+        var request = await JsonBody.ReadAsync(context, ApiJsonContext.Default.PromoteRequest, """{"id": 2}""").ConfigureAwait(false);
+        return Answer(await node.PromoteAsync(new(request.Id), context.RequestAborted).ConfigureAwait(false), index =>
+            Results.Json(new PromoteAnswer(request.Id, index.Value, node.Id.Value), ApiJsonContext.Default.PromoteAnswer)
         );
+    }
 
-    private static Task<IResult> VerifyAsync(HttpContext context, ClusterNode node) => GuardAsync(context, async () =>
-        {
-            var request = await JsonBody
-                .ReadAsync(context, ApiJsonContext.Default.VerifyRequest, """{"repair": true}""", ifEmpty: new())
-                .ConfigureAwait(false);
-            return await node.VerifyAsync(request.Repair, context.RequestAborted).ConfigureAwait(false) switch
-            {
-                VerifyAnswer.Done { Result: var found } => Results.Json(
-                    VerificationStatus.Of(found),
-                    ApiJsonContext.Default.VerificationStatus
-                ),
-                VerifyAnswer.NotDone { Failure: var failure } => Problem.ToResult(failure),
-                var answer => throw new System.Diagnostics.UnreachableException(answer.GetType().Name),
-            };
-        });
-
-    private static Task<IResult> ChangeSettingsAsync(HttpContext context, ClusterNode node) => GuardAsync(context, async () =>
-        {
-            var request = await JsonBody
-                .ReadAsync(context, ApiJsonContext.Default.SharedSettings, """{"schema_changes": "forward"}""")
-                .ConfigureAwait(false);
-            var policy = request.SchemaChanges switch
-            {
-                "master" => SchemaPolicy.Master,
-                "forward" => SchemaPolicy.Forward,
-                var other => throw new RequestRejectedException(
+    private static async Task<IResult> UpdateAsync(HttpContext context, ClusterNode node, StatusBuilder status)
+    {
+        var request = await JsonBody
+            .ReadAsync(context, ApiJsonContext.Default.MemberRequest, """{"id": 2, "address": "http://127.0.0.1:9001"}""")
+            .ConfigureAwait(false);
+        return
+            Uri.TryCreate(request.Address, UriKind.Absolute, out var uri)
+            && (uri.Scheme == Uri.UriSchemeHttp || uri.Scheme == Uri.UriSchemeHttps)
+            ? Answer(
+                await node.MoveMemberAsync(new(request.Id), uri.GetLeftPart(UriPartial.Authority), context.RequestAborted)
+                    .ConfigureAwait(false),
+                status
+            )
+            : Problem.ToResult(
+                new(
                     FailureCode.BadRequest,
-                    $"\"schema_changes\" must be \"master\" or \"forward\", not \"{other}\". Nothing was changed."
-                ),
-            };
-            return Answer(await node.SetSchemaPolicyAsync(policy, context.RequestAborted).ConfigureAwait(false), _ =>
-                Results.Json(Settings(policy), ApiJsonContext.Default.SharedSettings)
+                    $"\"{request.Address}\" is not a valid node address. Example: http://127.0.0.1:9001. Nothing was done."
+                )
             );
-        });
+    }
+
+    private static async Task<IResult> RemoveAsync(int id, HttpContext context, ClusterNode node, StatusBuilder status) =>
+        node.Membership.Find(new(id)) is null
+            ? Problem.ToResult(MembershipPolicy.NoSuchNode(new(id), node.Membership))
+            : Answer(await node.RemoveMemberAsync(new(id), context.RequestAborted).ConfigureAwait(false), status);
+
+    private static async Task<IResult> VerifyAsync(HttpContext context, ClusterNode node)
+    {
+        var request = await JsonBody
+            .ReadAsync(context, ApiJsonContext.Default.VerifyRequest, """{"repair": true}""", ifEmpty: new())
+            .ConfigureAwait(false);
+        return await node.VerifyAsync(request.Repair, context.RequestAborted).ConfigureAwait(false) switch
+        {
+            VerifyAnswer.Done { Result: var found } => Results.Json(
+                VerificationStatus.Of(found),
+                ApiJsonContext.Default.VerificationStatus
+            ),
+            VerifyAnswer.NotDone { Failure: var failure } => Problem.ToResult(failure),
+            var answer => throw new System.Diagnostics.UnreachableException(answer.GetType().Name),
+        };
+    }
+
+    private static async Task<IResult> ChangeSettingsAsync(HttpContext context, ClusterNode node)
+    {
+        var request = await JsonBody
+            .ReadAsync(context, ApiJsonContext.Default.SharedSettings, """{"schema_changes": "forward"}""")
+            .ConfigureAwait(false);
+        var policy = request.SchemaChanges switch
+        {
+            "master" => SchemaPolicy.Master,
+            "forward" => SchemaPolicy.Forward,
+            var other => throw new RequestRejectedException(
+                FailureCode.BadRequest,
+                $"\"schema_changes\" must be \"master\" or \"forward\", not \"{other}\". Nothing was changed."
+            ),
+        };
+        return Answer(await node.SetSchemaPolicyAsync(policy, context.RequestAborted).ConfigureAwait(false), _ =>
+            Results.Json(Settings(policy), ApiJsonContext.Default.SharedSettings)
+        );
+    }
 
     private static SharedSettings Settings(SchemaPolicy policy) => new(policy == SchemaPolicy.Forward ? "forward" : "master");
 
@@ -118,26 +116,4 @@ internal static class ClusterEndpoints
 
     private static MembersAnswer Members(StatusBuilder status) =>
         new([.. status.Cluster().Nodes.Select(n => new MemberAnswer(n.Id, n.Address, n.Role, n.Suffrage, n.Reachable))]);
-
-    /// <summary>Runs a handler, and converts its exceptions to error responses.</summary>
-    internal static async Task<IResult> GuardAsync(HttpContext context, Func<Task<IResult>> handle)
-    {
-        try
-        {
-            return await handle().ConfigureAwait(false);
-        }
-        catch (RequestRejectedException e)
-        {
-            return Problem.ToResult(e.Failure);
-        }
-        catch (BadHttpRequestException e)
-        {
-            return Problem.ToResult(Problem.BodyUnreadable(e, "this address"));
-        }
-        catch (OperationCanceledException) when (context.RequestAborted.IsCancellationRequested)
-        {
-            // The client has disconnected.
-            return Results.Empty;
-        }
-    }
 }

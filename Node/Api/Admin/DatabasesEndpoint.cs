@@ -10,24 +10,12 @@ internal static class DatabasesEndpoint
 {
     public static void Map(IEndpointRouteBuilder routes) => routes.MapGet("/databases", ListAsync).Needs(TokenRole.Read);
 
-    private static Task<IResult> ListAsync(HttpContext context, DatabaseCatalog catalog, RequestGate gate, MemoryBudget budget) =>
-        ClusterEndpoints.GuardAsync(context, async () =>
-        {
-            if (!gate.TryEnter(context))
-            {
-                throw new RequestRejectedException(gate.Refusal);
-            }
-
-            try
-            {
-                using var memory = budget.Open(ClientAccess.Of(context).Share);
-                var answer = await catalog.ReadAsync(ClientAccess.Of(context), memory, context.RequestAborted).ConfigureAwait(false);
-                AnswerHeaders.Set(context.Response, new LogIndex(answer.Index), new NodeId(answer.Node));
-                return Results.Json(answer, ApiJsonContext.Default.DatabasesAnswer);
-            }
-            finally
-            {
-                gate.Leave(context);
-            }
-        });
+    private static async Task<IResult> ListAsync(HttpContext context, DatabaseCatalog catalog, RequestGate gate, MemoryBudget budget)
+    {
+        using var slot = gate.Enter(context);
+        using var memory = budget.Open(ClientAccess.Of(context).Share);
+        var answer = await catalog.ReadAsync(ClientAccess.Of(context), memory, context.RequestAborted).ConfigureAwait(false);
+        AnswerHeaders.Set(context.Response, new LogIndex(answer.Index), new NodeId(answer.Node));
+        return Results.Json(answer, ApiJsonContext.Default.DatabasesAnswer);
+    }
 }

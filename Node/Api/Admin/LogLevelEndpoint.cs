@@ -17,26 +17,25 @@ internal static partial class LogLevelEndpoint
         routes.MapPut("/log-level", ChangeAsync).Needs(TokenRole.Admin);
     }
 
-    private static Task<IResult> ChangeAsync(HttpContext context, LogLevels levels, ClusterNode node, ILoggerFactory loggers) =>
-        ClusterEndpoints.GuardAsync(context, async () =>
-        {
-            var request = await JsonBody
-                .ReadAsync(context, ApiJsonContext.Default.LogLevelRequest, """{"level": "debug"}""")
-                .ConfigureAwait(false);
-            var level = LogLevels.Find(request.Level)
-                ?? throw new RequestRejectedException(
-                    FailureCode.BadRequest,
-                    $"\"{request.Level}\" is not a valid log level. Use one of {string.Join(", ", LogLevels.Names)}. Nothing was changed."
-                );
-            var (before, logger) = (levels.Minimum, loggers.CreateLogger(typeof(LogLevelEndpoint).FullName!));
-            var (from, to, client) = (LogLevels.NameOf(before), LogLevels.NameOf(level), ClientAccess.Of(context).TokenName ?? "none");
+    private static async Task<IResult> ChangeAsync(HttpContext context, LogLevels levels, ClusterNode node, ILoggerFactory loggers)
+    {
+        var request = await JsonBody
+            .ReadAsync(context, ApiJsonContext.Default.LogLevelRequest, """{"level": "debug"}""")
+            .ConfigureAwait(false);
+        var level = LogLevels.Find(request.Level)
+            ?? throw new RequestRejectedException(
+                FailureCode.BadRequest,
+                $"\"{request.Level}\" is not a valid log level. Use one of {string.Join(", ", LogLevels.Names)}. Nothing was changed."
+            );
+        var (before, logger) = (levels.Minimum, loggers.CreateLogger(typeof(LogLevelEndpoint).FullName!));
+        var (from, to, client) = (LogLevels.NameOf(before), LogLevels.NameOf(level), ClientAccess.Of(context).TokenName ?? "none");
 
-            // Log the change with the lower of both levels, so that the message is written in any case.
-            levels.Minimum = level < before ? level : before;
-            LogChanged(logger, from, to, client);
-            levels.Minimum = level;
-            return Answer(levels, node);
-        });
+        // Log the change with the lower of both levels, so that the message is written in any case.
+        levels.Minimum = level < before ? level : before;
+        LogChanged(logger, from, to, client);
+        levels.Minimum = level;
+        return Answer(levels, node);
+    }
 
     private static IResult Answer(LogLevels levels, ClusterNode node) =>
         Results.Json(new LogLevelAnswer(LogLevels.NameOf(levels.Minimum), node.Id.Value), ApiJsonContext.Default.LogLevelAnswer);

@@ -33,53 +33,51 @@ internal static class SavedQueryEndpoints
             : Results.Json(answer, ApiJsonContext.Default.SavedQueriesAnswer);
     }
 
-    private static Task<IResult> SaveAsync(HttpContext context, ClusterNode node) => ClusterEndpoints.GuardAsync(context, async () =>
-        {
-            var request = await JsonBody
-                .ReadAsync(
-                    context,
-                    ApiJsonContext.Default.SavedQueryFields,
-                    """{"name": "New users", "query": "SELECT * FROM users ORDER BY id DESC LIMIT 10", "database": "main"}"""
-                )
-                .ConfigureAwait(false);
-            if (
-                request.Name is not { Length: > 0 and <= NameLengthMax } name
-                || name.Any(char.IsControl)
-                || char.IsWhiteSpace(name[0])
-                || char.IsWhiteSpace(name[^1])
+    private static async Task<IResult> SaveAsync(HttpContext context, ClusterNode node)
+    {
+        var request = await JsonBody
+            .ReadAsync(
+                context,
+                ApiJsonContext.Default.SavedQueryFields,
+                """{"name": "New users", "query": "SELECT * FROM users ORDER BY id DESC LIMIT 10", "database": "main"}"""
             )
-            {
-                throw Bad(
-                    $"\"name\" must have 1 to {NameLengthMax} characters, without line breaks, and without spaces at the beginning or end"
-                );
-            }
-
-            if (string.IsNullOrWhiteSpace(request.Query) || request.Query.Length > SqlLengthMax || request.Query.Contains('\0'))
-            {
-                throw Bad($"\"query\" must be SQL text of 1 to {SqlLengthMax} characters");
-            }
-
-            var query = new SavedQuery(DatabaseOf(context, request.Database), name, request.Query);
-            return await ChangeAsync(context, node, new SaveQueryOperation(query), query.Database, name).ConfigureAwait(false);
-        });
-
-    private static Task<IResult> DeleteAsync(HttpContext context, ClusterNode node) => ClusterEndpoints.GuardAsync(context, async () =>
+            .ConfigureAwait(false);
+        if (
+            request.Name is not { Length: > 0 and <= NameLengthMax } name
+            || name.Any(char.IsControl)
+            || char.IsWhiteSpace(name[0])
+            || char.IsWhiteSpace(name[^1])
+        )
         {
-            var parameters = context.Request.Query;
-            if (
-                parameters["name"] is not [{ Length: > 0 } name]
-                || parameters["database"].Count > 1
-                || parameters.Keys.Any(k => k is not ("name" or "database"))
-            )
-            {
-                throw Bad(
-                    "The parameters must be \"name\", and optionally \"database\": DELETE /saved-queries?name=New+users&database=main"
-                );
-            }
+            throw Bad(
+                $"\"name\" must have 1 to {NameLengthMax} characters, without line breaks, and without spaces at the beginning or end"
+            );
+        }
 
-            var database = DatabaseOf(context, parameters["database"] is [{ } given] ? given : DatabaseName.Main.Value);
-            return await ChangeAsync(context, node, new DeleteQueryOperation(database, name), database, name).ConfigureAwait(false);
-        });
+        if (string.IsNullOrWhiteSpace(request.Query) || request.Query.Length > SqlLengthMax || request.Query.Contains('\0'))
+        {
+            throw Bad($"\"query\" must be SQL text of 1 to {SqlLengthMax} characters");
+        }
+
+        var query = new SavedQuery(DatabaseOf(context, request.Database), name, request.Query);
+        return await ChangeAsync(context, node, new SaveQueryOperation(query), query.Database, name).ConfigureAwait(false);
+    }
+
+    private static async Task<IResult> DeleteAsync(HttpContext context, ClusterNode node)
+    {
+        var parameters = context.Request.Query;
+        if (
+            parameters["name"] is not [{ Length: > 0 } name]
+            || parameters["database"].Count > 1
+            || parameters.Keys.Any(k => k is not ("name" or "database"))
+        )
+        {
+            throw Bad("The parameters must be \"name\", and optionally \"database\": DELETE /saved-queries?name=New+users&database=main");
+        }
+
+        var database = DatabaseOf(context, parameters["database"] is [{ } given] ? given : DatabaseName.Main.Value);
+        return await ChangeAsync(context, node, new DeleteQueryOperation(database, name), database, name).ConfigureAwait(false);
+    }
 
     private static async Task<IResult> ChangeAsync(
         HttpContext context,

@@ -46,94 +46,94 @@ internal static partial class TokenEndpoints
         );
     }
 
-    private static Task<IResult> CreateAsync(HttpContext context, ClusterNode node, ILogger<AccessControl> logger) =>
-        ClusterEndpoints.GuardAsync(context, async () =>
+    private static async Task<IResult> CreateAsync(HttpContext context, ClusterNode node, ILogger<AccessControl> logger)
+    {
+        var request = await JsonBody
+            .ReadAsync(
+                context,
+                ApiJsonContext.Default.TokenRequest,
+                """{"name": "app", "role": "write", "databases": ["main"], "expires_in_s": 2592000}"""
+            )
+            .ConfigureAwait(false);
+
+        // A client without a token can only create the first one.
+        return await MakeAsync(context, node, logger, Check(request), mustBeFirst: ClientAccess.Of(context).TokenName is null)
+            .ConfigureAwait(false);
+    }
+
+    private static async Task<IResult> InitAsync(
+        HttpContext context,
+        ClusterNode node,
+        AccessControl door,
+        ILogger<AccessControl> logger
+    ) =>
+        door.Mode switch
         {
-            var request = await JsonBody
-                .ReadAsync(
+            var mode when mode == AccessMode.Open || (LacksFirstToken(node) && door.HasSecret(context.Request)) => await MakeAsync(
                     context,
-                    ApiJsonContext.Default.TokenRequest,
-                    """{"name": "app", "role": "write", "databases": ["main"], "expires_in_s": 2592000}"""
+                    node,
+                    logger,
+                    new(FirstName, TokenRole.Admin, [], LifetimeMs: null),
+                    mustBeFirst: true
                 )
-                .ConfigureAwait(false);
-
-            // A client without a token can only create the first one.
-            return await MakeAsync(context, node, logger, Check(request), mustBeFirst: ClientAccess.Of(context).TokenName is null)
-                .ConfigureAwait(false);
-        });
-
-    private static Task<IResult> InitAsync(HttpContext context, ClusterNode node, AccessControl door, ILogger<AccessControl> logger) =>
-        ClusterEndpoints.GuardAsync(context, async () => door.Mode switch
-            {
-                var mode when mode == AccessMode.Open || (LacksFirstToken(node) && door.HasSecret(context.Request)) => await MakeAsync(
-                        context,
-                        node,
-                        logger,
-                        new(FirstName, TokenRole.Admin, [], LifetimeMs: null),
-                        mustBeFirst: true
-                    )
-                    .ConfigureAwait(false),
-                AccessMode.ByToken when door.HasSecret(context.Request) => await MakeAsync(
-                        context,
-                        node,
-                        logger,
-                        new(RecoveryName(node.Now), TokenRole.Admin, [], LifetimeMs: null),
-                        mustBeFirst: false
-                    )
-                    .ConfigureAwait(false),
-                AccessMode.ByToken => Problem.ToResult(
-                    new(
-                        FailureCode.Conflict,
-                        "The cluster already has tokens. Nothing was done; create a token with an existing admin "
-                            + "token, or, if the admin tokens are lost, with the cluster secret: \"distdb token init "
-                            + "--cluster-secret-file\"."
-                    )
-                ),
-                AccessMode.Closed when LacksFirstToken(node) => Problem.ToResult(
-                    new(
-                        FailureCode.Unauthorized,
-                        "Other machines can reach this node, so the first token requires the cluster secret. Nothing was done; use "
-                            + "\"distdb token init --cluster-secret-file\"."
-                    )
-                ),
-                _ => Problem.ToResult(
-                    new(
-                        FailureCode.NotReady,
-                        "This node has not received the cluster's tokens yet. Nothing was done; try again in a moment, or use another node."
-                    )
-                ),
-            });
+                .ConfigureAwait(false),
+            AccessMode.ByToken when door.HasSecret(context.Request) => await MakeAsync(
+                    context,
+                    node,
+                    logger,
+                    new(RecoveryName(node.Now), TokenRole.Admin, [], LifetimeMs: null),
+                    mustBeFirst: false
+                )
+                .ConfigureAwait(false),
+            AccessMode.ByToken => Problem.ToResult(
+                new(
+                    FailureCode.Conflict,
+                    "The cluster already has tokens. Nothing was done; create a token with an existing admin "
+                        + "token, or, if the admin tokens are lost, with the cluster secret: \"distdb token init "
+                        + "--cluster-secret-file\"."
+                )
+            ),
+            AccessMode.Closed when LacksFirstToken(node) => Problem.ToResult(
+                new(
+                    FailureCode.Unauthorized,
+                    "Other machines can reach this node, so the first token requires the cluster secret. Nothing was done; use "
+                        + "\"distdb token init --cluster-secret-file\"."
+                )
+            ),
+            _ => Problem.ToResult(
+                new(
+                    FailureCode.NotReady,
+                    "This node has not received the cluster's tokens yet. Nothing was done; try again in a moment, or use another node."
+                )
+            ),
+        };
 
     /// <summary>Whether the cluster is known to have no tokens, and the node's settings do not add one.</summary>
     private static bool LacksFirstToken(ClusterNode node) => node.Tokens is { All.Count: 0 } && !node.AwaitsFirstToken;
 
-    private static Task<IResult> RevokeAsync(string name, HttpContext context, ClusterNode node, ILogger<AccessControl> logger) =>
-        ClusterEndpoints.GuardAsync(context, async () =>
+    private static async Task<IResult> RevokeAsync(string name, HttpContext context, ClusterNode node, ILogger<AccessControl> logger)
+    {
+        switch (await node.ChangeTokensAsync(new RevokeTokenOperation(name), context.RequestAborted).ConfigureAwait(false))
         {
-            switch (await node.ChangeTokensAsync(new RevokeTokenOperation(name), context.RequestAborted).ConfigureAwait(false))
-            {
-                case WriteResult.Done { Index: var index }:
-                    var by = ByWhom(context);
-                    LogRevoked(logger, name, by);
-                    return Results.Json(
-                        new RevokedTokenAnswer(name, index.Value, node.Id.Value),
-                        ApiJsonContext.Default.RevokedTokenAnswer
-                    );
-                case WriteResult.NotDone { Failure: { Code: FailureCode.OutcomeUnknown } failure }:
-                    return Problem.ToResult(
-                        failure with
-                        {
-                            Detail =
-                                $"The cluster did not confirm in time that the token \"{name}\" was revoked; it may "
-                                + "or may not be. Revoke it again; this is safe.",
-                        }
-                    );
-                case WriteResult.NotDone { Failure: var failure }:
-                    return Problem.ToResult(failure);
-                case var result:
-                    throw new System.Diagnostics.UnreachableException(result.GetType().Name);
-            }
-        });
+            case WriteResult.Done { Index: var index }:
+                var by = ByWhom(context);
+                LogRevoked(logger, name, by);
+                return Results.Json(new RevokedTokenAnswer(name, index.Value, node.Id.Value), ApiJsonContext.Default.RevokedTokenAnswer);
+            case WriteResult.NotDone { Failure: { Code: FailureCode.OutcomeUnknown } failure }:
+                return Problem.ToResult(
+                    failure with
+                    {
+                        Detail =
+                            $"The cluster did not confirm in time that the token \"{name}\" was revoked; it may "
+                            + "or may not be. Revoke it again; this is safe.",
+                    }
+                );
+            case WriteResult.NotDone { Failure: var failure }:
+                return Problem.ToResult(failure);
+            case var result:
+                throw new System.Diagnostics.UnreachableException(result.GetType().Name);
+        }
+    }
 
     private static async Task<IResult> MakeAsync(
         HttpContext context,

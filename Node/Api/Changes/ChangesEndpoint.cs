@@ -38,11 +38,7 @@ internal static class ChangesEndpoint
         IHostApplicationLifetime lifetime
     )
     {
-        if (!gate.TryEnter(context))
-        {
-            await Problem.AnswerAsync(context, gate.Refusal).ConfigureAwait(false);
-            return;
-        }
+        using var slot = gate.Enter(context);
 
         // Streams do not end on their own, and a stopping node waits for open requests.
         using var end = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, lifetime.ApplicationStopping);
@@ -52,17 +48,9 @@ internal static class ChangesEndpoint
             ClientAccess.Of(context).Require(request.Database);
             await new Follower(context, node, door, budget, request, end.Token).RunAsync().ConfigureAwait(false);
         }
-        catch (RequestRejectedException e)
-        {
-            await Problem.AnswerAsync(context, e.Failure).ConfigureAwait(false);
-        }
         catch (OperationCanceledException) when (end.IsCancellationRequested)
         {
             // The client has disconnected, or the node stops.
-        }
-        finally
-        {
-            gate.Leave(context);
         }
     }
 

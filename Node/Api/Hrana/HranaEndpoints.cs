@@ -64,10 +64,7 @@ internal static class HranaEndpoints
         RequestGate gate,
         MemoryBudget budget,
         StreamOwnerProxy proxy
-    ) =>
-        ClientRequest.ServeAsync(context, gate, budget, RefuseAsync, memory =>
-            ServeAsync(context, node, store, seal, memory, proxy, RunPipelineAsync)
-        );
+    ) => ServeAsync(context, node, store, seal, gate, budget, proxy, RunPipelineAsync);
 
     private static Task CursorAsync(
         HttpContext context,
@@ -77,21 +74,22 @@ internal static class HranaEndpoints
         RequestGate gate,
         MemoryBudget budget,
         StreamOwnerProxy proxy
-    ) =>
-        ClientRequest.ServeAsync(context, gate, budget, RefuseAsync, memory =>
-            ServeAsync(context, node, store, seal, memory, proxy, RunCursorAsync)
-        );
+    ) => ServeAsync(context, node, store, seal, gate, budget, proxy, RunCursorAsync);
 
     private static async Task ServeAsync(
         HttpContext context,
         ClusterNode node,
         StreamStore store,
         StreamTokenSigner seal,
-        MemoryReservation memory,
+        RequestGate gate,
+        MemoryBudget budget,
         StreamOwnerProxy proxy,
         Func<Exchange, Task> run
     )
     {
+        context.Features.Set<RequestErrors.Writer>(RefuseAsync);
+        using var slot = gate.Enter(context);
+        using var memory = budget.Open(ClientAccess.Of(context).Share);
         Exchange? exchange = null;
         try
         {

@@ -15,11 +15,17 @@ internal abstract class Gate(int countMax, string refusal)
     /// <summary>The maximum number.</summary>
     public int CountMax { get; } = countMax;
 
-    /// <summary>The error for further requests.</summary>
-    public Failure Refusal { get; } = new(FailureCode.Overloaded, refusal);
+    /// <summary>Counts a request until the result is disposed.</summary>
+    /// <exception cref="RequestRejectedException">The maximum or the client's share is reached.</exception>
+    public Slot Enter(HttpContext context)
+    {
+        var share = ClientAccess.Of(context).Share;
+        return _limit.TryTake(share) ? new(_limit, share) : throw new RequestRejectedException(FailureCode.Overloaded, refusal);
+    }
 
-    /// <summary>Enters until <see cref="Leave"/>. Returns false if the maximum or the client's share is reached.</summary>
-    public bool TryEnter(HttpContext context) => _limit.TryTake(ClientAccess.Of(context).Share);
-
-    public void Leave(HttpContext context) => _limit.GiveBack(ClientAccess.Of(context).Share);
+    /// <summary>A counted request. Dispose it exactly once.</summary>
+    public readonly struct Slot(SharedLimit limit, string? share) : IDisposable
+    {
+        public void Dispose() => limit.GiveBack(share);
+    }
 }

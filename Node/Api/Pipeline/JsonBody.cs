@@ -24,7 +24,15 @@ internal static class JsonBody
         // ASP.NET Core rejects larger bodies.
         context.Features.GetRequiredFeature<IHttpMaxRequestBodySizeFeature>().MaxRequestBodySize = BytesMax;
         using var bytes = new MemoryStream();
-        await context.Request.Body.CopyToAsync(bytes, context.RequestAborted).ConfigureAwait(false);
+        try
+        {
+            await context.Request.Body.CopyToAsync(bytes, context.RequestAborted).ConfigureAwait(false);
+        }
+        catch (BadHttpRequestException e)
+        {
+            throw new RequestRejectedException(Problem.BodyUnreadable(e, "this address"));
+        }
+
         if (bytes.Length == 0 && ifEmpty is not null)
         {
             return ifEmpty;

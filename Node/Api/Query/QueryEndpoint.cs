@@ -36,41 +36,43 @@ internal sealed class QueryEndpoint(
         routes.MapGet("/history", context => endpoint.Value.HistoryAsync(context)).Needs(TokenRole.Read);
     }
 
-    private Task HandleAsync(HttpContext context) => ClientRequest.ServeAsync(context, gate, budget, Problem.AnswerAsync, async memory =>
+    private async Task HandleAsync(HttpContext context)
+    {
+        using var slot = gate.Enter(context);
+        using var memory = budget.Open(ClientAccess.Of(context).Share);
+        var started = Stopwatch.GetTimestamp();
+
+        // Ignores the Content-Type, because curl sends that of a form by default.
+        var request = await RequestBody.ReadAsync(context, node.RequestTimeout, memory, QueryRequestParser.Parse).ConfigureAwait(false);
+        await ServeAsync(context, request, memory, started).ConfigureAwait(false);
+    }
+
+    private async Task FindWriteAsync(HttpContext context, string id)
+    {
+        using var slot = gate.Enter(context);
+        var name = context.Request.Query["database"] is { Count: > 0 } given ? given.ToString() : DatabaseName.Main.Value;
+        if (!DatabaseName.TryParse(name, out var database))
         {
-            var started = Stopwatch.GetTimestamp();
+            throw new RequestRejectedException(FailureCode.BadRequest, $"\"{name}\" is not a valid database name: {DatabaseName.Rule}.");
+        }
 
-            // Ignores the Content-Type, because curl sends that of a form by default.
-            var request = await RequestBody.ReadAsync(context, node.RequestTimeout, memory, QueryRequestParser.Parse).ConfigureAwait(false);
-            await ServeAsync(context, request, memory, started).ConfigureAwait(false);
-        });
+        ClientAccess.Of(context).Require(database);
+        var write = queued.Find(database.Value, id)
+            ?? throw new RequestRejectedException(
+                FailureCode.NoSuchWrite,
+                $"Node {node.Id} does not know the write \"{id}\" in the database \"{database}\" (?database=). Ask the node that "
+                    + $"accepted it; it keeps results for {QueuedWrites.KeptFor.TotalMinutes} minutes, or until it restarts. A write "
+                    + "that you sent with an \"id\" can be sent again: it is executed only once."
+            );
+        await AnswerAsync(context, write).ConfigureAwait(false);
+    }
 
-    private Task FindWriteAsync(HttpContext context, string id) => ClientRequest.ServeAsync(context, gate, budget, Problem.AnswerAsync, _ =>
-        {
-            var name = context.Request.Query["database"] is { Count: > 0 } given ? given.ToString() : DatabaseName.Main.Value;
-            if (!DatabaseName.TryParse(name, out var database))
-            {
-                throw new RequestRejectedException(
-                    FailureCode.BadRequest,
-                    $"\"{name}\" is not a valid database name: {DatabaseName.Rule}."
-                );
-            }
-
-            ClientAccess.Of(context).Require(database);
-            var write = queued.Find(database.Value, id)
-                ?? throw new RequestRejectedException(
-                    FailureCode.NoSuchWrite,
-                    $"Node {node.Id} does not know the write \"{id}\" in the database \"{database}\" (?database=). Ask the node that "
-                        + $"accepted it; it keeps results for {QueuedWrites.KeptFor.TotalMinutes} minutes, or until it restarts. A write "
-                        + "that you sent with an \"id\" can be sent again: it is executed only once."
-                );
-            return AnswerAsync(context, write);
-        });
-
-    private Task HistoryAsync(HttpContext context) =>
-        ClientRequest.ServeAsync(context, gate, budget, Problem.AnswerAsync, memory =>
-            ServeAsync(context, HistoryRequest.Read(context.Request.Query), memory, Stopwatch.GetTimestamp())
-        );
+    private async Task HistoryAsync(HttpContext context)
+    {
+        using var slot = gate.Enter(context);
+        using var memory = budget.Open(ClientAccess.Of(context).Share);
+        await ServeAsync(context, HistoryRequest.Read(context.Request.Query), memory, Stopwatch.GetTimestamp()).ConfigureAwait(false);
+    }
 
     private Task ServeAsync(HttpContext context, QueryRequest request, MemoryReservation memory, long started)
     {

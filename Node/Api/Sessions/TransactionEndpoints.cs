@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Text.Json;
 using DistDb.Data.Core;
 using DistDb.Master;
-using DistDb.Node.Api.Admin;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Query;
 using DistDb.Node.Commands;
@@ -27,115 +26,109 @@ internal static class TransactionEndpoints
         routes.MapPost("/transactions/{id}", ContinueAsync).Needs(TokenRole.Read);
     }
 
-    private static Task<IResult> BeginAsync(
+    private static async Task<IResult> BeginAsync(
         HttpContext context,
         ClusterNode node,
         SchemaGate schema,
         StreamStore store,
         StreamTokenSigner seal,
         RequestGate gate
-    ) => ClusterEndpoints.GuardAsync(context, async () =>
+    )
+    {
+        using var slot = gate.Enter(context);
+        ClientTransaction? transaction = null;
+        try
         {
-            if (!gate.TryEnter(context))
+            var request = await JsonBody
+                .ReadAsync(
+                    context,
+                    ApiJsonContext.Default.BeginTransactionRequest,
+                    """{"database":"main","mode":"immediate"}""",
+                    ifEmpty: new()
+                )
+                .ConfigureAwait(false);
+            var access = ClientAccess.Of(context);
+            if (!DatabaseName.TryParse(request.Database ?? DatabaseName.Main.Value, out var database))
             {
-                return Problem.ToResult(gate.Refusal);
-            }
-
-            ClientTransaction? transaction = null;
-            try
-            {
-                var request = await JsonBody
-                    .ReadAsync(
-                        context,
-                        ApiJsonContext.Default.BeginTransactionRequest,
-                        """{"database":"main","mode":"immediate"}""",
-                        ifEmpty: new()
-                    )
-                    .ConfigureAwait(false);
-                var access = ClientAccess.Of(context);
-                if (!DatabaseName.TryParse(request.Database ?? DatabaseName.Main.Value, out var database))
-                {
-                    throw new RequestRejectedException(
-                        FailureCode.BadRequest,
-                        $"\"{request.Database}\" is not a valid database name. Nothing was done."
-                    );
-                }
-
-                access.Require(database);
-                var mode = request.Mode switch
-                {
-                    null or "deferred" => TransactionMode.Deferred,
-                    "immediate" => TransactionMode.Immediate,
-                    "read_only" => TransactionMode.ReadOnly,
-                    var other => throw new RequestRejectedException(
-                        FailureCode.BadRequest,
-                        $"Unknown mode \"{other}\"; use deferred, immediate or read_only. Nothing was done."
-                    ),
-                };
-                if (mode == TransactionMode.ReadOnly && (request.Schema || !request.ForeignKeys))
-                {
-                    throw new RequestRejectedException(
-                        FailureCode.BadRequest,
-                        "\"schema\": true and \"foreign_keys\": false are valid only for transactions that can write, not for "
-                            + "the mode read_only. Nothing was done."
-                    );
-                }
-
-                if (request.Schema && !schema.IsOpenTo(QueryEndpoint.ClientOf(context)))
-                {
-                    return Problem.ToResult(
-                        new(
-                            FailureCode.NotMaster,
-                            $"A transaction that changes the schema must begin on the master: node {node.Master} at "
-                                + $"{schema.MasterAddress}. Nothing was done; send the request there."
-                        ),
-                        [new("master", schema.MasterAddress)]
-                    );
-                }
-
-                transaction = node.OpenTransaction(
-                    new()
-                    {
-                        Database = database.Value,
-                        Mode = mode,
-                        WithoutForeignKeys = !request.ForeignKeys,
-                        MinIndex =
-                            request.MinIndex >= 0 ? new(request.MinIndex) : throw StrictJson.Bad("\"min_index\" cannot be negative."),
-                        Client = QueryEndpoint.ClientOf(context),
-                        Token = access.Token,
-                    },
-                    out var failure
-                );
-                failure ??= await transaction!.BeginAsync(node.RequestTimeout, context.RequestAborted).ConfigureAwait(false);
-                if (failure is not null)
-                {
-                    return Problem.ToResult(failure);
-                }
-
-                var native = new HttpTransaction(transaction!);
-                store.Keep(native);
-                transaction = null;
-                return Results.Json(
-                    new BeginTransactionAnswer(
-                        seal.Write(new(node.Id, native.Id, 0)),
-                        database.Value,
-                        request.Mode ?? "deferred",
-                        node.Id.Value,
-                        (long)node.TransactionIdle.TotalMilliseconds,
-                        (long)node.TransactionTimeout.TotalMilliseconds
-                    ),
-                    ApiJsonContext.Default.BeginTransactionAnswer
+                throw new RequestRejectedException(
+                    FailureCode.BadRequest,
+                    $"\"{request.Database}\" is not a valid database name. Nothing was done."
                 );
             }
-            finally
-            {
-                // Also if the client disconnected before it received the transaction's id.
-                transaction?.Dispose();
-                gate.Leave(context);
-            }
-        });
 
-    private static Task ContinueAsync(
+            access.Require(database);
+            var mode = request.Mode switch
+            {
+                null or "deferred" => TransactionMode.Deferred,
+                "immediate" => TransactionMode.Immediate,
+                "read_only" => TransactionMode.ReadOnly,
+                var other => throw new RequestRejectedException(
+                    FailureCode.BadRequest,
+                    $"Unknown mode \"{other}\"; use deferred, immediate or read_only. Nothing was done."
+                ),
+            };
+            if (mode == TransactionMode.ReadOnly && (request.Schema || !request.ForeignKeys))
+            {
+                throw new RequestRejectedException(
+                    FailureCode.BadRequest,
+                    "\"schema\": true and \"foreign_keys\": false are valid only for transactions that can write, not for "
+                        + "the mode read_only. Nothing was done."
+                );
+            }
+
+            if (request.Schema && !schema.IsOpenTo(QueryEndpoint.ClientOf(context)))
+            {
+                return Problem.ToResult(
+                    new(
+                        FailureCode.NotMaster,
+                        $"A transaction that changes the schema must begin on the master: node {node.Master} at "
+                            + $"{schema.MasterAddress}. Nothing was done; send the request there."
+                    ),
+                    [new("master", schema.MasterAddress)]
+                );
+            }
+
+            transaction = node.OpenTransaction(
+                new()
+                {
+                    Database = database.Value,
+                    Mode = mode,
+                    WithoutForeignKeys = !request.ForeignKeys,
+                    MinIndex = request.MinIndex >= 0 ? new(request.MinIndex) : throw StrictJson.Bad("\"min_index\" cannot be negative."),
+                    Client = QueryEndpoint.ClientOf(context),
+                    Token = access.Token,
+                },
+                out var failure
+            );
+            failure ??= await transaction!.BeginAsync(node.RequestTimeout, context.RequestAborted).ConfigureAwait(false);
+            if (failure is not null)
+            {
+                return Problem.ToResult(failure);
+            }
+
+            var native = new HttpTransaction(transaction!);
+            store.Keep(native);
+            transaction = null;
+            return Results.Json(
+                new BeginTransactionAnswer(
+                    seal.Write(new(node.Id, native.Id, 0)),
+                    database.Value,
+                    request.Mode ?? "deferred",
+                    node.Id.Value,
+                    (long)node.TransactionIdle.TotalMilliseconds,
+                    (long)node.TransactionTimeout.TotalMilliseconds
+                ),
+                ApiJsonContext.Default.BeginTransactionAnswer
+            );
+        }
+        finally
+        {
+            // Also if the client disconnected before it received the transaction's id.
+            transaction?.Dispose();
+        }
+    }
+
+    private static async Task ContinueAsync(
         string id,
         HttpContext context,
         ClusterNode node,
@@ -145,49 +138,51 @@ internal static class TransactionEndpoints
         RequestGate gate,
         MemoryBudget budget,
         StreamOwnerProxy proxy
-    ) => ClientRequest.ServeAsync(context, gate, budget, Problem.AnswerAsync, async memory =>
+    )
+    {
+        using var slot = gate.Enter(context);
+        using var memory = budget.Open(ClientAccess.Of(context).Share);
+        var body = await RequestBody.ReadAsync(context, node.RequestTimeout, memory, bytes => bytes.ToArray()).ConfigureAwait(false);
+        var steps = TransactionStepsParser.Parse(body);
+        if (seal.Read(id) is not { } stream)
         {
-            var body = await RequestBody.ReadAsync(context, node.RequestTimeout, memory, bytes => bytes.ToArray()).ConfigureAwait(false);
-            var steps = TransactionStepsParser.Parse(body);
-            if (seal.Read(id) is not { } stream)
-            {
-                throw new RequestRejectedException(new(FailureCode.NoSuchTransaction, "The transaction id is invalid. Nothing was done."));
-            }
+            throw new RequestRejectedException(new(FailureCode.NoSuchTransaction, "The transaction id is invalid. Nothing was done."));
+        }
 
-            if (
-                await proxy
-                    .TryForwardAsync(context, stream.Node, body, why => FailWithoutOwnerAsync(context, schema, steps, why))
-                    .ConfigureAwait(false)
-            )
-            {
-                return;
-            }
+        if (
+            await proxy
+                .TryForwardAsync(context, stream.Node, body, why => FailWithoutOwnerAsync(context, schema, steps, why))
+                .ConfigureAwait(false)
+        )
+        {
+            return;
+        }
 
-            if (
-                store.Find(stream.Id) is not { } native
-                || !StoredToken.AreSame(native.Transaction.Options.Token, ClientAccess.Of(context).Token)
-            )
-            {
-                throw new RequestRejectedException(
-                    new(
-                        FailureCode.NoSuchTransaction,
-                        "The node no longer has this transaction: it ended a while ago, or the node was restarted "
-                            + "and the transaction was rolled back. Begin a new one."
-                    )
-                );
-            }
+        if (
+            store.Find(stream.Id) is not { } native
+            || !StoredToken.AreSame(native.Transaction.Options.Token, ClientAccess.Of(context).Token)
+        )
+        {
+            throw new RequestRejectedException(
+                new(
+                    FailureCode.NoSuchTransaction,
+                    "The node no longer has this transaction: it ended a while ago, or the node was restarted "
+                        + "and the transaction was rolled back. Begin a new one."
+                )
+            );
+        }
 
-            await native.Gate.WaitAsync(context.RequestAborted).ConfigureAwait(false);
-            try
-            {
-                await RunAsync(context, node, schema, native, steps).ConfigureAwait(false);
-            }
-            finally
-            {
-                native.UsedAtMs = Environment.TickCount64;
-                native.Gate.Release();
-            }
-        });
+        await native.Gate.WaitAsync(context.RequestAborted).ConfigureAwait(false);
+        try
+        {
+            await RunAsync(context, node, schema, native, steps).ConfigureAwait(false);
+        }
+        finally
+        {
+            native.UsedAtMs = Environment.TickCount64;
+            native.Gate.Release();
+        }
+    }
 
     private static async Task RunAsync(
         HttpContext context,

@@ -103,13 +103,15 @@ public sealed partial class LayeringTests
             "Node/ObjectStorage",
         ],
         // From Storage only the cluster secret's file, from Archive the parts that
-        // work without a node, from Database the functions that open separate files, from Backups only the readers.
+        // work without a node, from Database the functions that open separate files, from Backups only the readers,
+        // from Telemetry only the histogram.
         ["Tools"] =
         [
             "Node/Api",
             "Node/Platform",
             "Node/Commands",
             "Node/Storage",
+            "Node/Telemetry",
             "Node/Tls",
             "Node/Archive",
             "Node/Backups",

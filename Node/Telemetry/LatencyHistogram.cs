@@ -1,6 +1,6 @@
 using System.Numerics;
 
-namespace DistDb.Tools.Bench;
+namespace DistDb.Node.Telemetry;
 
 /// <summary>
 /// A latency histogram whose buckets are at most 1/64 of their value wide, so memory use does not grow with the run time. One task adds
@@ -36,6 +36,12 @@ internal sealed class LatencyHistogram
 
         Count += other.Count;
         Max = other.Max > Max ? other.Max : Max;
+    }
+
+    public void Clear()
+    {
+        Array.Clear(_counts);
+        (Count, Max) = (0, TimeSpan.Zero);
     }
 
     /// <summary>The nearest-rank percentile, as the upper limit of its bucket; zero if the histogram is empty.</summary>

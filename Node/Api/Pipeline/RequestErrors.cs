@@ -1,0 +1,36 @@
+using DistDb.Node.Commands;
+
+namespace DistDb.Node.Api.Pipeline;
+
+/// <summary>Middleware that converts the expected exceptions of all endpoints to error responses.</summary>
+internal static class RequestErrors
+{
+    /// <summary>Writes an error response. An endpoint sets it as a feature of the request if its errors are not problem details.</summary>
+    public delegate Task Writer(HttpContext context, Failure failure);
+
+    public static async Task InvokeAsync(HttpContext context, RequestDelegate next)
+    {
+        Failure failure;
+        try
+        {
+            await next(context).ConfigureAwait(false);
+            return;
+        }
+        catch (RequestRejectedException e)
+        {
+            failure = e.Failure;
+        }
+        catch (BadHttpRequestException e)
+        {
+            failure = Problem.BodyUnreadable(e, "this node (--max-body)");
+        }
+        catch (OperationCanceledException) when (context.RequestAborted.IsCancellationRequested)
+        {
+            // The client has disconnected.
+            return;
+        }
+
+        var write = context.Features.Get<Writer>() ?? Problem.AnswerAsync;
+        await write(context, failure).ConfigureAwait(false);
+    }
+}
