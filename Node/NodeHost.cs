@@ -436,9 +436,7 @@ internal static partial class NodeHost
             location.IsLoopback
         ));
         services.AddSingleton<SchemaGate>();
-        services.AddSingleton<TransferGate>();
-        services.AddSingleton<SubscriberGate>();
-        services.AddSingleton(_ => new RequestGate(settings.Http.RequestsMax));
+        services.AddSingleton(_ => new Gates(settings.Http.RequestsMax));
         services.AddSingleton(_ => new MemoryBudget(settings.Http.RequestMemoryBytes));
         services.AddSingleton(new QueuedWrites(settings.Replication.TimeProvider));
         services.AddSingleton<RowStreamWriter>();

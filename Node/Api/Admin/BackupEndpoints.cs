@@ -37,8 +37,8 @@ internal static class BackupEndpoints
         routes.MapPost("/restore/{database}", RestoreAsync).Needs(TokenRole.Admin);
     }
 
-    private static Task<IResult> GetAsync(string database, HttpContext context, ClusterNode node, TransferGate gate) =>
-        TransferAsync(context, node, gate, async folder =>
+    private static Task<IResult> GetAsync(string database, HttpContext context, ClusterNode node, Gates gates) =>
+        TransferAsync(context, node, gates, async folder =>
         {
             var (name, isStrong) = (ReadName(database), IsStrong(context.Request));
             var (made, failure) = await node
@@ -60,8 +60,8 @@ internal static class BackupEndpoints
             return Results.Empty;
         });
 
-    private static Task<IResult> GetAllAsync(HttpContext context, ClusterNode node, TransferGate gate) =>
-        TransferAsync(context, node, gate, async folder =>
+    private static Task<IResult> GetAllAsync(HttpContext context, ClusterNode node, Gates gates) =>
+        TransferAsync(context, node, gates, async folder =>
         {
             var (archive, failure) = await BackupWriter
                 .CollectAsync(node, IsStrong(context.Request), folder, context.RequestAborted)
@@ -76,13 +76,8 @@ internal static class BackupEndpoints
             return Results.Empty;
         });
 
-    private static Task<IResult> RestoreAsync(
-        string database,
-        HttpContext context,
-        ClusterNode node,
-        SchemaGate schema,
-        TransferGate gate
-    ) => TransferAsync(context, node, gate, async folder =>
+    private static Task<IResult> RestoreAsync(string database, HttpContext context, ClusterNode node, SchemaGate schema, Gates gates) =>
+        TransferAsync(context, node, gates, async folder =>
         {
             var started = Stopwatch.GetTimestamp();
             var name = ReadName(database);
@@ -181,14 +176,9 @@ internal static class BackupEndpoints
         });
 
     /// <summary>Runs a handler with its own temporary folder. Only a few run at the same time.</summary>
-    private static async Task<IResult> TransferAsync(
-        HttpContext context,
-        ClusterNode node,
-        TransferGate gate,
-        Func<string, Task<IResult>> handle
-    )
+    private static async Task<IResult> TransferAsync(HttpContext context, ClusterNode node, Gates gates, Func<string, Task<IResult>> handle)
     {
-        using var slot = gate.Enter(context);
+        using var slot = gates.Transfers.Enter(context);
         var folder = Path.Combine(node.Transfers.Folder, Guid.NewGuid().ToString("n"));
         try
         {

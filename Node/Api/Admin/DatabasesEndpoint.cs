@@ -10,9 +10,9 @@ internal static class DatabasesEndpoint
 {
     public static void Map(IEndpointRouteBuilder routes) => routes.MapGet("/databases", ListAsync).Needs(TokenRole.Read);
 
-    private static async Task<IResult> ListAsync(HttpContext context, DatabaseCatalog catalog, RequestGate gate, MemoryBudget budget)
+    private static async Task<IResult> ListAsync(HttpContext context, DatabaseCatalog catalog, Gates gates, MemoryBudget budget)
     {
-        using var slot = gate.Enter(context);
+        using var slot = gates.Requests.Enter(context);
         using var memory = budget.Open(ClientAccess.Of(context).Share);
         var answer = await catalog.ReadAsync(ClientAccess.Of(context), memory, context.RequestAborted).ConfigureAwait(false);
         AnswerHeaders.Set(context.Response, new LogIndex(answer.Index), new NodeId(answer.Node));

@@ -33,12 +33,12 @@ internal static class ChangesEndpoint
         HttpContext context,
         ClusterNode node,
         AccessControl door,
-        SubscriberGate gate,
+        Gates gates,
         MemoryBudget budget,
         IHostApplicationLifetime lifetime
     )
     {
-        using var slot = gate.Enter(context);
+        using var slot = gates.Subscribers.Enter(context);
 
         // Streams do not end on their own, and a stopping node waits for open requests.
         using var end = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, lifetime.ApplicationStopping);

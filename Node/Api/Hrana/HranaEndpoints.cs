@@ -61,34 +61,34 @@ internal static class HranaEndpoints
         ClusterNode node,
         StreamStore store,
         StreamTokenSigner seal,
-        RequestGate gate,
+        Gates gates,
         MemoryBudget budget,
         StreamOwnerProxy proxy
-    ) => ServeAsync(context, node, store, seal, gate, budget, proxy, RunPipelineAsync);
+    ) => ServeAsync(context, node, store, seal, gates, budget, proxy, RunPipelineAsync);
 
     private static Task CursorAsync(
         HttpContext context,
         ClusterNode node,
         StreamStore store,
         StreamTokenSigner seal,
-        RequestGate gate,
+        Gates gates,
         MemoryBudget budget,
         StreamOwnerProxy proxy
-    ) => ServeAsync(context, node, store, seal, gate, budget, proxy, RunCursorAsync);
+    ) => ServeAsync(context, node, store, seal, gates, budget, proxy, RunCursorAsync);
 
     private static async Task ServeAsync(
         HttpContext context,
         ClusterNode node,
         StreamStore store,
         StreamTokenSigner seal,
-        RequestGate gate,
+        Gates gates,
         MemoryBudget budget,
         StreamOwnerProxy proxy,
         Func<Exchange, Task> run
     )
     {
         context.Features.Set<RequestErrors.Writer>(RefuseAsync);
-        using var slot = gate.Enter(context);
+        using var slot = gates.Requests.Enter(context);
         using var memory = budget.Open(ClientAccess.Of(context).Share);
         Exchange? exchange = null;
         try

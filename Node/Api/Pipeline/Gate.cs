@@ -2,10 +2,10 @@ using DistDb.Node.Commands;
 
 namespace DistDb.Node.Api.Pipeline;
 
-/// <summary>Limits how many requests do something at the same time. Thread safe.</summary>
+/// <summary>Limits how many requests do something at the same time, with a share for each token. Thread safe.</summary>
 /// <param name="countMax">The maximum number, at least 1.</param>
 /// <param name="refusal">The error for further requests.</param>
-internal abstract class Gate(int countMax, string refusal)
+internal sealed class Gate(int countMax, string refusal)
 {
     private readonly SharedLimit _limit = new(countMax);
 

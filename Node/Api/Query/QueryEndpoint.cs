@@ -20,7 +20,7 @@ namespace DistDb.Node.Api.Query;
 internal sealed class QueryEndpoint(
     ClusterNode node,
     SchemaGate schema,
-    RequestGate gate,
+    Gates gates,
     MemoryBudget budget,
     RowStreamWriter rows,
     QueuedWrites queued
@@ -38,7 +38,7 @@ internal sealed class QueryEndpoint(
 
     private async Task HandleAsync(HttpContext context)
     {
-        using var slot = gate.Enter(context);
+        using var slot = gates.Requests.Enter(context);
         using var memory = budget.Open(ClientAccess.Of(context).Share);
         var started = Stopwatch.GetTimestamp();
 
@@ -49,7 +49,7 @@ internal sealed class QueryEndpoint(
 
     private async Task FindWriteAsync(HttpContext context, string id)
     {
-        using var slot = gate.Enter(context);
+        using var slot = gates.Requests.Enter(context);
         var name = context.Request.Query["database"] is { Count: > 0 } given ? given.ToString() : DatabaseName.Main.Value;
         if (!DatabaseName.TryParse(name, out var database))
         {
@@ -69,7 +69,7 @@ internal sealed class QueryEndpoint(
 
     private async Task HistoryAsync(HttpContext context)
     {
-        using var slot = gate.Enter(context);
+        using var slot = gates.Requests.Enter(context);
         using var memory = budget.Open(ClientAccess.Of(context).Share);
         await ServeAsync(context, HistoryRequest.Read(context.Request.Query), memory, Stopwatch.GetTimestamp()).ConfigureAwait(false);
     }

@@ -32,10 +32,10 @@ internal static class TransactionEndpoints
         SchemaGate schema,
         StreamStore store,
         StreamTokenSigner seal,
-        RequestGate gate
+        Gates gates
     )
     {
-        using var slot = gate.Enter(context);
+        using var slot = gates.Requests.Enter(context);
         ClientTransaction? transaction = null;
         try
         {
@@ -135,12 +135,12 @@ internal static class TransactionEndpoints
         SchemaGate schema,
         StreamStore store,
         StreamTokenSigner seal,
-        RequestGate gate,
+        Gates gates,
         MemoryBudget budget,
         StreamOwnerProxy proxy
     )
     {
-        using var slot = gate.Enter(context);
+        using var slot = gates.Requests.Enter(context);
         using var memory = budget.Open(ClientAccess.Of(context).Share);
         var body = await RequestBody.ReadAsync(context, node.RequestTimeout, memory, bytes => bytes.ToArray()).ConfigureAwait(false);
         var steps = TransactionStepsParser.Parse(body);

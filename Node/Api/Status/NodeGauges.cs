@@ -30,7 +30,7 @@ internal sealed class NodeGauges
     private (NodeStatus Status, StorageView Storage)? _picture;
     private long _takenAt;
 
-    public NodeGauges(NodeInstruments instruments, StatusBuilder builder, ClusterNode node, MemoryBudget memory, RequestGate gate)
+    public NodeGauges(NodeInstruments instruments, StatusBuilder builder, ClusterNode node, MemoryBudget memory, Gates gates)
     {
         _builder = builder;
         _node = node;
@@ -38,7 +38,7 @@ internal sealed class NodeGauges
         AddIdentity();
         AddRaft();
         AddPeers();
-        AddQueue(node, memory, gate);
+        AddQueue(node, memory, gates);
         AddStorage(node);
         AddVerification();
         AddProcess();
@@ -128,10 +128,10 @@ internal sealed class NodeGauges
         );
     }
 
-    private void AddQueue(ClusterNode node, MemoryBudget memory, RequestGate gate)
+    private void AddQueue(ClusterNode node, MemoryBudget memory, Gates gates)
     {
-        Gauge("distdb.http.requests.active", "Active requests to /query and /databases.", () => gate.Count);
-        Gauge("distdb.http.requests.active.limit", "Maximum number of active requests (--max-requests).", () => gate.CountMax);
+        Gauge("distdb.http.requests.active", "Active requests to /query and /databases.", () => gates.Requests.Count);
+        Gauge("distdb.http.requests.active.limit", "Maximum number of active requests (--max-requests).", () => gates.Requests.CountMax);
         Gauge("distdb.request.memory", "Memory used for request bodies and buffered rows.", () => memory.Taken, "By");
         Gauge(
             "distdb.request.memory.limit",

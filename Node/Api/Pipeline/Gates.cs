@@ -1,0 +1,31 @@
+using DistDb.Node.Commands;
+
+namespace DistDb.Node.Api.Pipeline;
+
+/// <summary>A node's limits of concurrent requests. ASP.NET Core's limiters do not fit, because a share depends on all others.</summary>
+/// <param name="requestsMax">The maximum of <see cref="Requests"/>, at least 1.</param>
+internal sealed class Gates(int requestsMax)
+{
+    /// <summary>A few hundred MiB if all clients are slow.</summary>
+    private const int SubscribersMax = 500;
+
+    /// <summary>Requests that run SQL or list databases.</summary>
+    public Gate Requests { get; } =
+        new(
+            requestsMax,
+            $"This node has reached its limit of {requestsMax} concurrent requests (--max-requests), {SharedLimit.OrShare}. "
+                + "Nothing was done; try again in a moment."
+        );
+
+    /// <summary>Backups and restores. Each needs disk space and time.</summary>
+    public Gate Transfers { get; } =
+        new(2, "This node is already running two backups or restores. Nothing was done; try again later, or back up from another node.");
+
+    /// <summary>Clients that follow changes. Each has a connection, and needs memory while it receives changes.</summary>
+    public Gate Subscribers { get; } =
+        new(
+            SubscribersMax,
+            $"This node has reached its limit of {SubscribersMax} clients that follow changes, {SharedLimit.OrShare}. "
+                + "Nothing was done; use another node, or try again later."
+        );
+}
