@@ -467,7 +467,7 @@ internal static partial class NodeHost
         services.AddHostedService(provider => provider.GetRequiredService<ClusterFeed>());
         if (settings.Backups is { } backups)
         {
-            services.AddSingleton(provider => CreateBackupSchedule(backups, settings.Replication.Archive, provider));
+            services.AddSingleton(provider => CreateBackupSchedule(backups, settings.Replication.Log.Archive, provider));
             services.AddHostedService(provider => provider.GetRequiredService<BackupSchedule>());
         }
 
@@ -475,7 +475,7 @@ internal static partial class NodeHost
         {
             services.AddHostedService(provider => new ClusterRestore(
                 restore,
-                settings.Replication.Archive,
+                settings.Replication.Log.Archive,
                 provider.GetRequiredService<ClusterNode>(),
                 provider.GetRequiredService<ILogger<ClusterRestore>>()
             ));

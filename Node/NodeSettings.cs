@@ -78,7 +78,7 @@ internal sealed record NodeSettings
         yield return $"max body    {Http.BodyBytesMax} bytes";
         yield return $"requests    {Http.RequestsMax} concurrent, {Http.RequestMemoryBytes} bytes of memory";
         yield return $"connections {Http.ConnectionsMax}, at most {Http.ConnectionsPerAddressMax} from one address";
-        yield return $"writes      {Replication.PendingWritesMax} pending, {Replication.PendingBytesMax} bytes";
+        yield return $"writes      {Replication.Writes.PendingWritesMax} pending, {Replication.Writes.PendingBytesMax} bytes";
         yield return $"reads       {Database.ReaderCount} concurrent; rows up to {Database.ResultBytesMax} bytes; "
             + $"at most {Database.OpenDatabasesMax} open databases, compacted above {Database.FreePercentMax} % of free pages";
         if (Database.DatabaseBytesMax > 0)
@@ -92,16 +92,18 @@ internal sealed record NodeSettings
             yield return $"extensions  {Database.Extensions.Fingerprint}";
         }
 
-        yield return $"log tail    {Replication.LogTailEntriesMax} entries, {Replication.LogTailBytesMax} bytes";
-        yield return $"transactions rolled back after {Replication.TransactionIdle:c} idle, "
-            + $"or {Replication.TransactionTimeout:c} in total";
-        yield return Replication.VerifyInterval == TimeSpan.Zero
+        yield return $"log tail    {Replication.Log.TailEntriesMax} entries, {Replication.Log.TailBytesMax} bytes";
+        yield return $"transactions rolled back after {Replication.Transactions.Idle:c} idle, "
+            + $"or {Replication.Transactions.Timeout:c} in total";
+        yield return Replication.Maintenance.VerifyInterval == TimeSpan.Zero
             ? "verify      never"
-            : $"verify      every {Replication.VerifyInterval:c}, and after a start";
-        yield return $"analyze     {(Replication.AnalyzeInterval == TimeSpan.Zero ? "never" : $"every {Replication.AnalyzeInterval:c}")}";
-        if (Replication.RemoveDeadAfter > TimeSpan.Zero)
+            : $"verify      every {Replication.Maintenance.VerifyInterval:c}, and after a start";
+        yield return Replication.Maintenance.AnalyzeInterval == TimeSpan.Zero
+            ? "analyze     never"
+            : $"analyze     every {Replication.Maintenance.AnalyzeInterval:c}";
+        if (Replication.Maintenance.RemoveDeadAfter > TimeSpan.Zero)
         {
-            yield return $"dead nodes  removed after {Replication.RemoveDeadAfter:c}";
+            yield return $"dead nodes  removed after {Replication.Maintenance.RemoveDeadAfter:c}";
         }
 
         if (Backups is { } backups)
@@ -110,13 +112,13 @@ internal sealed record NodeSettings
                 + (backups.KeptAge is { } age ? $", for {age.TotalDays.ToString(CultureInfo.InvariantCulture)} days" : "");
         }
 
-        if (Replication.Archive is { } archive)
+        if (Replication.Log.Archive is { } archive)
         {
             yield return $"archive     of the log, every {archive.Interval:c} to {archive.Target}"
                 + (Backups is { PrunesArchive: true } ? "; pruned with the backups" : "");
         }
 
-        if ((Backups?.Keys ?? Replication.Archive?.Keys ?? Restore?.Keys) is { } keys)
+        if ((Backups?.Keys ?? Replication.Log.Archive?.Keys ?? Restore?.Keys) is { } keys)
         {
             yield return $"backup key  {keys.Path}";
         }
@@ -126,11 +128,14 @@ internal sealed record NodeSettings
             yield return $"restore     from {restore.Source}{(restore.Target is { } at ? $" to {at}" : "")}, if the cluster is new";
         }
 
-        yield return Replication.HistoryRowsMax == 0
+        yield return Replication.Writes.HistoryRowsMax == 0
             ? "history     off"
-            : $"history     {Replication.HistoryRowsMax} rows, "
-                + $"{Replication.HistoryAgeMax.TotalDays.ToString(CultureInfo.InvariantCulture)} days{(Replication.RecordsReads ? ", with reads" : "")}";
-        yield return Replication.ChangesBytesMax == 0 ? "changes     off" : $"changes     {Replication.ChangesBytesMax} bytes per database";
+            : $"history     {Replication.Writes.HistoryRowsMax} rows, "
+                + $"{Replication.Writes.HistoryAgeMax.TotalDays.ToString(CultureInfo.InvariantCulture)} days"
+                + (Replication.Writes.RecordsReads ? ", with reads" : "");
+        yield return Replication.Writes.ChangesBytesMax == 0
+            ? "changes     off"
+            : $"changes     {Replication.Writes.ChangesBytesMax} bytes per database";
         yield return $"log         {LogLevels.NameOf(LogLevel)}, as {LogFormat.ToString().ToLowerInvariant()}";
         if (TraceExport.Collector is { } traces)
         {

@@ -116,7 +116,7 @@ internal static class SettingsFactory
             {
                 SchemaPolicy = SchemaPolicy.Forward,
                 RequestTimeout = options.RequestTimeout,
-                TransactionTimeout = options.TransactionTimeout,
+                Transactions = new() { Timeout = options.TransactionTimeout },
             },
             Database = new() { BusyTimeout = options.RequestTimeout },
             Secrets = new(

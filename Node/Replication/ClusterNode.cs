@@ -59,23 +59,47 @@ internal sealed class ClusterNode : BackgroundService
         _logger = logger;
         (_options, _transport, _isReadReplica, _meter) = (options, transport, cluster.IsReadReplica, new(instruments));
         var replica = _replica = new(folder, cluster, options, databaseOptions, transport, instruments, logger);
-        _loops = new(replica, options, lifetime, logger);
+        _loops = new(replica, options.TransferTimeout, lifetime, logger);
         var (databases, health, availability) = (replica.Databases, replica.Health, replica.Availability);
         var (raft, writes, applied) = (replica.Raft, replica.Writes, replica.Applied);
         var resultBytesMax = databaseOptions.ResultBytesMax;
 
-        _reads = new(options, databases, raft, writes, applied, health, replica.Damage, availability, replica.Staleness, _meter);
-        _writer = new(Id, options, resultBytesMax, replica.Pending, raft, writes, _reads, applied, availability, _meter);
-        _tokens = new(options, cluster, writes, _writer, _reads, raft, health, availability, logger);
-        _transactions = new(options, databases, replica.LeaderCalls, _reads, _writer, applied, _tokens, availability);
-        _recorder = options.RecordsReads ? new(_writer, options.TimeProvider, logger) : null;
+        _reads = new(
+            RequestTimeout,
+            options.Writes.ChangesBytesMax,
+            databases,
+            raft,
+            writes,
+            applied,
+            health,
+            replica.Damage,
+            availability,
+            replica.Staleness,
+            _meter
+        );
+        _writer = new(Id, RequestTimeout, resultBytesMax, replica.Pending, raft, writes, _reads, applied, availability, _meter);
+        _tokens = new(RequestTimeout, options.TimeProvider, cluster, writes, _writer, _reads, raft, health, availability, logger);
+        _transactions = new(options.Transactions, databases, replica.LeaderCalls, _reads, _writer, applied, _tokens, availability);
+        _recorder = options.Writes.RecordsReads ? new(_writer, options.TimeProvider, logger) : null;
         _verification = new(_writer, replica.Verifier, health, availability);
         _readiness = new(databases, raft, writes, applied, health, replica.Repair, replica.Receiver, _tokens, availability, logger);
-        _sqlite = new(Id, folder, options, databases, raft, _writer, health, replica.Directory, transport, logger);
+        _sqlite = new(Id, folder, options.SqliteLibraries, databases, raft, _writer, health, replica.Directory, transport, logger);
         databases.LibraryChanged += _sqlite.Changed;
-        _masterRole = new(Id, options, raft, writes.Applied, _writer, logger);
-        _statistics = new(options, databases, _reads, _writer, logger);
-        Transfers = new(folder, options, databases, replica.Pending, writes, _reads, _writer, _sqlite, availability, logger);
+        _masterRole = new(Id, options.Maintenance, raft, writes.Applied, _writer, logger);
+        _statistics = new(options.Maintenance, RequestTimeout, databases, _reads, _writer, logger);
+        Transfers = new(
+            folder,
+            RequestTimeout,
+            options.Writes.ResendInterval,
+            databases,
+            replica.Pending,
+            writes,
+            _reads,
+            _writer,
+            _sqlite,
+            availability,
+            logger
+        );
     }
 
     public NodeId Id => _replica.Id;
@@ -148,7 +172,14 @@ internal sealed class ClusterNode : BackgroundService
         get
         {
             var (writes, bytes) = _replica.Writes.QueueSize;
-            return new(_replica.Pending.Count, _options.PendingWritesMax, _replica.Pending.Bytes, _options.PendingBytesMax, writes, bytes);
+            return new(
+                _replica.Pending.Count,
+                _options.Writes.PendingWritesMax,
+                _replica.Pending.Bytes,
+                _options.Writes.PendingBytesMax,
+                writes,
+                bytes
+            );
         }
     }
 
@@ -192,10 +223,10 @@ internal sealed class ClusterNode : BackgroundService
     public bool AwaitsFirstToken => _tokens.AwaitsFirst;
 
     /// <summary>An interactive transaction is rolled back if its client sends nothing for this long.</summary>
-    public TimeSpan TransactionIdle => _options.TransactionIdle;
+    public TimeSpan TransactionIdle => _options.Transactions.Idle;
 
     /// <summary>The maximum duration of an interactive transaction.</summary>
-    public TimeSpan TransactionTimeout => _options.TransactionTimeout;
+    public TimeSpan TransactionTimeout => _options.Transactions.Timeout;
 
     /// <summary>Backups of this node's databases, and restores.</summary>
     internal DatabaseTransfers Transfers { get; }

@@ -12,7 +12,8 @@ namespace DistDb.Node.Replication;
 /// <summary>Copies whole databases: backups of this node's copy, and files that become databases on all nodes. Thread safe.</summary>
 internal sealed partial class DatabaseTransfers(
     NodeFolder folder,
-    ReplicationOptions options,
+    TimeSpan requestTimeout,
+    TimeSpan resendInterval,
     DatabaseSet databases,
     PendingWrites pending,
     WriteLoop writes,
@@ -65,10 +66,7 @@ internal sealed partial class DatabaseTransfers(
             return ([], refusal);
         }
 
-        if (
-            await reads.CatchUpAsync(isStrong, Deadline.After(options.RequestTimeout), cancellationToken).ConfigureAwait(false) is
-            { } behind
-        )
+        if (await reads.CatchUpAsync(isStrong, Deadline.After(requestTimeout), cancellationToken).ConfigureAwait(false) is { } behind)
         {
             return ([], behind with { Detail = $"No backup was made, because it could lack acknowledged writes. {behind.Detail}" });
         }
@@ -365,7 +363,7 @@ internal sealed partial class DatabaseTransfers(
                 {
                     Failure.Code: FailureCode.Overloaded or FailureCode.NoQuorum or FailureCode.OutcomeUnknown or FailureCode.Timeout
                 } when !deadline.HasPassed:
-                    await Task.Delay(options.ResendInterval, cancellationToken).ConfigureAwait(false);
+                    await Task.Delay(resendInterval, cancellationToken).ConfigureAwait(false);
                     break;
                 case WriteResult.NotDone { Failure: { Code: FailureCode.NoSuchDatabase or FailureCode.NotMaster } }:
                     return new(

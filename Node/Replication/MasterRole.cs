@@ -12,7 +12,7 @@ namespace DistDb.Node.Replication;
 /// </summary>
 internal sealed partial class MasterRole(
     NodeId self,
-    ReplicationOptions options,
+    MaintenanceOptions options,
     RaftLoop raft,
     AppliedState applied,
     WriteService writer,

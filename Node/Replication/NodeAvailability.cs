@@ -19,7 +19,7 @@ internal sealed class NodeAvailability(
     IPeerTransport transport,
     HealthMonitor health,
     RaftLoop raft,
-    ReplicationOptions options,
+    bool startsFromBackup,
     Func<ClusterPhase> phase
 )
 {
@@ -34,7 +34,7 @@ internal sealed class NodeAvailability(
         new(FailureCode.NotReady, "This node does not have the cluster's data yet (--restore-from). Nothing was done; try again later.");
 
     /// <summary>Whether the cluster has not restored its backup yet, or this node expects that and does not know the cluster yet.</summary>
-    public bool AwaitsRestore => (phase(), options.StartsFromBackup) is (ClusterPhase.Restoring, _) or (ClusterPhase.Unformed, true);
+    public bool AwaitsRestore => (phase(), startsFromBackup) is (ClusterPhase.Restoring, _) or (ClusterPhase.Unformed, true);
 
     /// <summary>Whether this node is a member with its current log. False until it is added, or added again.</summary>
     public bool IsMember => directory.Membership.Find(self)?.LogId == storage.LogId;

@@ -12,7 +12,8 @@ internal sealed class PeerIntroduction(
     NodeId self,
     ulong incarnation,
     ClusterSettings cluster,
-    ReplicationOptions options,
+    IReadOnlyList<SqliteLibrary> libraries,
+    TimeProvider time,
     RaftStorage storage,
     DatabaseSet databases,
     WriteLoop writes,
@@ -33,11 +34,11 @@ internal sealed class PeerIntroduction(
             ClusterSize = cluster.Nodes.Count,
             ClusterId = storage.ClusterId ?? writes.Applied.ClusterId,
             Sqlite = writes.Applied.ClusterId == Guid.Empty ? "" : databases.Library.Fingerprint,
-            SqliteLibraries = [.. options.SqliteLibraries.Select(l => l.Fingerprint)],
+            SqliteLibraries = [.. libraries.Select(l => l.Fingerprint)],
             Extensions = databases.Extensions.Fingerprint,
             Version = BuildVersion.Current,
             IsVerified = health.Current.IsVerified,
             Incarnation = incarnation,
-            ClockMs = options.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds(),
+            ClockMs = time.GetUtcNow().ToUnixTimeMilliseconds(),
         };
 }

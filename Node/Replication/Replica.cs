@@ -50,7 +50,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
         {
             // Files
             Files = new(folder, logger);
-            Log = RaftStorage.Open(folder.RaftLogPath, Id, options.Storage with { Instruments = instruments });
+            Log = RaftStorage.Open(folder.RaftLogPath, Id, options.Log.Storage with { Instruments = instruments });
             Directory = new(Id, cluster, transport, Log.Membership ?? cluster.InitialMembership);
             var isUnchanged = CleanShutdownMarker.TakeNote(folder.DatabasesPath, folder.CleanShutdownMarkerPath);
             isUnchanged &= !SnapshotInstallation.Recover(folder, Log);
@@ -63,7 +63,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
                 }
             );
             var replacement = new DatabaseStartup(folder, Databases, Log, Directory, logger).Open();
-            Health = new(ReplicaHealth.Started(mustCompare: options.VerifyInterval > TimeSpan.Zero && !isUnchanged));
+            Health = new(ReplicaHealth.Started(mustCompare: options.Maintenance.VerifyInterval > TimeSpan.Zero && !isUnchanged));
             if (replacement is not null)
             {
                 Health.Update(h => h.MustBeReplaced(replacement.Reason, replacement.Since));
@@ -74,10 +74,10 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
             Reports = new(transport);
             var preference = new LeaderPreference(Id, Health, Directory, Reports);
             Raft = new(core, Log, transport, options, preference, this);
-            Availability = new(Id, cluster, Log, Directory, transport, Health, Raft, options, () => Writes!.Applied.Phase);
+            Availability = new(Id, cluster, Log, Directory, transport, Health, Raft, options.StartsFromBackup, () => Writes!.Applied.Phase);
 
             // Content
-            var schedule = new VerificationSchedule(Id, options.VerifyInterval);
+            var schedule = new VerificationSchedule(Id, options.Maintenance.VerifyInterval);
             Verifier = new(Id, Databases, () => Directory.Membership, peer => transport.StateOf(peer).IsConnected, transport.Send)
             {
                 Verified = () => Health.Update(h => h.FoundEqual()),
@@ -88,7 +88,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
             Damage = new(Id, Databases, Verifier, schedule, Directory, transport, Reports);
             var replayed = new LocalReplayResults(Applied);
             var resolver = new DivergenceResolver(Id, replayed, () => Directory.Membership, () => Directory.Peers, transport.Send, Health);
-            Archiver = options.Archive is { } archive
+            Archiver = options.Log.Archive is { } archive
                 ? new(Id, archive, Log, Databases, Applied, replayed, options.TimeProvider, logger)
                 : null;
             _sender = new(
@@ -98,20 +98,20 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
                 () => Raft.Leadership.Term,
                 transport.Send,
                 LogSnapshotProblem,
-                ReplicationOptions.KeptLogTails * options.LogTailBytesMax,
+                LogOptions.KeptTails * options.Log.TailBytesMax,
                 instruments
             );
             _sender.Clear();
 
             // Writes
             var incarnation = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8));
-            Pending = new(Id, incarnation, options)
+            Pending = new(Id, incarnation, options.Writes)
             {
                 Forward = Forward,
                 DescribeQuorum = Availability.DescribeQuorum,
                 RefusalOf = Directory.RefusalOf,
             };
-            LeaderCalls = new(options, Forward);
+            LeaderCalls = new(options.Writes.ResendInterval, Forward);
             var clock = new EntryClock(Id, Directory, transport, options.TimeProvider);
             var retention = new LogRetention(_sender, Archiver, Log);
             Writes = new(
@@ -139,7 +139,8 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
             Receiver = new(folder.SnapshotPath, transport.Send, Writes.Install, LogSnapshotProblem, instruments: instruments);
             Repair = new(
                 Id,
-                options,
+                options.Maintenance,
+                options.TransferTimeout,
                 Databases,
                 Health,
                 Directory,
@@ -169,10 +170,23 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
                 transport,
                 Writes.Propose,
                 () => Writes.Applied.MasterNode,
-                options.RemoveDeadAfter,
+                options.Maintenance.RemoveDeadAfter,
                 logger
             );
-            Members = new(Id, folder, options, cluster, Log, Directory, manager, Raft, transport, Availability, logger);
+            Members = new(
+                Id,
+                folder,
+                options.FormationTimeout,
+                options.RequestTimeout,
+                cluster,
+                Log,
+                Directory,
+                manager,
+                Raft,
+                transport,
+                Availability,
+                logger
+            );
             var router = new PeerMessageRouter(
                 Log,
                 Raft,
@@ -189,7 +203,18 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
                 clock,
                 logger
             );
-            var introduction = new PeerIntroduction(Id, incarnation, cluster, options, Log, Databases, Writes, Health, Availability);
+            var introduction = new PeerIntroduction(
+                Id,
+                incarnation,
+                cluster,
+                options.SqliteLibraries,
+                options.TimeProvider,
+                Log,
+                Databases,
+                Writes,
+                Health,
+                Availability
+            );
             transport.Introduce(introduction.Create, router.Receive);
             transport.Expelled = Members.Expel;
             Directory.Update(core.Membership, core.MembershipIndex <= core.CommitIndex, isNew: false);
@@ -271,7 +296,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
     public void Close(bool isOrderly)
     {
         // Without verifications, nothing is known about the content that the next start could rely on.
-        var isContentGood = isOrderly && Health.Current.IsVerified && _options.VerifyInterval > TimeSpan.Zero;
+        var isContentGood = isOrderly && Health.Current.IsVerified && _options.Maintenance.VerifyInterval > TimeSpan.Zero;
 
         // If the constructor failed, some are null.
         Verifier?.Dispose();

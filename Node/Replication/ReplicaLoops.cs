@@ -8,7 +8,7 @@ namespace DistDb.Node.Replication;
 /// Runs the Raft loop, the write loop, the archiver and the periodic work of a replica. If one of them fails, all end, and the process
 /// stops with the exit code 1.
 /// </summary>
-internal sealed partial class ReplicaLoops(Replica replica, ReplicationOptions options, IHostApplicationLifetime lifetime, ILogger logger)
+internal sealed partial class ReplicaLoops(Replica replica, TimeSpan transferTimeout, IHostApplicationLifetime lifetime, ILogger logger)
 {
     private static readonly TimeSpan _sweepInterval = TimeSpan.FromMilliseconds(50);
 
@@ -97,7 +97,7 @@ internal sealed partial class ReplicaLoops(Replica replica, ReplicationOptions o
 
         // If the whole cluster stops, its archive then covers all times until now.
         await (replica.Archiver?.ConfirmEndAsync(replica.Raft, CancellationToken.None) ?? Task.CompletedTask).ConfigureAwait(false);
-        using var timeoutSource = new CancellationTokenSource(options.TransferTimeout);
+        using var timeoutSource = new CancellationTokenSource(transferTimeout);
         try
         {
             await replica.Raft.TransferLeadershipAsync().WaitAsync(timeoutSource.Token).ConfigureAwait(false);

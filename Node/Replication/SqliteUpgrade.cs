@@ -19,7 +19,7 @@ namespace DistDb.Node.Replication;
 internal sealed partial class SqliteUpgrade(
     NodeId self,
     NodeFolder folder,
-    ReplicationOptions options,
+    IReadOnlyList<SqliteLibrary> libraries,
     DatabaseSet databases,
     RaftLoop raft,
     WriteService writer,
@@ -36,12 +36,12 @@ internal sealed partial class SqliteUpgrade(
 
     /// <summary>Why files cannot be restored now, or null. Restored files need indexes made by the newest SQLite.</summary>
     public Failure? RefusalToRestore() =>
-        databases.Library == options.SqliteLibraries[0]
+        databases.Library == libraries[0]
             ? null
             : new(
                 FailureCode.Conflict,
                 $"The cluster still uses SQLite {databases.Library.Version}. It changes to "
-                    + $"{options.SqliteLibraries[0]} automatically when all nodes run this version of "
+                    + $"{libraries[0]} automatically when all nodes run this version of "
                     + "distdb. Nothing was changed; restore the file after that."
             );
 
@@ -49,7 +49,7 @@ internal sealed partial class SqliteUpgrade(
     /// <param name="isReady">Whether this node serves clients.</param>
     public void Sweep(bool isReady)
     {
-        var newest = options.SqliteLibraries[0];
+        var newest = libraries[0];
         if (
             newest == databases.Library
             || !raft.Leadership.IsLeader

@@ -13,7 +13,8 @@ namespace DistDb.Node.Replication;
 /// chooses good query plans. It is an ordinary write, so all nodes have the same statistics and plans.
 /// </summary>
 internal sealed partial class TableStatistics(
-    ReplicationOptions options,
+    MaintenanceOptions options,
+    TimeSpan requestTimeout,
     DatabaseSet databases,
     ReadService reads,
     WriteService writer,
@@ -89,7 +90,7 @@ internal sealed partial class TableStatistics(
     private async Task AnalyzeAsync(string database, string table, string name)
     {
         var write = new WriteCommand { Database = database, Statements = [Sql($"ANALYZE {name}")] };
-        var result = await writer.WriteAsync(write, options.RequestTimeout, memory: null, CancellationToken.None).ConfigureAwait(false);
+        var result = await writer.WriteAsync(write, requestTimeout, memory: null, CancellationToken.None).ConfigureAwait(false);
         if (result is WriteResult.NotDone { Failure: var failure })
         {
             LogFailed(table, database, failure.Detail);
@@ -107,7 +108,7 @@ internal sealed partial class TableStatistics(
                 database,
                 query,
                 new(IsStrong: false, LogIndex.Zero),
-                new(options.RequestTimeout) { RowsMax = long.MaxValue },
+                new(requestTimeout) { RowsMax = long.MaxValue },
                 CancellationToken.None
             )
             .ConfigureAwait(false)

@@ -11,7 +11,8 @@ namespace DistDb.Node.Replication;
 
 /// <summary>The clients' tokens, and the initial one from the node's settings. Thread safe.</summary>
 internal sealed partial class TokenDirectory(
-    ReplicationOptions options,
+    TimeSpan requestTimeout,
+    TimeProvider time,
     ClusterSettings cluster,
     WriteLoop writes,
     WriteService writer,
@@ -43,7 +44,7 @@ internal sealed partial class TokenDirectory(
     public bool FoundNone => writes.Applied.Tokens is { All.Count: 0 };
 
     /// <summary>The time that decides whether a token has expired.</summary>
-    public DateTimeOffset Now => options.TimeProvider.GetUtcNow();
+    public DateTimeOffset Now => time.GetUtcNow();
 
     /// <summary>Whether this node has an initial token to create, because the cluster has no tokens yet.</summary>
     public bool AwaitsFirst => cluster.InitialTokenHash is not null && Current is not { All.Count: > 0 };
@@ -84,7 +85,7 @@ internal sealed partial class TokenDirectory(
     private async Task CatchUpAsync() =>
         _hasCaughtUp =
             await reads
-                .WaitForFreshnessAsync(isStrong: true, LogIndex.Zero, Deadline.After(options.RequestTimeout), CancellationToken.None)
+                .WaitForFreshnessAsync(isStrong: true, LogIndex.Zero, Deadline.After(requestTimeout), CancellationToken.None)
                 .ConfigureAwait(false)
                 is null;
 

@@ -12,26 +12,26 @@ internal sealed class HistoryOptionGroup
 
     private readonly Option<string> _history = SettingOption.Create(
         "--history",
-        _replication.HistoryRowsMax.ToString(CultureInfo.InvariantCulture),
+        _replication.Writes.HistoryRowsMax.ToString(CultureInfo.InvariantCulture),
         "Number of rows in the query history (database history_query); \"on\" for the default, \"off\" to "
             + "disable it. The leader's setting applies."
     );
 
     private readonly Option<string> _historyAge = SettingOption.Create(
         "--history-age",
-        Duration.Format(_replication.HistoryAgeMax),
+        Duration.Format(_replication.Writes.HistoryAgeMax),
         "Maximum age of the rows in the query history, such as 30d or 12h."
     );
 
     private readonly Option<long> _changesBytes = SettingOption.Create(
         "--changes-bytes",
-        _replication.ChangesBytesMax,
+        _replication.Writes.ChangesBytesMax,
         "Size in bytes of the change feed of each database (GET /changes); 0 to disable it. The leader's setting applies."
     );
 
     private readonly Option<bool> _logReads = SettingOption.Create(
         "--log-reads",
-        _replication.RecordsReads,
+        _replication.Writes.RecordsReads,
         "Also record this node's reads in the query history, in batches."
     );
 
@@ -49,15 +49,18 @@ internal sealed class HistoryOptionGroup
 
         return options with
         {
-            HistoryRowsMax = ReadRows(parsed.GetValue(_history)!),
-            HistoryAgeMax = Duration.Parse(
-                _historyAge.Name,
-                parsed.GetValue(_historyAge)!,
-                TimeSpan.FromSeconds(1),
-                TimeSpan.FromDays(36500)
-            ),
-            ChangesBytesMax = changesBytes,
-            RecordsReads = parsed.GetValue(_logReads),
+            Writes = options.Writes with
+            {
+                HistoryRowsMax = ReadRows(parsed.GetValue(_history)!),
+                HistoryAgeMax = Duration.Parse(
+                    _historyAge.Name,
+                    parsed.GetValue(_historyAge)!,
+                    TimeSpan.FromSeconds(1),
+                    TimeSpan.FromDays(36500)
+                ),
+                ChangesBytesMax = changesBytes,
+                RecordsReads = parsed.GetValue(_logReads),
+            },
         };
     }
 
@@ -65,10 +68,10 @@ internal sealed class HistoryOptionGroup
         text switch
         {
             "off" or "0" => 0,
-            "on" => _replication.HistoryRowsMax,
+            "on" => _replication.Writes.HistoryRowsMax,
             _ when long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var rows) => rows,
             _ => throw new SettingsException(
-                $"--history is \"{text}\"; use a number of rows, \"on\" for {_replication.HistoryRowsMax}, or \"off\"."
+                $"--history is \"{text}\"; use a number of rows, \"on\" for {_replication.Writes.HistoryRowsMax}, or \"off\"."
             ),
         };
 }

@@ -51,7 +51,7 @@ internal sealed class NodeOptions
         var restore = _backups.ReadRestore(parsed);
         replication = _history.Apply(parsed, replication) with
         {
-            Archive = _backups.ReadArchive(parsed, location),
+            Log = replication.Log with { Archive = _backups.ReadArchive(parsed, location) },
             StartsFromBackup = restore is not null,
         };
         var join = _join.ReadAddresses(parsed, location);

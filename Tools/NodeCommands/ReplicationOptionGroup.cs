@@ -11,37 +11,37 @@ internal sealed class ReplicationOptionGroup
 
     private readonly Option<int> _logTailEntries = SettingOption.Create(
         "--log-tail",
-        _replication.LogTailEntriesMax,
+        _replication.Log.TailEntriesMax,
         "Number of log entries kept for nodes that were offline; a node that needs older ones gets a snapshot."
     );
 
     private readonly Option<long> _logTailBytes = SettingOption.Create(
         "--log-tail-bytes",
-        _replication.LogTailBytesMax,
+        _replication.Log.TailBytesMax,
         "Size in bytes of the log entries kept for nodes that were offline; the lower of both limits applies."
     );
 
     private readonly Option<string> _transactionIdle = SettingOption.Create(
         "--transaction-idle",
-        Duration.Format(_replication.TransactionIdle),
+        Duration.Format(_replication.Transactions.Idle),
         "Roll back an interactive transaction if its client is idle for this long."
     );
 
     private readonly Option<string> _transactionTimeout = SettingOption.Create(
         "--transaction-timeout",
-        Duration.Format(_replication.TransactionTimeout),
+        Duration.Format(_replication.Transactions.Timeout),
         "Roll back an interactive transaction if its total duration exceeds this limit."
     );
 
     private readonly Option<string> _verifyEvery = SettingOption.Create(
         "--verify-every",
-        Duration.Format(_replication.VerifyInterval),
+        Duration.Format(_replication.Maintenance.VerifyInterval),
         "Interval for comparing the data of all nodes, such as 1h or 30m; 0 to disable it, also after a start."
     );
 
     private readonly Option<string> _analyzeEvery = SettingOption.Create(
         "--analyze-every",
-        Duration.Format(_replication.AnalyzeInterval),
+        Duration.Format(_replication.Maintenance.AnalyzeInterval),
         "Interval for updating the statistics of tables that have grown or shrunk much (ANALYZE), for better query plans; 0 to disable it."
     );
 
@@ -83,13 +83,18 @@ internal sealed class ReplicationOptionGroup
 
         return options with
         {
-            LogTailEntriesMax = entries,
-            LogTailBytesMax = bytes,
-            TransactionIdle = ReadTransactionTime(parsed, _transactionIdle),
-            TransactionTimeout = ReadTransactionTime(parsed, _transactionTimeout),
-            VerifyInterval = ReadInterval(parsed, _verifyEvery, TimeSpan.FromSeconds(1)),
-            AnalyzeInterval = ReadInterval(parsed, _analyzeEvery, TimeSpan.FromSeconds(1)),
-            RemoveDeadAfter = ReadInterval(parsed, _removeDeadAfter, TimeSpan.FromSeconds(10)),
+            Log = options.Log with { TailEntriesMax = entries, TailBytesMax = bytes },
+            Transactions = options.Transactions with
+            {
+                Idle = ReadTransactionTime(parsed, _transactionIdle),
+                Timeout = ReadTransactionTime(parsed, _transactionTimeout),
+            },
+            Maintenance = options.Maintenance with
+            {
+                VerifyInterval = ReadInterval(parsed, _verifyEvery, TimeSpan.FromSeconds(1)),
+                AnalyzeInterval = ReadInterval(parsed, _analyzeEvery, TimeSpan.FromSeconds(1)),
+                RemoveDeadAfter = ReadInterval(parsed, _removeDeadAfter, TimeSpan.FromSeconds(10)),
+            },
             TimeProvider = parsed.GetValue(_clockOffsetFile) is { Length: > 0 } file ? new OffsetTimeProvider(file) : TimeProvider.System,
         };
     }

@@ -49,13 +49,13 @@ internal sealed class RequestOptionGroup
 
     private readonly Option<int> _pendingWritesMax = SettingOption.Create(
         "--max-pending",
-        _replication.PendingWritesMax,
+        _replication.Writes.PendingWritesMax,
         "Maximum number of pending writes; others are rejected as \"overloaded\"."
     );
 
     private readonly Option<long> _pendingBytesMax = SettingOption.Create(
         "--max-pending-bytes",
-        _replication.PendingBytesMax,
+        _replication.Writes.PendingBytesMax,
         "Maximum size of all pending writes in bytes."
     );
 
@@ -124,8 +124,7 @@ internal sealed class RequestOptionGroup
         var replication = new ReplicationOptions
         {
             RequestTimeout = Duration.Parse(_timeout.Name, parsed.GetValue(_timeout)!, TimeSpan.FromMilliseconds(1), TimeSpan.FromHours(1)),
-            PendingWritesMax = pendingWritesMax,
-            PendingBytesMax = pendingBytesMax,
+            Writes = new() { PendingWritesMax = pendingWritesMax, PendingBytesMax = pendingBytesMax },
         };
         return (http, replication);
     }

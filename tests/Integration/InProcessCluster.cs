@@ -43,15 +43,15 @@ internal sealed class InProcessCluster : IAsyncDisposable
         new()
         {
             Raft = new() { ElectionTimeoutTicksMin = 600, ElectionTimeoutTicksMax = 1000 },
-            Storage = FaultyFile.Options,
+            Log = new() { Storage = FaultyFile.Options },
             RequestTimeout = TimeSpan.FromSeconds(60),
-            ResendInterval = TimeSpan.FromMilliseconds(100),
+            Writes = new() { ResendInterval = TimeSpan.FromMilliseconds(100) },
 
             // Prevents lost transactions on a busy machine.
-            OriginSilenceMax = TimeSpan.FromMinutes(1),
+            Transactions = new() { OriginSilenceMax = TimeSpan.FromMinutes(1) },
 
             // Most tests should have no internal log entries.
-            VerifyInterval = TimeSpan.Zero,
+            Maintenance = new() { VerifyInterval = TimeSpan.Zero },
         };
 
     public TestNetwork Network { get; } = new();

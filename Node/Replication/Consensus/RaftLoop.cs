@@ -342,7 +342,7 @@ internal sealed class RaftLoop : IDisposable
         if (to > 0)
         {
             using var writing = _heartbeats.During(bytes: 0);
-            _storage.Trim(new(to), _options.LogTailEntriesMax, _options.LogTailBytesMax);
+            _storage.Trim(new(to), _options.Log.TailEntriesMax, _options.Log.TailBytesMax);
         }
     }
 

@@ -16,7 +16,8 @@ namespace DistDb.Node.Replication.Integrity;
 /// </summary>
 internal sealed partial class RepairCoordinator(
     NodeId self,
-    ReplicationOptions options,
+    MaintenanceOptions options,
+    TimeSpan transferTimeout,
     DatabaseSet databases,
     HealthMonitor health,
     MemberDirectory directory,
@@ -173,7 +174,7 @@ internal sealed partial class RepairCoordinator(
         if (raft.Leadership.IsLeader)
         {
             LogTransfers();
-            raft.TransferLeadershipAsync().Wait(options.TransferTimeout);
+            raft.TransferLeadershipAsync().Wait(transferTimeout);
         }
     }
 

@@ -10,7 +10,8 @@ namespace DistDb.Node.Replication.Members;
 internal sealed partial class MemberChanges(
     NodeId self,
     NodeFolder folder,
-    ReplicationOptions options,
+    TimeSpan formationTimeout,
+    TimeSpan requestTimeout,
     ClusterSettings cluster,
     RaftStorage storage,
     MemberDirectory directory,
@@ -22,7 +23,7 @@ internal sealed partial class MemberChanges(
 )
 {
     private readonly TaskCompletionSource<string> _removed = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly ClusterBootstrap _formation = new([.. cluster.Nodes.Where(n => n != self)], options.FormationTimeout)
+    private readonly ClusterBootstrap _formation = new([.. cluster.Nodes.Where(n => n != self)], formationTimeout)
     {
         ExpectsMoreNodes = cluster.HasSeeds,
     };
@@ -35,7 +36,7 @@ internal sealed partial class MemberChanges(
     /// <summary>Makes a change. Returns null when it is committed, otherwise the reason for the failure.</summary>
     public async Task<Failure?> ChangeAsync(MembershipChange change, CancellationToken cancellationToken)
     {
-        using var timeout = availability.Limit(Deadline.After(options.RequestTimeout), cancellationToken);
+        using var timeout = availability.Limit(Deadline.After(requestTimeout), cancellationToken);
         try
         {
             return await manager.ChangeAsync(change, timeout.Token).ConfigureAwait(false);

@@ -17,7 +17,8 @@ namespace DistDb.Node.Replication.Reads;
 
 /// <summary>Reads from this node's databases, with a chosen consistency. Thread safe.</summary>
 internal sealed class ReadService(
-    ReplicationOptions options,
+    TimeSpan requestTimeout,
+    long changesBytesMax,
     DatabaseSet databases,
     RaftLoop raft,
     WriteLoop writes,
@@ -179,13 +180,13 @@ internal sealed class ReadService(
                 async readers =>
                 {
                     var reading = await readers.ReadChangesAsync(after, ChangesBytesAtOnce, cancellationToken).ConfigureAwait(false);
-                    return reading.IsOff && options.ChangesBytesMax == 0 ? new ChangesResult.NotDone(ChangesOff())
+                    return reading.IsOff && changesBytesMax == 0 ? new ChangesResult.NotDone(ChangesOff())
                         : reading.GoneUpTo is { } oldest ? new ChangesResult.Gone(oldest, ChangesGone(database, oldest, reading.IsOff))
                         : new ChangesResult.Read(reading.Pieces);
                 },
                 failure => failure.Code == FailureCode.Timeout ? new ChangesResult.NotDone(failure) : new ChangesResult.NoDatabase(failure),
                 goesOn: _ => false,
-                Deadline.After(options.RequestTimeout),
+                Deadline.After(requestTimeout),
                 cancellationToken
             )
             .ConfigureAwait(false);

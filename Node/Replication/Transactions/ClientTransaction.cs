@@ -252,12 +252,12 @@ internal sealed class ClientTransaction : IDisposable
         return _loss;
     }
 
-    private void Touch() => Idle = Deadline.After(_owner.Options.TransactionIdle);
+    private void Touch() => Idle = Deadline.After(_owner.Limits.Idle);
 
     private async Task<Failure?> OpenSnapshotAsync(Deadline deadline, CancellationToken cancellationToken)
     {
         Touch();
-        End = Deadline.After(_owner.Options.TransactionTimeout);
+        End = Deadline.After(_owner.Limits.Timeout);
         var (snapshot, lease, refusal) = await _owner
             .Reads.OpenSnapshotAsync(_options.Database, deadline, cancellationToken)
             .ConfigureAwait(false);

@@ -8,9 +8,9 @@ namespace DistDb.Node.Replication.Transactions;
 /// Sends the requests of this node's interactive transactions to the leader, repeats them until they are answered, and cancels them when
 /// the term ends. Thread safe; never calls other components while holding its lock.
 /// </summary>
-/// <param name="options">Settings.</param>
+/// <param name="resendInterval">A request without a response is sent again after this time.</param>
 /// <param name="send">Sends a request to the leader, which may be this node.</param>
-internal sealed class LeaderConnection(ReplicationOptions options, Action<NodeId, TransactionRequest> send)
+internal sealed class LeaderConnection(TimeSpan resendInterval, Action<NodeId, TransactionRequest> send)
 {
     // The leader enforces the client's time limit. This much later, no response will come.
     private static readonly TimeSpan _grace = TimeSpan.FromSeconds(1);
@@ -126,7 +126,7 @@ internal sealed class LeaderConnection(ReplicationOptions options, Action<NodeId
         List<Call> due;
         lock (_lock)
         {
-            due = [.. _calls.Values.Where(c => now - c.SentAtMs >= (long)options.ResendInterval.TotalMilliseconds)];
+            due = [.. _calls.Values.Where(c => now - c.SentAtMs >= (long)resendInterval.TotalMilliseconds)];
             due.ForEach(c => c.SentAtMs = now);
         }
 

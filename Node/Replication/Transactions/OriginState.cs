@@ -6,15 +6,15 @@ namespace DistDb.Node.Replication.Transactions;
 
 /// <summary>What the leader knows about a node whose clients have interactive transactions.</summary>
 /// <param name="Incarnation">Identifies the node's process; 0 if unknown.</param>
-/// <param name="IsSilent">Whether the node has not responded for <see cref="ReplicationOptions.OriginSilenceMax"/>.</param>
+/// <param name="IsSilent">Whether the node has not responded for <see cref="TransactionLimits.OriginSilenceMax"/>.</param>
 internal readonly record struct OriginState(ulong Incarnation, bool IsSilent)
 {
     /// <summary>
     /// The current state of a follower. A process that dies closes its connections, so without a connection half the time is enough.
     /// </summary>
-    public static OriginState Of(NodeId node, IPeerTransport transport, RaftLoop raft, ReplicationOptions options)
+    public static OriginState Of(NodeId node, IPeerTransport transport, RaftLoop raft, TransactionLimits limits)
     {
-        var silenceMax = transport.StateOf(node).IsConnected ? options.OriginSilenceMax : options.OriginSilenceMax / 2;
+        var silenceMax = transport.StateOf(node).IsConnected ? limits.OriginSilenceMax : limits.OriginSilenceMax / 2;
         return new(transport.IdentityOf(node)?.Incarnation ?? 0, raft.SilenceOf(node) >= silenceMax);
     }
 }

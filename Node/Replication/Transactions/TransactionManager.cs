@@ -19,20 +19,20 @@ namespace DistDb.Node.Replication.Transactions;
 /// </summary>
 /// <param name="databases">The databases.</param>
 /// <param name="queue">The write queue.</param>
-/// <param name="options">Settings.</param>
+/// <param name="limits">Settings.</param>
 /// <param name="send">Sends a response to a node.</param>
 internal sealed class TransactionManager(
     DatabaseSet databases,
     WriteQueue queue,
-    ReplicationOptions options,
+    TransactionLimits limits,
     Action<NodeId, TransactionReply> send
 )
 {
     /// <summary>Transactions that this node ended, so that their clients receive the reason.</summary>
-    private readonly RecentEnds _ended = new(options.TransactionsMax);
+    private readonly RecentEnds _ended = new(limits.CountMax);
 
     /// <summary>Transactions that their clients ended, so that a late or repeated begin does not start them again.</summary>
-    private readonly RecentEnds _endedByClient = new(options.TransactionsMax);
+    private readonly RecentEnds _endedByClient = new(limits.CountMax);
     private readonly Dictionary<Guid, LeaderTransaction> _all = [];
     private readonly ConcurrentQueue<(NodeId From, ulong Incarnation, TransactionRequest Request)> _inbox = new();
     private readonly List<LeaderTransaction> _ready = [];
@@ -104,7 +104,7 @@ internal sealed class TransactionManager(
                 continue;
             }
 
-            transaction.End = Deadline.After(options.TransactionTimeout);
+            transaction.End = Deadline.After(limits.Timeout);
             transaction.Idle = transaction.End;
             _ready.Add(transaction);
         }
@@ -263,7 +263,7 @@ internal sealed class TransactionManager(
     private Failure? Refusal(TransactionStart start) =>
         start.Token is null && ClientAddress.NeedsToken(start.Client) && Tokens() is { All.Count: > 0 }
             ? new(FailureCode.Unauthorized, "This cluster now requires a token. Nothing was done.")
-        : !SharedLimit.Allows(options.TransactionsMax, _all.Count, CountOfShare(start), 1)
+        : !SharedLimit.Allows(limits.CountMax, _all.Count, CountOfShare(start), 1)
             ? new(
                 FailureCode.Overloaded,
                 $"The leader has reached its limit of open transactions, {SharedLimit.OrShare}. The transaction was not begun; "
@@ -321,18 +321,15 @@ internal sealed class TransactionManager(
         }
 
         var bytes = WriteSize.Of([statement]);
-        if (
-            transaction.Content.Statements.Count >= options.TransactionStatementsMax
-            || transaction.Bytes + bytes > options.TransactionBytesMax
-        )
+        if (transaction.Content.Statements.Count >= limits.StatementsMax || transaction.Bytes + bytes > limits.BytesMax)
         {
             Answer(
                 transaction,
                 null,
                 new(
                     FailureCode.TooLarge,
-                    $"A transaction can have at most {options.TransactionStatementsMax} writing statements and "
-                        + $"{options.TransactionBytesMax} bytes of SQL and parameters. This statement was not executed; "
+                    $"A transaction can have at most {limits.StatementsMax} writing statements and "
+                        + $"{limits.BytesMax} bytes of SQL and parameters. This statement was not executed; "
                         + "commit or roll back the transaction."
                 ),
                 isOver: false
@@ -344,14 +341,14 @@ internal sealed class TransactionManager(
         var rights = new WriteRights(
             MayChangeSchema: databases.MayChangeSchema(transaction.Origin.Value, start.Client),
             start.Role,
-            options.TransactionResultBytesMax
+            limits.ResultBytesMax
         )
         {
             KeepsDamaged = KeepsDamaged,
         };
         var outcome = databases.Step(start.Database, transaction.Content, statement, rights, transaction.RequestDeadline.Remaining);
         transaction.Bytes += transaction.Content.Statements.Count > logged ? bytes : 0;
-        if (!outcome.IsOver && transaction.Content.RepeatedFor > options.TransactionRepeatMax)
+        if (!outcome.IsOver && transaction.Content.RepeatedFor > limits.RepeatMax)
         {
             outcome = new(null, TimedOut("it was interrupted by writes to other databases too often"), IsOver: true);
         }
@@ -364,7 +361,7 @@ internal sealed class TransactionManager(
         var reply = new TransactionReply(_term, transaction.Id, transaction.Number, isOver, result, failure);
         transaction.Request = null;
         transaction.Reply = reply;
-        transaction.Idle = Deadline.After(options.TransactionIdle);
+        transaction.Idle = Deadline.After(limits.Idle);
         if (isOver)
         {
             End(transaction, failure);
@@ -436,8 +433,8 @@ internal sealed class TransactionManager(
             transaction,
             TimedOut(
                 transaction.End.HasPassed
-                    ? $"it took longer than {options.TransactionTimeout.TotalSeconds:0.###} s (--transaction-timeout)"
-                    : $"its client was idle for {options.TransactionIdle.TotalSeconds:0.###} s (--transaction-idle)"
+                    ? $"it took longer than {limits.Timeout.TotalSeconds:0.###} s (--transaction-timeout)"
+                    : $"its client was idle for {limits.Idle.TotalSeconds:0.###} s (--transaction-idle)"
             )
         );
     }

@@ -10,7 +10,7 @@ namespace DistDb.Node.Replication.Transactions;
 
 /// <summary>The interactive transactions of this node's clients (docs/adr/0018). Thread safe.</summary>
 internal sealed class TransactionRegistry(
-    ReplicationOptions options,
+    TransactionLimits limits,
     DatabaseSet databases,
     LeaderConnection leaderCalls,
     ReadService reads,
@@ -21,10 +21,10 @@ internal sealed class TransactionRegistry(
 )
 {
     private readonly ConcurrentDictionary<ClientTransaction, byte> _transactions = [];
-    private readonly SharedLimit _limit = new(options.TransactionsMax);
+    private readonly SharedLimit _limit = new(limits.CountMax);
 
     /// <summary>Settings.</summary>
-    public ReplicationOptions Options => options;
+    public TransactionLimits Limits => limits;
 
     /// <summary>Serves transactions that have not written yet.</summary>
     public ReadService Reads => reads;
@@ -49,7 +49,7 @@ internal sealed class TransactionRegistry(
                 !_limit.TryTake(transaction.Token?.Share)
                     ? new(
                         FailureCode.Overloaded,
-                        $"This node has reached its limit of {options.TransactionsMax} open transactions, {SharedLimit.OrShare}. "
+                        $"This node has reached its limit of {limits.CountMax} open transactions, {SharedLimit.OrShare}. "
                             + "Nothing was done; try again in a moment, or use another node."
                     )
                     : null
@@ -109,10 +109,10 @@ internal sealed class TransactionRegistry(
                     FailureCode.TransactionTimeout,
                     transaction.End.HasPassed
                         ? "The transaction was ended because it took longer than "
-                            + $"{options.TransactionTimeout.TotalSeconds:0.###} s (--transaction-timeout). It wrote "
+                            + $"{limits.Timeout.TotalSeconds:0.###} s (--transaction-timeout). It wrote "
                             + "nothing; begin it again."
                         : "The transaction was ended because its client was idle for "
-                            + $"{options.TransactionIdle.TotalSeconds:0.###} s (--transaction-idle). It wrote nothing; "
+                            + $"{limits.Idle.TotalSeconds:0.###} s (--transaction-idle). It wrote nothing; "
                             + "begin it again."
                 )
             );

@@ -244,7 +244,7 @@ internal sealed class BatchExecutor(
     /// <summary>Marks the cluster as restoring. This entry precedes the cluster's id, and therefore all writes of clients.</summary>
     private WriteBatch CreateRestoreMarker(LogIndex index)
     {
-        var context = new EntryContext(index.Value, clock.Next(databases.AppliedTimeMs), 0, options.ChangesBytesMax);
+        var context = new EntryContext(index.Value, clock.Next(databases.AppliedTimeMs), 0, options.Writes.ChangesBytesMax);
         var create = new WriteCommand
         {
             Id = new(self.Value, 0, 0),
@@ -252,7 +252,7 @@ internal sealed class BatchExecutor(
         };
         databases.Begin(context);
         var outcome = (WriteOutcome.Succeeded)databases.Execute(create, 0, new(MayChangeSchema: true), options.RequestTimeout);
-        return new(context.TimeMs, context.Seed, [new(create, outcome.Effect)]) { ChangesBytesMax = options.ChangesBytesMax };
+        return new(context.TimeMs, context.Seed, [new(create, outcome.Effect)]) { ChangesBytesMax = options.Writes.ChangesBytesMax };
     }
 
     /// <summary>Executes the batch. Returns the content for the log, or null if no write succeeded.</summary>
@@ -267,7 +267,12 @@ internal sealed class BatchExecutor(
             return null;
         }
 
-        var context = new EntryContext(batch.Index.Value, clock.Next(databases.AppliedTimeMs), _seeds.Next(), options.ChangesBytesMax);
+        var context = new EntryContext(
+            batch.Index.Value,
+            clock.Next(databases.AppliedTimeMs),
+            _seeds.Next(),
+            options.Writes.ChangesBytesMax
+        );
         try
         {
             ExecuteInOrder(candidates, batch, context);
@@ -302,7 +307,7 @@ internal sealed class BatchExecutor(
             )
             {
                 History = HistorySettingsOf(batch),
-                ChangesBytesMax = options.ChangesBytesMax,
+                ChangesBytesMax = options.Writes.ChangesBytesMax,
             };
     }
 
@@ -327,7 +332,7 @@ internal sealed class BatchExecutor(
             while (
                 executedCount < candidates.Count
                 && !databases.TransactionLost
-                && (executedCount == 0 || Stopwatch.GetElapsedTime(started) < options.BatchTimeMax)
+                && (executedCount == 0 || Stopwatch.GetElapsedTime(started) < options.Writes.BatchTimeMax)
                 && !MustWait(candidates[executedCount])
             )
             {
@@ -364,11 +369,11 @@ internal sealed class BatchExecutor(
     }
 
     private HistorySettings? HistorySettingsOf(OpenBatch batch) =>
-        options.HistoryRowsMax == 0
+        options.Writes.HistoryRowsMax == 0
             ? null
             : new(
-                options.HistoryRowsMax,
-                (long)options.HistoryAgeMax.TotalMilliseconds,
+                options.Writes.HistoryRowsMax,
+                (long)options.Writes.HistoryAgeMax.TotalMilliseconds,
                 batch.Succeeded.Select(s => s.Write.Command.Id.Node).Distinct().ToDictionary(n => n, n => directory.AddressOf(new(n)))
             );
 

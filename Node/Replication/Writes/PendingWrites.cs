@@ -22,7 +22,7 @@ namespace DistDb.Node.Replication.Writes;
 /// <para>No write overtakes a queued one, whose client has not waited: each copy names the last queued write before it, and the leader
 /// accepts the copy only after that write.</para>
 /// </summary>
-internal sealed class PendingWrites(NodeId self, ulong incarnation, ReplicationOptions options)
+internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions options)
 {
     // The leader enforces the client's time limit. This much later, no response will come.
     private static readonly TimeSpan _verdictGrace = TimeSpan.FromSeconds(1);

@@ -97,13 +97,13 @@ internal sealed class WriteLoop : IDisposable
         ReplayResults = replayed;
         Pacer = new(waiter, () => pending.Count > 0, TimeProvider.System);
         Applied = new(databases, raft, pending, waiter, events);
-        _queue = new(options);
+        _queue = new(options.Writes);
         _responder = new(folder.Node, transport, pending, events);
         _early = new(databases, log, waiter);
-        _transactions = new(databases, _queue, options, _responder.Reply)
+        _transactions = new(databases, _queue, options.Transactions, _responder.Reply)
         {
             Tokens = () => Applied.Tokens,
-            OriginOf = node => node == folder.Node ? default : OriginState.Of(node, transport, raft, options),
+            OriginOf = node => node == folder.Node ? default : OriginState.Of(node, transport, raft, options.Transactions),
             NextTimeMs = () => clock.Next(databases.AppliedTimeMs),
             KeepsDamaged = damage.KeepsDamaged,
         };
@@ -480,7 +480,7 @@ internal sealed class WriteLoop : IDisposable
     /// </summary>
     private void CheckpointIfDue()
     {
-        if (Applied.Index - _checkpointTried < Math.Min(_options.CheckpointEntries, _options.LogTailEntriesMax))
+        if (Applied.Index - _checkpointTried < Math.Min(_options.Log.CheckpointEntries, _options.Log.TailEntriesMax))
         {
             return;
         }

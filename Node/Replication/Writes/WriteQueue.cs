@@ -12,7 +12,7 @@ namespace DistDb.Node.Replication.Writes;
 /// turn ends, writes to that database wait aside, in order. So neither transactions nor writes overtake each other, and other databases are
 /// not affected.</para>
 /// </summary>
-internal sealed class WriteQueue(ReplicationOptions options)
+internal sealed class WriteQueue(WriteOptions options)
 {
     private readonly Lock _lock = new();
     private readonly LinkedList<QueuedWrite> _writes = new();

@@ -12,7 +12,7 @@ namespace DistDb.Node.Replication.Writes;
 /// <summary>Replicates the writes of this node's clients, and operations. Thread safe.</summary>
 internal sealed class WriteService(
     NodeId self,
-    ReplicationOptions options,
+    TimeSpan requestTimeout,
     long resultBytesMax,
     PendingWrites pending,
     RaftLoop raft,
@@ -110,7 +110,7 @@ internal sealed class WriteService(
     /// <summary>Replicates an operation.</summary>
     public async Task<WriteResult> SubmitAsync(Operation operation, CancellationToken cancellationToken) =>
         await pending
-            .SubmitAsync(new WriteCommand { Operation = operation }, Deadline.After(options.RequestTimeout))
+            .SubmitAsync(new WriteCommand { Operation = operation }, Deadline.After(requestTimeout))
             .WaitAsync(cancellationToken)
             .ConfigureAwait(false);
 

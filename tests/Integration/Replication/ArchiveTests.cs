@@ -21,8 +21,11 @@ public sealed class ArchiveTests : IDisposable
         await using var cluster = await InProcessCluster.StartAsync(node =>
             InProcessCluster.Options with
             {
-                LogTailEntriesMax = 10,
-                Archive = node == 1 ? new(Folder, TimeSpan.FromMilliseconds(100)) : null,
+                Log = InProcessCluster.Options.Log with
+                {
+                    TailEntriesMax = 10,
+                    Archive = node == 1 ? new(Folder, TimeSpan.FromMilliseconds(100)) : null,
+                },
             }
         );
         await InsertAsync(cluster, "first", 30);

@@ -101,7 +101,12 @@ public sealed class AvailabilityTests
     [Fact]
     public async Task Writes_over_the_pending_limit_are_rejected()
     {
-        await using var cluster = await InProcessCluster.StartAsync(_ => InProcessCluster.Options with { PendingWritesMax = 10 });
+        await using var cluster = await InProcessCluster.StartAsync(_ =>
+            InProcessCluster.Options with
+            {
+                Writes = InProcessCluster.Options.Writes with { PendingWritesMax = 10 },
+            }
+        );
         cluster.Network.CutOff(0);
         var writes = Enumerable.Range(0, 30).Select(i => cluster.InsertAsync(0, $"x{i}")).ToArray();
         foreach (var refused in writes[10..])

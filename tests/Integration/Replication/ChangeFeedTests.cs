@@ -12,8 +12,7 @@ public sealed class ChangeFeedTests
 {
     private static readonly ReplicationOptions _shortLogs = InProcessCluster.Options with
     {
-        LogTailEntriesMax = 20,
-        CheckpointEntries = 10,
+        Log = InProcessCluster.Options.Log with { TailEntriesMax = 20, CheckpointEntries = 10 },
     };
 
     [Fact]
@@ -83,7 +82,10 @@ public sealed class ChangeFeedTests
     [Fact]
     public async Task Change_feeds_can_be_disabled()
     {
-        await using var cluster = await InProcessCluster.StartAsync(_ => InProcessCluster.Options with { ChangesBytesMax = 0 }, size: 1);
+        await using var cluster = await InProcessCluster.StartAsync(
+            _ => InProcessCluster.Options with { Writes = InProcessCluster.Options.Writes with { ChangesBytesMax = 0 } },
+            size: 1
+        );
         (await cluster[0].ReadChangesAsync("main", new(cluster[0].AppliedIndex.Value), default))
             .Should()
             .BeOfType<ChangesResult.NotDone>()

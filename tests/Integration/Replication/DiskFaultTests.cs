@@ -17,7 +17,10 @@ public sealed class DiskFaultTests
     private const string Log = "raft.db";
     private const string Database = "databases/main.db";
 
-    private static readonly ReplicationOptions _options = InProcessCluster.Options with { LogTailEntriesMax = 50, CheckpointEntries = 10 };
+    private static readonly ReplicationOptions _options = InProcessCluster.Options with
+    {
+        Log = InProcessCluster.Options.Log with { TailEntriesMax = 50, CheckpointEntries = 10 },
+    };
 
     /// <param name="victim">The node with the fault; node 0 is the leader.</param>
     /// <param name="file">The affected file.</param>

@@ -158,7 +158,7 @@ public sealed class ForwardingTests
         await using var cluster = await InProcessCluster.StartAsync(_ =>
             InProcessCluster.Options with
             {
-                ResendInterval = TimeSpan.FromHours(1),
+                Writes = InProcessCluster.Options.Writes with { ResendInterval = TimeSpan.FromHours(1) },
             }
         );
         for (var round = 1; round <= 6; round++)

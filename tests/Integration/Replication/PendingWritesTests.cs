@@ -290,7 +290,7 @@ public sealed class PendingWritesTests
         _copies.Should().BeEmpty();
     }
 
-    private PendingWrites Create(ReplicationOptions options) =>
+    private PendingWrites Create(WriteOptions options) =>
         new(new(0), Incarnation, options)
         {
             Forward = (leader, write) => _copies.Add((leader, write)),

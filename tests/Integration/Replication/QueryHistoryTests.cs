@@ -98,7 +98,12 @@ public sealed class QueryHistoryTests
     [Fact]
     public async Task The_query_history_is_limited_and_can_be_disabled()
     {
-        await using (var few = await InProcessCluster.StartAsync(_ => InProcessCluster.Options with { HistoryRowsMax = 5 }, size: 1))
+        await using (
+            var few = await InProcessCluster.StartAsync(
+                _ => InProcessCluster.Options with { Writes = InProcessCluster.Options.Writes with { HistoryRowsMax = 5 } },
+                size: 1
+            )
+        )
         {
             await DoAsync(few[0], "main", "CREATE TABLE t(a)");
             for (var i = 0; i < 12; i++)
@@ -111,7 +116,10 @@ public sealed class QueryHistoryTests
                 .Equal(Enumerable.Range(7, 5).Select(i => $"INSERT INTO t VALUES ({i})"));
         }
 
-        await using var none = await InProcessCluster.StartAsync(_ => InProcessCluster.Options with { HistoryRowsMax = 0 }, size: 1);
+        await using var none = await InProcessCluster.StartAsync(
+            _ => InProcessCluster.Options with { Writes = InProcessCluster.Options.Writes with { HistoryRowsMax = 0 } },
+            size: 1
+        );
         await DoAsync(none[0], "main", "CREATE TABLE t(a)");
         (await ReadAsync(none, 0, "SELECT query FROM queries")).Should().BeEmpty();
     }
@@ -120,7 +128,11 @@ public sealed class QueryHistoryTests
     public async Task Expired_history_rows_are_deleted()
     {
         await using var cluster = await InProcessCluster.StartAsync(
-            _ => InProcessCluster.Options with { HistoryAgeMax = TimeSpan.FromMilliseconds(1) },
+            _ =>
+                InProcessCluster.Options with
+                {
+                    Writes = InProcessCluster.Options.Writes with { HistoryAgeMax = TimeSpan.FromMilliseconds(1) },
+                },
             size: 1
         );
         await DoAsync(cluster[0], "main", "CREATE TABLE t(a)");
@@ -137,7 +149,12 @@ public sealed class QueryHistoryTests
     [Fact]
     public async Task Reads_are_recorded_if_enabled_except_for_reads_of_the_history()
     {
-        await using var cluster = await InProcessCluster.StartAsync(n => InProcessCluster.Options with { RecordsReads = n == 1 });
+        await using var cluster = await InProcessCluster.StartAsync(n =>
+            InProcessCluster.Options with
+            {
+                Writes = InProcessCluster.Options.Writes with { RecordsReads = n == 1 },
+            }
+        );
         cluster[1].RecordRead("10.0.0.1", null, "history_query", "SELECT * FROM queries");
         cluster[1].RecordRead("10.0.0.1", null, "main", "SELECT 7");
         cluster[2].RecordRead("10.0.0.2", null, "main", "SELECT 8");

@@ -47,7 +47,7 @@ public sealed class SchemaPolicyTests
         await using var cluster = await InProcessCluster.StartAsync(_ =>
             InProcessCluster.Options with
             {
-                MasterSilenceMax = TimeSpan.FromMilliseconds(300),
+                Maintenance = InProcessCluster.Options.Maintenance with { MasterSilenceMax = TimeSpan.FromMilliseconds(300) },
             }
         );
         await SetPolicyAsync(cluster, 0, SchemaPolicy.Forward);

@@ -10,8 +10,7 @@ public sealed class SnapshotTests
 {
     private static readonly ReplicationOptions _shortLogs = InProcessCluster.Options with
     {
-        LogTailEntriesMax = 20,
-        CheckpointEntries = 10,
+        Log = InProcessCluster.Options.Log with { TailEntriesMax = 20, CheckpointEntries = 10 },
     };
 
     [Fact]
@@ -37,7 +36,7 @@ public sealed class SnapshotTests
         await InsertAsync(cluster, 0, "x", 200);
 
         var entries = cluster[0].LastLogIndex - index;
-        (cluster[0].Counters.LogSyncs - syncs).Should().BeInRange(entries, entries + (entries / _shortLogs.CheckpointEntries) + 2);
+        (cluster[0].Counters.LogSyncs - syncs).Should().BeInRange(entries, entries + (entries / _shortLogs.Log.CheckpointEntries) + 2);
     }
 
     [Fact]
@@ -129,7 +128,12 @@ public sealed class SnapshotTests
     [Fact]
     public async Task The_log_size_is_limited_during_slow_snapshot_transfers()
     {
-        await using var cluster = await InProcessCluster.StartAsync(_ => _shortLogs with { LogTailBytesMax = 50_000 });
+        await using var cluster = await InProcessCluster.StartAsync(_ =>
+            _shortLogs with
+            {
+                Log = _shortLogs.Log with { TailBytesMax = 50_000 },
+            }
+        );
         await cluster.CrashAsync(2);
         await InsertAsync(cluster, 0, "x", 60);
         await cluster.UntilAsync(() => cluster[0].FirstLogIndex > new LogIndex(20), "the leader's log is cut");
@@ -141,7 +145,7 @@ public sealed class SnapshotTests
         var (_, bytes) = cluster[2].SnapshotProgress!.Value;
         var offered = cluster[0].AppliedIndex;
         var written = 0L;
-        for (var i = 0; written < 2 * Math.Max(bytes, ReplicationOptions.KeptLogTails * 50_000); i++)
+        for (var i = 0; written < 2 * Math.Max(bytes, LogOptions.KeptTails * 50_000); i++)
         {
             // A long statement fills the log but not the database.
             var sql = $"INSERT INTO w(token) VALUES (?) /*{new string('.', 20_000)}*/";

@@ -12,7 +12,7 @@ public sealed class TableStatisticsTests
         await using var cluster = await InProcessCluster.StartAsync(_ =>
             InProcessCluster.Options with
             {
-                AnalyzeInterval = TimeSpan.FromMilliseconds(50),
+                Maintenance = InProcessCluster.Options.Maintenance with { AnalyzeInterval = TimeSpan.FromMilliseconds(50) },
             }
         );
         await WriteAsync("CREATE TABLE events(kind, v)");

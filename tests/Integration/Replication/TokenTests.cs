@@ -65,8 +65,11 @@ public sealed class TokenTests
             InProcessCluster.Options with
             {
                 TimeProvider = clock,
-                TransactionIdle = TimeSpan.FromMinutes(10),
-                TransactionTimeout = TimeSpan.FromMinutes(10),
+                Transactions = InProcessCluster.Options.Transactions with
+                {
+                    Idle = TimeSpan.FromMinutes(10),
+                    Timeout = TimeSpan.FromMinutes(10),
+                },
             }
         );
         await MakeFirstAsync(cluster);
@@ -126,9 +129,12 @@ public sealed class TokenTests
         await using var cluster = await InProcessCluster.StartAsync(_ =>
             InProcessCluster.Options with
             {
-                TransactionsMax = 4,
-                TransactionIdle = TimeSpan.FromMinutes(10),
-                TransactionTimeout = TimeSpan.FromMinutes(10),
+                Transactions = InProcessCluster.Options.Transactions with
+                {
+                    CountMax = 4,
+                    Idle = TimeSpan.FromMinutes(10),
+                    Timeout = TimeSpan.FromMinutes(10),
+                },
             }
         );
 

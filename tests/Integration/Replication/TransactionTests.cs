@@ -169,8 +169,11 @@ public sealed class TransactionTests
         await using var cluster = await InProcessCluster.StartAsync(_ =>
             InProcessCluster.Options with
             {
-                TransactionIdle = TimeSpan.FromMilliseconds(300),
-                TransactionTimeout = TimeSpan.FromSeconds(1),
+                Transactions = InProcessCluster.Options.Transactions with
+                {
+                    Idle = TimeSpan.FromMilliseconds(300),
+                    Timeout = TimeSpan.FromSeconds(1),
+                },
             }
         );
         using var silent = await BeginAsync(cluster[1], TransactionMode.Immediate);
@@ -205,7 +208,7 @@ public sealed class TransactionTests
         await using var cluster = await InProcessCluster.StartAsync(_ =>
             PatientOptions with
             {
-                OriginSilenceMax = TimeSpan.FromMilliseconds(600),
+                Transactions = PatientOptions.Transactions with { OriginSilenceMax = TimeSpan.FromMilliseconds(600) },
             }
         );
         Done(
@@ -274,7 +277,7 @@ public sealed class TransactionTests
         await using var cluster = await InProcessCluster.StartAsync(_ =>
             PatientOptions with
             {
-                OriginSilenceMax = TimeSpan.FromMilliseconds(100),
+                Transactions = PatientOptions.Transactions with { OriginSilenceMax = TimeSpan.FromMilliseconds(100) },
             }
         );
         using var open = await BeginAsync(cluster[1], TransactionMode.Immediate);
@@ -347,7 +350,12 @@ public sealed class TransactionTests
     [InlineData(1)]
     public async Task Cancelled_transactions_leave_the_queue(int node)
     {
-        await using var cluster = await InProcessCluster.StartAsync(_ => InProcessCluster.Options with { TransactionIdle = 2 * _limit });
+        await using var cluster = await InProcessCluster.StartAsync(_ =>
+            InProcessCluster.Options with
+            {
+                Transactions = InProcessCluster.Options.Transactions with { Idle = 2 * _limit },
+            }
+        );
         var first = await BeginAsync(cluster[node], TransactionMode.Immediate);
         using var cancellation = new CancellationTokenSource();
         Task<Failure?>[] waiting =
@@ -378,7 +386,12 @@ public sealed class TransactionTests
     [InlineData(false)]
     public async Task Delayed_begin_messages_of_ended_transactions_are_ignored(bool isCommitted)
     {
-        await using var cluster = await InProcessCluster.StartAsync(_ => InProcessCluster.Options with { TransactionIdle = 2 * _limit });
+        await using var cluster = await InProcessCluster.StartAsync(_ =>
+            InProcessCluster.Options with
+            {
+                Transactions = InProcessCluster.Options.Transactions with { Idle = 2 * _limit },
+            }
+        );
         var transaction = await BeginAsync(cluster[1], TransactionMode.Immediate);
         var begin = cluster.Network.Sent.First(l => l.Message is TransactionRequest { Start: not null });
         if (isCommitted)
@@ -396,7 +409,12 @@ public sealed class TransactionTests
     [Fact]
     public async Task Rollback_can_arrive_before_begin()
     {
-        await using var cluster = await InProcessCluster.StartAsync(_ => InProcessCluster.Options with { TransactionIdle = 2 * _limit });
+        await using var cluster = await InProcessCluster.StartAsync(_ =>
+            InProcessCluster.Options with
+            {
+                Transactions = InProcessCluster.Options.Transactions with { Idle = 2 * _limit },
+            }
+        );
         var held = cluster.Network.Hold(l => l.Message is TransactionRequest { Start: not null });
         using var cancellation = new CancellationTokenSource();
         var begin = cluster[1].OpenTransaction(new() { Mode = TransactionMode.Immediate }, out _)!.BeginAsync(_limit, cancellation.Token);
@@ -516,8 +534,11 @@ public sealed class TransactionTests
     private static ReplicationOptions PatientOptions { get; } =
         InProcessCluster.Options with
         {
-            TransactionIdle = TimeSpan.FromMinutes(10),
-            TransactionTimeout = TimeSpan.FromMinutes(10),
+            Transactions = InProcessCluster.Options.Transactions with
+            {
+                Idle = TimeSpan.FromMinutes(10),
+                Timeout = TimeSpan.FromMinutes(10),
+            },
         };
 
     private static async Task<ClientTransaction> BeginAsync(ClusterNode node, TransactionMode mode, string database = "main")

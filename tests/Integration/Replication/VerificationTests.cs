@@ -13,8 +13,14 @@ namespace DistDb.Tests.Integration.Replication;
 /// <summary>Damaged or modified replicas are detected, reported and repaired, and clients never read wrong data.</summary>
 public sealed class VerificationTests
 {
-    private static readonly ReplicationOptions _verified = InProcessCluster.Options with { VerifyInterval = TimeSpan.FromHours(1) };
-    private static readonly ReplicationOptions _shortLogs = _verified with { LogTailEntriesMax = 20, CheckpointEntries = 10 };
+    private static readonly ReplicationOptions _verified = InProcessCluster.Options with
+    {
+        Maintenance = InProcessCluster.Options.Maintenance with { VerifyInterval = TimeSpan.FromHours(1) },
+    };
+    private static readonly ReplicationOptions _shortLogs = _verified with
+    {
+        Log = _verified.Log with { TailEntriesMax = 20, CheckpointEntries = 10 },
+    };
 
     [Fact]
     public async Task Verification_succeeds_for_identical_replicas()

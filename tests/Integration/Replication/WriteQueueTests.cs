@@ -194,7 +194,7 @@ public sealed class WriteQueueTests
         queue.IsEmpty.Should().BeTrue();
     }
 
-    private static WriteQueue Create(ReplicationOptions options)
+    private static WriteQueue Create(WriteOptions options)
     {
         var queue = new WriteQueue(options);
         queue.Begin(_term);

@@ -1,0 +1,56 @@
+namespace DistDb.Node.Replication;
+
+/// <summary>Limits of waiting writes and of their batches, and what a write records.</summary>
+internal sealed record WriteOptions
+{
+    /// <summary>
+    /// Maximum number of a node's pending writes; more are rejected as <c>overloaded</c>. Default 10,000, at most a second of load.
+    /// </summary>
+    public int PendingWritesMax { get; init; } = 10_000;
+
+    /// <summary>
+    /// Maximum bytes of SQL and parameters of a node's pending writes; more are rejected as <c>overloaded</c>. Default 128 MiB, eight of
+    /// the largest requests.
+    /// </summary>
+    public long PendingBytesMax { get; init; } = 128 << 20;
+
+    /// <summary>
+    /// Bytes of writes that a node sends to the leader before it waits for results; at least one write is always sent. Default 4 MiB: a few
+    /// entries, so that the leader always has work but the connections have room for heartbeats.
+    /// </summary>
+    public long ForwardedBytesMax { get; init; } = 4 << 20;
+
+    /// <summary>Maximum number of writes in a log entry. Default 1024.</summary>
+    public int BatchWritesMax { get; init; } = 1024;
+
+    /// <summary>Maximum bytes of SQL and parameters in a log entry; a single larger write is allowed. Default 1 MiB.</summary>
+    public int BatchBytesMax { get; init; } = 1 << 20;
+
+    /// <summary>
+    /// A batch is replicated after it has executed for this long, even if more writes are waiting. Default 10 ms, so that a slow write
+    /// delays those after it only once.
+    /// </summary>
+    public TimeSpan BatchTimeMax { get; init; } = TimeSpan.FromMilliseconds(10);
+
+    /// <summary>A forwarded write without a response is sent again after this time. Default 500 ms; duplicates are harmless.</summary>
+    public TimeSpan ResendInterval { get; init; } = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>
+    /// Maximum number of rows in the query history; 0 for no history. Default 100,000, about 30 MB. The leader's value applies.
+    /// </summary>
+    public long HistoryRowsMax { get; init; } = 100_000;
+
+    /// <summary>How long the query history keeps a row. Default 30 days.</summary>
+    public TimeSpan HistoryAgeMax { get; init; } = TimeSpan.FromDays(30);
+
+    /// <summary>
+    /// Maximum bytes of changes that each database keeps for the change feed; 0 for none. Default 16 MiB, about 100,000 rows. The leader's
+    /// value applies.
+    /// </summary>
+    public long ChangesBytesMax { get; init; } = 16 << 20;
+
+    /// <summary>
+    /// Whether this node records its clients' queries in the query history. Each one is an additional small write. Default false.
+    /// </summary>
+    public bool RecordsReads { get; init; }
+}
