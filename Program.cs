@@ -23,7 +23,7 @@ internal static class Program
         }
         catch (DllNotFoundException e)
         {
-            await Console.Error.WriteLineAsync($"distdb: {e.Message}").ConfigureAwait(false);
+            await Console.Error.WriteLineAsync($"distdb: {e.Message}");
             return ExitCode.Failure;
         }
 
@@ -35,12 +35,12 @@ internal static class Program
         {
             // The parser's message quotes the file, which may contain secrets.
             var reason = e is IOException or UnauthorizedAccessException ? e.Message : "Each line must have the form NAME=value.";
-            await Console.Error.WriteLineAsync($"distdb: The file .env cannot be read. {reason}").ConfigureAwait(false);
+            await Console.Error.WriteLineAsync($"distdb: The file .env cannot be read. {reason}");
             return ExitCode.Failure;
         }
 
         // A node handles signals itself and has its own shutdown timeout. The parser would end it too early.
-        return await ToolRunner.InvokeAsync(CreateRoot(), args, new() { ProcessTerminationTimeout = null }).ConfigureAwait(false);
+        return await ToolRunner.InvokeAsync(CreateRoot(), args, new() { ProcessTerminationTimeout = null });
     }
 
     /// <summary>Creates the root command with all subcommands.</summary>

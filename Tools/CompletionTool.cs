@@ -81,9 +81,7 @@ internal static class CompletionTool
         command.SetTool(
             async (parsed, cancellation) =>
             {
-                await parsed
-                    .InvocationConfiguration.Output.WriteLineAsync(_scripts[parsed.GetValue(shell)!].AsMemory(), cancellation)
-                    .ConfigureAwait(false);
+                await parsed.InvocationConfiguration.Output.WriteLineAsync(_scripts[parsed.GetValue(shell)!].AsMemory(), cancellation);
                 return ExitCode.Success;
             }
         );

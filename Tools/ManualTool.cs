@@ -30,7 +30,7 @@ internal static class ManualTool
             async (parsed, cancellation) =>
             {
                 var page = Write(parsed.RootCommandResult.Command, version);
-                await parsed.InvocationConfiguration.Output.WriteAsync(page.AsMemory(), cancellation).ConfigureAwait(false);
+                await parsed.InvocationConfiguration.Output.WriteAsync(page.AsMemory(), cancellation);
                 return ExitCode.Success;
             }
         );

@@ -34,7 +34,7 @@ internal static class ToolRunner
                 var cancellation = interrupt.Token;
                 try
                 {
-                    return await run(parsed, cancellation).ConfigureAwait(false);
+                    return await run(parsed, cancellation);
                 }
                 catch (ToolException e)
                 {

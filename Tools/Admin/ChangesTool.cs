@@ -60,13 +60,13 @@ internal static class ChangesTool
         command.SetTool(
             async (parsed, cancellation) =>
             {
-                using var cluster = await ClusterConnection.OpenAsync(connection.Read(parsed), cancellation).ConfigureAwait(false);
+                using var cluster = await ClusterConnection.OpenAsync(connection.Read(parsed), cancellation);
                 var path =
                     "/changes?database="
                     + Uri.EscapeDataString(parsed.GetValue(database)!)
                     + string.Concat(parsed.GetValue(table)!.Select(t => "&table=" + Uri.EscapeDataString(t)))
                     + (parsed.GetValue(from) is { } begin ? "&from=" + Uri.EscapeDataString(begin) : "");
-                return await new Follower(cluster, path, parsed.InvocationConfiguration).RunAsync(cancellation).ConfigureAwait(false);
+                return await new Follower(cluster, path, parsed.InvocationConfiguration).RunAsync(cancellation);
             }
         );
         return command;
@@ -82,20 +82,18 @@ internal static class ChangesTool
         {
             while (true)
             {
-                await cluster
-                    .SendAsync(
-                        node => cluster.Client.FollowAsync(node, path, _lastId, TakeAsync, cancellation),
-                        cancellation,
-                        _hasFollowed ? _timeout : default
-                    )
-                    .ConfigureAwait(false);
+                await cluster.SendAsync(
+                    node => cluster.Client.FollowAsync(node, path, _lastId, TakeAsync, cancellation),
+                    cancellation,
+                    _hasFollowed ? _timeout : default
+                );
                 if (_isOver)
                 {
                     return ExitCode.Failure;
                 }
 
-                await Task.Delay(_pause, cancellation).ConfigureAwait(false);
-                await cluster.LearnAsync(cancellation).ConfigureAwait(false);
+                await Task.Delay(_pause, cancellation);
+                await cluster.LearnAsync(cancellation);
             }
         }
 
@@ -105,14 +103,14 @@ internal static class ChangesTool
             _hasFollowed = true;
             using var reader = new StreamReader(stream);
             var (name, data, id) = ("", "", _lastId);
-            while (!_isOver && await reader.ReadLineAsync().ConfigureAwait(false) is { } line)
+            while (!_isOver && await reader.ReadLineAsync() is { } line)
             {
                 lives();
                 if (line.Length == 0)
                 {
                     if (data.Length > 0)
                     {
-                        await TakeAsync(name, data).ConfigureAwait(false);
+                        await TakeAsync(name, data);
                     }
 
                     _lastId = id;
@@ -140,22 +138,18 @@ internal static class ChangesTool
             switch (name)
             {
                 case "start":
-                    await streams
-                        .Error.WriteLineAsync($"distdb: showing changes after entry {root.GetProperty("index")}.")
-                        .ConfigureAwait(false);
+                    await streams.Error.WriteLineAsync($"distdb: showing changes after entry {root.GetProperty("index")}.");
                     break;
                 case "change":
-                    await streams.Output.WriteAsync(LinesOf(root)).ConfigureAwait(false);
-                    await streams.Output.FlushAsync().ConfigureAwait(false);
+                    await streams.Output.WriteAsync(LinesOf(root));
+                    await streams.Output.FlushAsync();
                     break;
                 case "gone":
-                    await streams.Error.WriteLineAsync($"distdb: {root.GetProperty("detail").GetString()}").ConfigureAwait(false);
+                    await streams.Error.WriteLineAsync($"distdb: {root.GetProperty("detail").GetString()}");
                     _isOver = true;
                     break;
                 case "dropped":
-                    await streams
-                        .Error.WriteLineAsync($"distdb: the database \"{root.GetProperty("database").GetString()}\" was dropped.")
-                        .ConfigureAwait(false);
+                    await streams.Error.WriteLineAsync($"distdb: the database \"{root.GetProperty("database").GetString()}\" was dropped.");
                     _isOver = true;
                     break;
             }

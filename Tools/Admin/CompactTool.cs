@@ -45,8 +45,8 @@ internal static class CompactTool
         CancellationToken cancellation
     )
     {
-        using var cluster = await ClusterConnection.OpenAsync(settings, cancellation).ConfigureAwait(false);
-        foreach (var name in database is null ? await ListAsync(cluster, cancellation).ConfigureAwait(false) : [database])
+        using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
+        foreach (var name in database is null ? await ListAsync(cluster, cancellation) : [database])
         {
             var (query, vacuum) = (
                 NodeRequest.Query(SpaceSql) with
@@ -58,14 +58,14 @@ internal static class CompactTool
                     Database = name,
                 }
             );
-            var space = await cluster.SendAsync(n => cluster.Client.QueryAsync(n, query, cancellation), cancellation).ConfigureAwait(false);
-            await cluster.SendAsync(n => cluster.Client.ExecAsync(n, vacuum, cancellation), cancellation).ConfigureAwait(false);
+            var space = await cluster.SendAsync(n => cluster.Client.QueryAsync(n, query, cancellation), cancellation);
+            await cluster.SendAsync(n => cluster.Client.ExecAsync(n, vacuum, cancellation), cancellation);
             var unused = space.Rows[0][0].Integer;
             var line =
                 settings.Json ? new JsonObject { ["database"] = name, ["unused_bytes"] = unused }.ToJsonString()
                 : unused == 0 ? $"{name}: no unused space."
                 : $"{name}: each node releases {ByteSize.Describe(unused)} in the background.";
-            await output.WriteLineAsync(line).ConfigureAwait(false);
+            await output.WriteLineAsync(line);
         }
 
         return ExitCode.Success;
@@ -74,7 +74,7 @@ internal static class CompactTool
     /// <summary>The databases that accept writes.</summary>
     private static async Task<IEnumerable<string>> ListAsync(ClusterConnection cluster, CancellationToken cancellation)
     {
-        var all = await cluster.SendAsync(node => cluster.Client.GetDatabasesAsync(node, cancellation), cancellation).ConfigureAwait(false);
+        var all = await cluster.SendAsync(node => cluster.Client.GetDatabasesAsync(node, cancellation), cancellation);
         return all.Databases.Where(d => d.Problem is null && d.Name != DatabaseName.HistoryQuery.Value).Select(d => d.Name);
     }
 }

@@ -27,17 +27,13 @@ internal static class DoctorTool
             async (parsed, cancellation) =>
             {
                 var settings = connection.Read(parsed);
-                using var cluster = await ClusterConnection.OpenAsync(settings, cancellation).ConfigureAwait(false);
-                var status = await cluster
-                    .SendAsync(node => cluster.Client.GetClusterAsync(node, cancellation), cancellation)
-                    .ConfigureAwait(false);
+                using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
+                var status = await cluster.SendAsync(node => cluster.Client.GetClusterAsync(node, cancellation), cancellation);
                 var checks = ClusterDiagnosis.Of(status);
                 var output = parsed.InvocationConfiguration.Output;
                 if (settings.Json)
                 {
-                    await output
-                        .WriteLineAsync(ToolJson.Write(checks, DiagnosisJsonContext.Default.IReadOnlyListDiagnosis))
-                        .ConfigureAwait(false);
+                    await output.WriteLineAsync(ToolJson.Write(checks, DiagnosisJsonContext.Default.IReadOnlyListDiagnosis));
                 }
                 else
                 {

@@ -99,12 +99,12 @@ internal static class MembersTool
     )
     {
         var settings = connection.Read(parsed);
-        using var cluster = await ClusterConnection.OpenAsync(settings, cancellation).ConfigureAwait(false);
-        var answer = await cluster.SendAsync(node => send(cluster.Client, node), cancellation).ConfigureAwait(false);
+        using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
+        var answer = await cluster.SendAsync(node => send(cluster.Client, node), cancellation);
         var output = parsed.InvocationConfiguration.Output;
         if (settings.Json)
         {
-            await output.WriteLineAsync(ToolJson.Write(answer, ApiJsonContext.Default.MembersAnswer)).ConfigureAwait(false);
+            await output.WriteLineAsync(ToolJson.Write(answer, ApiJsonContext.Default.MembersAnswer));
         }
         else
         {

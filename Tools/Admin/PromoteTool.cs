@@ -27,18 +27,17 @@ internal static class PromoteTool
             async (parsed, cancellation) =>
             {
                 var settings = connection.Read(parsed);
-                using var cluster = await ClusterConnection.OpenAsync(settings, cancellation).ConfigureAwait(false);
+                using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
                 var output = parsed.InvocationConfiguration.Output;
-                var answer = await cluster
-                    .SendAsync(node => cluster.Client.PromoteAsync(node, parsed.GetValue(id), cancellation), cancellation)
-                    .ConfigureAwait(false);
-                await output
-                    .WriteLineAsync(
-                        settings.Json
-                            ? ToolJson.Write(answer, Node.Api.ApiJsonContext.Default.PromoteAnswer)
-                            : $"Node {answer.Master} is the master as of entry {answer.Index}."
-                    )
-                    .ConfigureAwait(false);
+                var answer = await cluster.SendAsync(
+                    node => cluster.Client.PromoteAsync(node, parsed.GetValue(id), cancellation),
+                    cancellation
+                );
+                await output.WriteLineAsync(
+                    settings.Json
+                        ? ToolJson.Write(answer, Node.Api.ApiJsonContext.Default.PromoteAnswer)
+                        : $"Node {answer.Master} is the master as of entry {answer.Index}."
+                );
                 return ExitCode.Success;
             }
         );

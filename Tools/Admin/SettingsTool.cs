@@ -33,23 +33,19 @@ internal static class SettingsTool
             async (parsed, cancellation) =>
             {
                 var options = connection.Read(parsed);
-                using var cluster = await ClusterConnection.OpenAsync(options, cancellation).ConfigureAwait(false);
-                var settings = await cluster
-                    .SendAsync(
-                        node =>
-                            parsed.GetValue(schemaChanges) is { } policy
-                                ? cluster.Client.SetSettingsAsync(node, new(policy), cancellation)
-                                : cluster.Client.GetSettingsAsync(node, cancellation),
-                        cancellation
-                    )
-                    .ConfigureAwait(false);
-                await parsed
-                    .InvocationConfiguration.Output.WriteLineAsync(
-                        options.Json
-                            ? ToolJson.Write(settings, ApiJsonContext.Default.SharedSettings)
-                            : $"schema-changes: {settings.SchemaChanges}"
-                    )
-                    .ConfigureAwait(false);
+                using var cluster = await ClusterConnection.OpenAsync(options, cancellation);
+                var settings = await cluster.SendAsync(
+                    node =>
+                        parsed.GetValue(schemaChanges) is { } policy
+                            ? cluster.Client.SetSettingsAsync(node, new(policy), cancellation)
+                            : cluster.Client.GetSettingsAsync(node, cancellation),
+                    cancellation
+                );
+                await parsed.InvocationConfiguration.Output.WriteLineAsync(
+                    options.Json
+                        ? ToolJson.Write(settings, ApiJsonContext.Default.SharedSettings)
+                        : $"schema-changes: {settings.SchemaChanges}"
+                );
                 return ExitCode.Success;
             }
         );

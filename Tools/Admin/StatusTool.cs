@@ -36,12 +36,11 @@ internal static class StatusTool
             async (parsed, cancellation) =>
             {
                 var settings = connection.Read(parsed);
-                using var cluster = await ClusterConnection.OpenAsync(settings, cancellation).ConfigureAwait(false);
+                using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
                 var output = parsed.InvocationConfiguration.Output;
                 return parsed.GetValue(watch)
                     ? await WatchAsync(cluster, settings, TimeSpan.FromSeconds(parsed.GetValue(interval)), output, cancellation)
-                        .ConfigureAwait(false)
-                    : Show(await SendAsync(cluster, cancellation).ConfigureAwait(false), settings, output);
+                    : Show(await SendAsync(cluster, cancellation), settings, output);
             }
         );
         return command;
@@ -82,14 +81,13 @@ internal static class StatusTool
         if (settings.Json || settings.Csv || !console.Profile.Out.IsTerminal)
         {
             await EachAsync(
-                    status => exitCode = Show(status, settings, output),
-                    e =>
-                    {
-                        Console.Error.WriteLine($"distdb: {e.Message.TrimEnd('.')}.");
-                        exitCode = ExitCode.Unreachable;
-                    }
-                )
-                .ConfigureAwait(false);
+                status => exitCode = Show(status, settings, output),
+                e =>
+                {
+                    Console.Error.WriteLine($"distdb: {e.Message.TrimEnd('.')}.");
+                    exitCode = ExitCode.Unreachable;
+                }
+            );
             return exitCode;
         }
 
@@ -112,8 +110,7 @@ internal static class StatusTool
                         live.UpdateTarget(new Text($"No node responds: {e.Message.TrimEnd('.')}.", new(Color.Red)));
                     }
                 )
-            )
-            .ConfigureAwait(false);
+            );
         return exitCode;
 
         async Task EachAsync(Action<ClusterStatus> show, Action<NodeException> fail)
@@ -123,13 +120,13 @@ internal static class StatusTool
             {
                 try
                 {
-                    show(await SendAsync(cluster, cancellation).ConfigureAwait(false));
-                    await Task.Delay(interval, cancellation).ConfigureAwait(false);
+                    show(await SendAsync(cluster, cancellation));
+                    await Task.Delay(interval, cancellation);
                 }
                 catch (NodeException e)
                 {
                     fail(e);
-                    await Task.WhenAny(Task.Delay(interval, cancellation)).ConfigureAwait(false);
+                    await Task.WhenAny(Task.Delay(interval, cancellation));
                 }
                 catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
                 {

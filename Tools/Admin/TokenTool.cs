@@ -155,12 +155,12 @@ internal static class TokenTool
     {
         var settings = connection.Read(parsed);
         settings = change?.Invoke(settings) ?? settings;
-        using var cluster = await ClusterConnection.OpenAsync(settings, cancellation).ConfigureAwait(false);
-        var answer = await send(cluster).ConfigureAwait(false);
+        using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
+        var answer = await send(cluster);
         var output = parsed.InvocationConfiguration.Output;
         if (settings.Json)
         {
-            await output.WriteLineAsync(ToolJson.Write(answer, type)).ConfigureAwait(false);
+            await output.WriteLineAsync(ToolJson.Write(answer, type));
         }
         else
         {

@@ -39,17 +39,13 @@ internal static class VerifyTool
             async (parsed, cancellation) =>
             {
                 var settings = connection.Read(parsed);
-                using var cluster = await ClusterConnection
-                    .OpenAsync(settings, cancellation, atLeast: TimeSpan.FromSeconds(SecondsMin))
-                    .ConfigureAwait(false);
+                using var cluster = await ClusterConnection.OpenAsync(settings, cancellation, atLeast: TimeSpan.FromSeconds(SecondsMin));
                 var output = parsed.InvocationConfiguration.Output;
                 var request = new VerifyRequest { Repair = parsed.GetValue(repair) };
-                var answer = await cluster
-                    .SendAsync(node => cluster.Client.VerifyAsync(node, request, cancellation), cancellation)
-                    .ConfigureAwait(false);
+                var answer = await cluster.SendAsync(node => cluster.Client.VerifyAsync(node, request, cancellation), cancellation);
                 if (settings.Json)
                 {
-                    await output.WriteLineAsync(ToolJson.Write(answer, ApiJsonContext.Default.VerificationStatus)).ConfigureAwait(false);
+                    await output.WriteLineAsync(ToolJson.Write(answer, ApiJsonContext.Default.VerificationStatus));
                 }
                 else
                 {

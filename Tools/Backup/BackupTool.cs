@@ -63,49 +63,41 @@ internal static class BackupTool
                 var name = parsed.GetValue(database);
                 if (parsed.GetValue(to) is "-")
                 {
-                    using var cluster = await ClusterConnection.OpenAsync(settings, cancellation, TransferTimeout).ConfigureAwait(false);
-                    var output = Console.OpenStandardOutput();
-                    await using var _ = output.ConfigureAwait(false);
+                    using var cluster = await ClusterConnection.OpenAsync(settings, cancellation, TransferTimeout);
+                    await using var output = Console.OpenStandardOutput();
 
                     // Output already written to stdout cannot be taken back, so do not fail over to another node.
-                    await cluster
-                        .Client.GetBackupAsync(
-                            cluster.Current,
-                            name,
-                            parsed.GetValue(consistency)!,
-                            async (response, body, onProgress, limit) =>
-                            {
-                                await EncryptedFile
-                                    .WriteAsync(
-                                        output,
-                                        keys,
-                                        stream => Download.CopyAsync(response, body, stream, (_, _) => onProgress(), limit),
-                                        limit
-                                    )
-                                    .ConfigureAwait(false);
-                                return true;
-                            },
-                            cancellation
-                        )
-                        .ConfigureAwait(false);
+                    await cluster.Client.GetBackupAsync(
+                        cluster.Current,
+                        name,
+                        parsed.GetValue(consistency)!,
+                        async (response, body, onProgress, limit) =>
+                        {
+                            await EncryptedFile.WriteAsync(
+                                output,
+                                keys,
+                                stream => Download.CopyAsync(response, body, stream, (_, _) => onProgress(), limit),
+                                limit
+                            );
+                            return true;
+                        },
+                        cancellation
+                    );
                     return ExitCode.Success;
                 }
 
                 var download = new Download(parsed.GetValue(to)!, parsed.GetValue(force), isArchive: name is null, keys);
                 var done = await TakeAsync(
-                        settings,
-                        name,
-                        parsed.GetValue(consistency)!,
-                        download,
-                        parsed.InvocationConfiguration.Error,
-                        cancellation
-                    )
-                    .ConfigureAwait(false);
-                await parsed
-                    .InvocationConfiguration.Output.WriteLineAsync(
-                        settings.Json ? JsonSerializer.Serialize(done, BackupJsonContext.Default.BackupResult) : done.Describe()
-                    )
-                    .ConfigureAwait(false);
+                    settings,
+                    name,
+                    parsed.GetValue(consistency)!,
+                    download,
+                    parsed.InvocationConfiguration.Error,
+                    cancellation
+                );
+                await parsed.InvocationConfiguration.Output.WriteLineAsync(
+                    settings.Json ? JsonSerializer.Serialize(done, BackupJsonContext.Default.BackupResult) : done.Describe()
+                );
                 return ExitCode.Success;
             }
         );
@@ -130,32 +122,30 @@ internal static class BackupTool
         CancellationToken cancellation
     )
     {
-        using var cluster = await ClusterConnection.OpenAsync(settings, cancellation, TransferTimeout).ConfigureAwait(false);
+        using var cluster = await ClusterConnection.OpenAsync(settings, cancellation, TransferTimeout);
         try
         {
-            return await TransferProgress
-                .ShowAsync(error, $"Backing up {database ?? "all databases"}", progress => cluster.SendAsync(
-                        node =>
-                            cluster.Client.GetBackupAsync(
-                                node,
-                                database,
-                                consistency,
-                                (response, body, onProgress, limit) =>
-                                    download.TakeAsync(
-                                        response,
-                                        body,
-                                        (bytes, total) =>
-                                        {
-                                            onProgress();
-                                            progress(bytes, total);
-                                        },
-                                        limit
-                                    ),
-                                cancellation
-                            ),
-                        cancellation
-                    ))
-                .ConfigureAwait(false);
+            return await TransferProgress.ShowAsync(error, $"Backing up {database ?? "all databases"}", progress => cluster.SendAsync(
+                    node =>
+                        cluster.Client.GetBackupAsync(
+                            node,
+                            database,
+                            consistency,
+                            (response, body, onProgress, limit) =>
+                                download.TakeAsync(
+                                    response,
+                                    body,
+                                    (bytes, total) =>
+                                    {
+                                        onProgress();
+                                        progress(bytes, total);
+                                    },
+                                    limit
+                                ),
+                            cancellation
+                        ),
+                    cancellation
+                ));
         }
         catch (NodeProblemException e) when (e.Code is "not_ready" or "no_quorum" && consistency == "strong")
         {

@@ -33,31 +33,30 @@ internal sealed class CsvImport(ClusterConnection cluster, string database, stri
     public async Task<long> RunAsync(Action<long> onProgress, CancellationToken cancellation)
     {
         var columns = ReadColumns();
-        var isNew = !await FindTargetsAsync(columns, cancellation).ConfigureAwait(false);
+        var isNew = !await FindTargetsAsync(columns, cancellation);
 
         // A column without a type stores values unchanged; the target table's types apply when the rows are moved there.
         var declared = string.Join(", ", columns.Select(c => $"{SqlName.Quote(c.Name)} {(isNew ? c.InferredType : "")}"));
-        await DoAsync(NodeRequest.Exec($"CREATE TABLE {Draft} ({declared})"), cancellation).ConfigureAwait(false);
+        await DoAsync(NodeRequest.Exec($"CREATE TABLE {Draft} ({declared})"), cancellation);
         try
         {
-            var count = await SendRowsAsync(columns, onProgress, cancellation).ConfigureAwait(false);
+            var count = await SendRowsAsync(columns, onProgress, cancellation);
             var names = string.Join(", ", columns.Select(c => SqlName.Quote(c.Name)));
             var target = SqlName.Quote(table);
             await DoAsync(
-                    isNew
-                        ? NodeRequest.Exec($"ALTER TABLE {Draft} RENAME TO {target}")
-                        : NodeRequest.All([
-                            $"INSERT INTO {target} ({names}) SELECT {names} FROM {Draft} ORDER BY rowid",
-                            $"DROP TABLE {Draft}",
-                        ]),
-                    cancellation
-                )
-                .ConfigureAwait(false);
+                isNew
+                    ? NodeRequest.Exec($"ALTER TABLE {Draft} RENAME TO {target}")
+                    : NodeRequest.All([
+                        $"INSERT INTO {target} ({names}) SELECT {names} FROM {Draft} ORDER BY rowid",
+                        $"DROP TABLE {Draft}",
+                    ]),
+                cancellation
+            );
             return count;
         }
         catch (Exception e)
         {
-            await DropDraftAsync(e).ConfigureAwait(false);
+            await DropDraftAsync(e);
             throw;
         }
     }
@@ -67,7 +66,7 @@ internal sealed class CsvImport(ClusterConnection cluster, string database, stri
     {
         try
         {
-            await DoAsync(NodeRequest.Exec($"DROP TABLE IF EXISTS {Draft}"), CancellationToken.None).ConfigureAwait(false);
+            await DoAsync(NodeRequest.Exec($"DROP TABLE IF EXISTS {Draft}"), CancellationToken.None);
         }
         catch (NodeException e)
         {
@@ -158,7 +157,7 @@ internal sealed class CsvImport(ClusterConnection cluster, string database, stri
             var rows = values.Count / columns.Count;
             count += rows;
             var insert = $"INSERT INTO {Draft} VALUES {string.Join(",", Enumerable.Repeat(places, rows))}";
-            await DoAsync(NodeRequest.Exec(insert, [.. values]), cancellation).ConfigureAwait(false);
+            await DoAsync(NodeRequest.Exec(insert, [.. values]), cancellation);
             onProgress(((FileStream)text.BaseStream).Position);
         }
     }
@@ -186,9 +185,7 @@ internal sealed class CsvImport(ClusterConnection cluster, string database, stri
             FROM pragma_table_xinfo(?1) AS info
             """;
         var request = NodeRequest.Query(Sql, SqlValue.From(table)) with { Database = database, Consistency = "strong" };
-        var answer = await cluster
-            .SendAsync(node => cluster.Client.QueryAsync(node, request, cancellation), cancellation, _timeout)
-            .ConfigureAwait(false);
+        var answer = await cluster.SendAsync(node => cluster.Client.QueryAsync(node, request, cancellation), cancellation, _timeout);
         if (answer.Rows.Count == 0)
         {
             return false;

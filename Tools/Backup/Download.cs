@@ -54,13 +54,13 @@ internal sealed class Download(string target, bool mayOverwrite, bool isArchive,
         var file = Create(plain);
         try
         {
-            await using (file.ConfigureAwait(false))
+            await using (file)
             {
-                bytes = await CopyAsync(response, body, file, onProgress, cancellation).ConfigureAwait(false);
+                bytes = await CopyAsync(response, body, file, onProgress, cancellation);
                 Store(keys is null ? () => FileSync.Sync(file) : file.Flush);
             }
 
-            if ((isArchive ? await CheckArchiveAsync(plain, cancellation).ConfigureAwait(false) : CheckDatabase(plain)) is { } problem)
+            if ((isArchive ? await CheckArchiveAsync(plain, cancellation) : CheckDatabase(plain)) is { } problem)
             {
                 throw new ToolException(
                     $"The backup is damaged: {problem}. It was deleted. Get it from another node (--url), and check "
@@ -71,7 +71,7 @@ internal sealed class Download(string target, bool mayOverwrite, bool isArchive,
 
             if (keys is not null)
             {
-                bytes = await EncryptAsync(plain, part, keys, cancellation).ConfigureAwait(false);
+                bytes = await EncryptAsync(plain, part, keys, cancellation);
             }
 
             Store(() => File.Move(part, path, mayOverwrite));
@@ -102,12 +102,12 @@ internal sealed class Download(string target, bool mayOverwrite, bool isArchive,
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         var buffer = new byte[BufferBytes];
         var bytes = 0L;
-        while (await body.ReadAsync(buffer, cancellation).ConfigureAwait(false) is > 0 and var count)
+        while (await body.ReadAsync(buffer, cancellation) is > 0 and var count)
         {
             hash.AppendData(buffer, 0, count);
             try
             {
-                await output.WriteAsync(buffer.AsMemory(0, count), cancellation).ConfigureAwait(false);
+                await output.WriteAsync(buffer.AsMemory(0, count), cancellation);
             }
             catch (IOException e)
             {
@@ -157,7 +157,7 @@ internal sealed class Download(string target, bool mayOverwrite, bool isArchive,
         try
         {
             using var file = Create(path);
-            await EncryptedFile.EncryptAsync(plain, file, keys, cancellation).ConfigureAwait(false);
+            await EncryptedFile.EncryptAsync(plain, file, keys, cancellation);
             FileSync.Sync(file);
             return file.Length;
         }
@@ -200,7 +200,7 @@ internal sealed class Download(string target, bool mayOverwrite, bool isArchive,
     {
         try
         {
-            await BackupReader.ExtractAsync(path, folder: null, _ => true, cancellation).ConfigureAwait(false);
+            await BackupReader.ExtractAsync(path, folder: null, _ => true, cancellation);
             return null;
         }
         catch (InvalidDataException e)

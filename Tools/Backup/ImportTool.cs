@@ -76,17 +76,14 @@ internal static class ImportTool
 
                 if (parsed.GetValue(table) is { } target)
                 {
-                    using var cluster = await ClusterConnection.OpenAsync(settings, cancellation).ConfigureAwait(false);
+                    using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
                     var import = new CsvImport(cluster, parsed.GetValue(database)!, target, path, parsed.GetValue(separator));
-                    var count = await ImportCsvAsync(import, path, parsed.InvocationConfiguration.Error, cancellation)
-                        .ConfigureAwait(false);
-                    await parsed
-                        .InvocationConfiguration.Output.WriteLineAsync(
-                            settings.Json
-                                ? JsonSerializer.Serialize(new ImportResult(count), BackupJsonContext.Default.ImportResult)
-                                : string.Create(CultureInfo.InvariantCulture, $"{count} rows.")
-                        )
-                        .ConfigureAwait(false);
+                    var count = await ImportCsvAsync(import, path, parsed.InvocationConfiguration.Error, cancellation);
+                    await parsed.InvocationConfiguration.Output.WriteLineAsync(
+                        settings.Json
+                            ? JsonSerializer.Serialize(new ImportResult(count), BackupJsonContext.Default.ImportResult)
+                            : string.Create(CultureInfo.InvariantCulture, $"{count} rows.")
+                    );
                     return ExitCode.Success;
                 }
 
@@ -109,20 +106,22 @@ internal static class ImportTool
                 else
                 {
                     var size = new FileInfo(path).Length;
-                    await TransferProgress
-                        .ShowAsync(parsed.InvocationConfiguration.Error, $"Reading {Path.GetFileName(path)}", async progress =>
+                    await TransferProgress.ShowAsync(
+                        parsed.InvocationConfiguration.Error,
+                        $"Reading {Path.GetFileName(path)}",
+                        async progress =>
                         {
-                            await SqlImport
-                                .RunAsync(path, made, extensions.Read(parsed), read => progress(read, size), cancellation)
-                                .ConfigureAwait(false);
+                            await SqlImport.RunAsync(path, made, extensions.Read(parsed), read => progress(read, size), cancellation);
                             return true;
-                        })
-                        .ConfigureAwait(false);
+                        }
+                    );
                 }
 
-                await new Upload(settings, parsed.InvocationConfiguration, parsed.GetValue(replace))
-                    .SendAsync(parsed.GetValue(database)!, made, cancellation)
-                    .ConfigureAwait(false);
+                await new Upload(settings, parsed.InvocationConfiguration, parsed.GetValue(replace)).SendAsync(
+                    parsed.GetValue(database)!,
+                    made,
+                    cancellation
+                );
                 return ExitCode.Success;
             }
         );
@@ -155,11 +154,9 @@ internal static class ImportTool
         try
         {
             var size = new FileInfo(path).Length;
-            return await TransferProgress
-                .ShowAsync(error, $"Importing {Path.GetFileName(path)}", progress =>
-                    import.RunAsync(bytes => progress(bytes, size), cancellation)
-                )
-                .ConfigureAwait(false);
+            return await TransferProgress.ShowAsync(error, $"Importing {Path.GetFileName(path)}", progress =>
+                import.RunAsync(bytes => progress(bytes, size), cancellation)
+            );
         }
         catch (Exception e) when (e is InvalidDataException or System.Text.DecoderFallbackException)
         {

@@ -37,11 +37,11 @@ internal sealed class Replay(
             return;
         }
 
-        using var cluster = await ClusterConnection.OpenAsync(settings, cancellation).ConfigureAwait(false);
+        using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
         var nowMs = TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
         var read = NodeRequest.Query("SELECT 1") with { Consistency = "strong" };
-        var rows = await cluster.SendAsync(node => cluster.Client.QueryAsync(node, read, cancellation), cancellation).ConfigureAwait(false);
-        var status = await cluster.Client.GetStatusAsync(cluster.Current, cancellation).ConfigureAwait(false);
+        var rows = await cluster.SendAsync(node => cluster.Client.QueryAsync(node, read, cancellation), cancellation);
+        var status = await cluster.Client.GetStatusAsync(cluster.Current, cancellation);
         LogEnd? end = status.ClusterId is { } id ? new(id, rows.Index, nowMs) : null;
         (Target, _endAfterLast) = Target.TimeMs is null ? (Target, end) : (Target with { CurrentEnd = end }, null);
     }
@@ -55,10 +55,9 @@ internal sealed class Replay(
     public async Task<string> RunAsync(string backup, string path, CancellationToken cancellation)
     {
         await RunAsync(
-                progress => [PointInTime.Rebuild(backup, archives, Target, path, extensions, keys, progress, cancellation)],
-                cancellation
-            )
-            .ConfigureAwait(false);
+            progress => [PointInTime.Rebuild(backup, archives, Target, path, extensions, keys, progress, cancellation)],
+            cancellation
+        );
         return path;
     }
 
@@ -80,14 +79,12 @@ internal sealed class Replay(
         List<PointInTimeResult> results;
         try
         {
-            results = await TransferProgress
-                .ShowAsync(
-                    console.Error,
-                    "Replaying the log",
-                    progress => Task.Run(() => replay(new(progress)), cancellation),
-                    isBytes: false
-                )
-                .ConfigureAwait(false);
+            results = await TransferProgress.ShowAsync(
+                console.Error,
+                "Replaying the log",
+                progress => Task.Run(() => replay(new(progress)), cancellation),
+                isBytes: false
+            );
         }
         catch (Exception e) when (e is PointInTimeException or IOException or StorageFailedException)
         {
@@ -96,39 +93,33 @@ internal sealed class Replay(
 
         foreach (var result in results)
         {
-            await console
-                .Error.WriteLineAsync(
-                    string.Create(
-                        CultureInfo.InvariantCulture,
-                        $"{result.Database}: as of {result.Point}; {result.EntryCount} "
-                            + $"{(result.EntryCount == 1 ? "entry" : "entries")} applied since the backup at entry "
-                            + $"{result.BackupIndex}."
-                    )
+            await console.Error.WriteLineAsync(
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"{result.Database}: as of {result.Point}; {result.EntryCount} "
+                        + $"{(result.EntryCount == 1 ? "entry" : "entries")} applied since the backup at entry "
+                        + $"{result.BackupIndex}."
                 )
-                .ConfigureAwait(false);
+            );
         }
 
         if (_endAfterLast is { } end && results.Exists(result => result.ClusterId == end.ClusterId && result.Index < end.Index))
         {
-            await console
-                .Error.WriteLineAsync(
-                    string.Create(
-                        CultureInfo.InvariantCulture,
-                        $"Warning: the cluster is at entry {end.Index}. Its latest entries are not archived yet, "
-                            + $"and their writes are not restored."
-                    )
+            await console.Error.WriteLineAsync(
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"Warning: the cluster is at entry {end.Index}. Its latest entries are not archived yet, "
+                        + $"and their writes are not restored."
                 )
-                .ConfigureAwait(false);
+            );
         }
 
         if (results.Exists(result => result.IsOtherSqlite))
         {
-            await console
-                .Error.WriteLineAsync(
-                    "Some of these entries were originally executed by another version of SQLite. All recorded "
-                        + "effects match, but check the restored data if exact equality is important."
-                )
-                .ConfigureAwait(false);
+            await console.Error.WriteLineAsync(
+                "Some of these entries were originally executed by another version of SQLite. All recorded "
+                    + "effects match, but check the restored data if exact equality is important."
+            );
         }
 
         return [.. results.Select(result => result.Database)];

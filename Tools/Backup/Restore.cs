@@ -31,7 +31,7 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
     /// <exception cref="NodeException">The cluster rejected a database, or the outcome is unknown.</exception>
     public async Task RunAsync(string from, string? source, string? target, CancellationToken cancellation)
     {
-        var (backup, path) = await FetchAsync(from, cancellation).ConfigureAwait(false);
+        var (backup, path) = await FetchAsync(from, cancellation);
         try
         {
             path = EncryptedFile.Decrypt(path, _folder.NewPath(), keys, cancellation);
@@ -43,14 +43,14 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
 
         if (replay is not null)
         {
-            await replay.ConfirmEndAsync(settings, cancellation).ConfigureAwait(false);
+            await replay.ConfirmEndAsync(settings, cancellation);
         }
 
         if (!DatabaseFile.HasSignature(path))
         {
-            foreach (var name in await ExtractAsync(backup, path, source, target, cancellation).ConfigureAwait(false))
+            foreach (var name in await ExtractAsync(backup, path, source, target, cancellation))
             {
-                await _upload.SendAsync(target ?? name, DatabaseFile.PathIn(_folder.FullName, name), cancellation).ConfigureAwait(false);
+                await _upload.SendAsync(target ?? name, DatabaseFile.PathIn(_folder.FullName, name), cancellation);
             }
 
             return;
@@ -70,10 +70,10 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
         var file = path == from ? SqliteSource.Copy(path, _folder.NewPath()) : path;
         if (replay is not null)
         {
-            file = await replay.RunAsync(file, _folder.NewPath(), cancellation).ConfigureAwait(false);
+            file = await replay.RunAsync(file, _folder.NewPath(), cancellation);
         }
 
-        await _upload.SendAsync(target, file, cancellation).ConfigureAwait(false);
+        await _upload.SendAsync(target, file, cancellation);
     }
 
     public void Dispose() => _folder.Dispose();
@@ -86,22 +86,22 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
     {
         if (from == "-")
         {
-            return (new("The standard input"), await _folder.TakeAsync(Console.OpenStandardInput(), cancellation).ConfigureAwait(false));
+            return (new("The standard input"), await _folder.TakeAsync(Console.OpenStandardInput(), cancellation));
         }
 
         BackupSource? backup = null;
         try
         {
             var point = replay?.Target ?? PointInTimeTarget.Last;
-            backup = await BackupSource.FindAsync(from, point, _folder.FullName, cancellation).ConfigureAwait(false);
+            backup = await BackupSource.FindAsync(from, point, _folder.FullName, cancellation);
             if (backup.Location != from)
             {
-                await console.Error.WriteLineAsync($"Restoring {backup.Location}.").ConfigureAwait(false);
+                await console.Error.WriteLineAsync($"Restoring {backup.Location}.");
             }
 
-            var path = await TransferProgress
-                .ShowAsync(console.Error, "Downloading", progress => backup.FetchAsync(_folder.NewPath(), progress, cancellation))
-                .ConfigureAwait(false);
+            var path = await TransferProgress.ShowAsync(console.Error, "Downloading", progress =>
+                backup.FetchAsync(_folder.NewPath(), progress, cancellation)
+            );
             return (backup, path);
         }
         catch (IOException e)
@@ -127,22 +127,25 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
         try
         {
             // A database that was created after the backup is rolled forward from the entry of main.
-            listed = await BackupReader
-                .ExtractAsync(path, _folder.FullName, name => only is null || name == only || name == _main, cancellation)
-                .ConfigureAwait(false);
+            listed = await BackupReader.ExtractAsync(
+                path,
+                _folder.FullName,
+                name => only is null || name == only || name == _main,
+                cancellation
+            );
         }
         catch (Exception e) when (e is InvalidDataException or IOException)
         {
             throw Unusable(backup, e);
         }
 
-        var names = await SelectAsync(only).ConfigureAwait(false);
+        var names = await SelectAsync(only);
 
         // Not with --replace: the user may expect the backup to contain the target, and would lose it.
         if (names.Count == 0 && source is null && listed.Count == 1 && !replaces)
         {
-            await console.Error.WriteLineAsync($"Restoring {_main}, the only database in the backup, as {target}.").ConfigureAwait(false);
-            names = await SelectAsync(_main).ConfigureAwait(false);
+            await console.Error.WriteLineAsync($"Restoring {_main}, the only database in the backup, as {target}.");
+            names = await SelectAsync(_main);
         }
 
         return names.Count > 0
@@ -157,6 +160,6 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
         async Task<List<string>> SelectAsync(string? name) =>
             replay is null
                 ? [.. listed.Where(n => name is null || n == name)]
-                : await replay.RollForwardAsync(_folder.FullName, name, cancellation).ConfigureAwait(false);
+                : await replay.RollForwardAsync(_folder.FullName, name, cancellation);
     }
 }

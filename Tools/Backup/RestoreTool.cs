@@ -68,9 +68,7 @@ internal static class RestoreTool
                     keys,
                     parsed.GetValue(replace)
                 );
-                await restore
-                    .RunAsync(parsed.GetValue(from)!, parsed.GetValue(source), parsed.GetValue(database), cancellation)
-                    .ConfigureAwait(false);
+                await restore.RunAsync(parsed.GetValue(from)!, parsed.GetValue(source), parsed.GetValue(database), cancellation);
                 return ExitCode.Success;
             }
         );

@@ -16,7 +16,7 @@ internal sealed class TemporaryFolder : IDisposable
     {
         var path = NewPath();
         using var file = File.Create(path);
-        await stream.CopyToAsync(file, cancellation).ConfigureAwait(false);
+        await stream.CopyToAsync(file, cancellation);
         return path;
     }
 

@@ -16,38 +16,31 @@ internal sealed class Upload(ConnectionSettings settings, InvocationConfiguratio
     /// <exception cref="ToolException">The restore failed, or its outcome is unknown.</exception>
     public async Task SendAsync(string database, string path, CancellationToken cancellation)
     {
-        using var cluster = await ClusterConnection.OpenAsync(settings, cancellation, BackupTool.TransferTimeout).ConfigureAwait(false);
+        using var cluster = await ClusterConnection.OpenAsync(settings, cancellation, BackupTool.TransferTimeout);
 
         // Find the master first instead of trying each node: repeating a completed restore would overwrite newer writes.
-        var status = await cluster
-            .SendAsync(node => cluster.Client.GetClusterAsync(node, cancellation), cancellation)
-            .ConfigureAwait(false);
+        var status = await cluster.SendAsync(node => cluster.Client.GetClusterAsync(node, cancellation), cancellation);
         var master = status.Nodes.FirstOrDefault(n => n.Id == status.Master)?.Address is { } address
             ? new Uri(address)
             : throw new ToolException("The master's address is not known yet. Nothing was sent; try again in a moment.", ExitCode.Failure);
-        var file = File.OpenRead(path);
-        await using var _ = file.ConfigureAwait(false);
+        await using var file = File.OpenRead(path);
         try
         {
-            var answer = await TransferProgress
-                .ShowAsync(console.Error, $"Restoring {database}", progress =>
-                    cluster.Client.RestoreAsync(master, database, file, replaces, sent => progress(sent, file.Length), cancellation)
-                )
-                .ConfigureAwait(false);
-            await console
-                .Output.WriteLineAsync(
-                    settings.Json
-                        ? ToolJson.Write(answer, ApiJsonContext.Default.RestoreAnswer)
-                        : string.Create(
-                            CultureInfo.InvariantCulture,
-                            $"Imported {answer.Database} ({ByteSize.Describe(answer.Bytes)}) to all nodes in "
-                                + $"{answer.ElapsedMs / 1000:0.0} s."
-                        )
-                )
-                .ConfigureAwait(false);
+            var answer = await TransferProgress.ShowAsync(console.Error, $"Restoring {database}", progress =>
+                cluster.Client.RestoreAsync(master, database, file, replaces, sent => progress(sent, file.Length), cancellation)
+            );
+            await console.Output.WriteLineAsync(
+                settings.Json
+                    ? ToolJson.Write(answer, ApiJsonContext.Default.RestoreAnswer)
+                    : string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"Imported {answer.Database} ({ByteSize.Describe(answer.Bytes)}) to all nodes in "
+                            + $"{answer.ElapsedMs / 1000:0.0} s."
+                    )
+            );
             foreach (var warning in answer.Warnings ?? [])
             {
-                await console.Error.WriteLineAsync($"Warning: {warning}").ConfigureAwait(false);
+                await console.Error.WriteLineAsync($"Warning: {warning}");
             }
         }
         catch (NodeUnreachableException e)

@@ -69,7 +69,7 @@ internal static class BenchTool
             async (parsed, cancellation) =>
             {
                 var settings = options.Read(parsed);
-                using var cluster = await ClusterConnection.OpenAsync(settings, cancellation).ConfigureAwait(false);
+                using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
                 var error = parsed.InvocationConfiguration.Error;
                 var table = new LoadTable(
                     parsed.GetValue(database),
@@ -85,26 +85,25 @@ internal static class BenchTool
                     parsed.GetValue(strong),
                     table.Description
                 );
-                await error.WriteLineAsync($"distdb: creating {table.Description}; it will be dropped at the end.").ConfigureAwait(false);
+                await error.WriteLineAsync($"distdb: creating {table.Description}; it will be dropped at the end.");
                 LoadResult result;
                 try
                 {
-                    await table.CreateAsync(cluster, settings.Timeout, cancellation).ConfigureAwait(false);
-                    var generator = await CreateAsync(cluster, plan, table, settings, cancellation).ConfigureAwait(false);
+                    await table.CreateAsync(cluster, settings.Timeout, cancellation);
+                    var generator = await CreateAsync(cluster, plan, table, settings, cancellation);
                     result = await RunAsync(
-                            generator,
-                            TimeSpan.FromSeconds(parsed.GetValue(warmUp)),
-                            TimeSpan.FromSeconds(parsed.GetValue(duration)),
-                            error,
-                            cancellation
-                        )
-                        .ConfigureAwait(false);
+                        generator,
+                        TimeSpan.FromSeconds(parsed.GetValue(warmUp)),
+                        TimeSpan.FromSeconds(parsed.GetValue(duration)),
+                        error,
+                        cancellation
+                    );
                 }
                 finally
                 {
                     if (table.MayExist)
                     {
-                        await DropAsync(cluster, table, settings, error).ConfigureAwait(false);
+                        await DropAsync(cluster, table, settings, error);
                     }
                 }
 
@@ -123,9 +122,7 @@ internal static class BenchTool
         CancellationToken cancellation
     )
     {
-        var status = await cluster
-            .SendAsync(node => cluster.Client.GetClusterAsync(node, cancellation), cancellation)
-            .ConfigureAwait(false);
+        var status = await cluster.SendAsync(node => cluster.Client.GetClusterAsync(node, cancellation), cancellation);
         var nodes = NodesOf(status, plan.Through);
         return new(
             nodes,
@@ -177,12 +174,12 @@ internal static class BenchTool
         var running = generator.RunAsync(warmUp, time, cancellation);
         if (error != Console.Error || Console.IsErrorRedirected)
         {
-            return await running.ConfigureAwait(false);
+            return await running;
         }
 
         var start = Stopwatch.GetTimestamp();
         var (lastCount, lastTime) = (0L, start);
-        while (await Task.WhenAny(running, Task.Delay(500, CancellationToken.None)).ConfigureAwait(false) != running)
+        while (await Task.WhenAny(running, Task.Delay(500, CancellationToken.None)) != running)
         {
             var (latencies, failed) = generator.Progress;
             var now = Stopwatch.GetTimestamp();
@@ -197,28 +194,26 @@ internal static class BenchTool
                         $"{seconds:0} of {time.TotalSeconds:0} s: {rate:N0}/s, p99 "
                             + $"{latencies.Percentile(0.99).TotalMilliseconds:0.0} ms, {failed:N0} errors"
                     );
-            await error.WriteAsync($"\r\e[K{text}").ConfigureAwait(false);
+            await error.WriteAsync($"\r\e[K{text}");
         }
 
-        await error.WriteAsync("\r\e[K").ConfigureAwait(false);
-        return await running.ConfigureAwait(false);
+        await error.WriteAsync("\r\e[K");
+        return await running;
     }
 
     private static async Task DropAsync(ClusterConnection cluster, LoadTable table, ConnectionSettings settings, TextWriter error)
     {
         try
         {
-            await table.DropAsync(cluster, settings.Timeout, CancellationToken.None).ConfigureAwait(false);
+            await table.DropAsync(cluster, settings.Timeout, CancellationToken.None);
         }
         catch (NodeException e)
         {
-            await error
-                .WriteLineAsync(
-                    $"distdb: {table.Description} could not be dropped: {e.Message.TrimEnd('.')}. To drop it: "
-                        + $"distdb shell -c \"{table.DropStatement}\" --database "
-                        + $"{(table.DropStatement.StartsWith("DROP DATABASE", StringComparison.Ordinal) ? "main" : table.Database)}"
-                )
-                .ConfigureAwait(false);
+            await error.WriteLineAsync(
+                $"distdb: {table.Description} could not be dropped: {e.Message.TrimEnd('.')}. To drop it: "
+                    + $"distdb shell -c \"{table.DropStatement}\" --database "
+                    + $"{(table.DropStatement.StartsWith("DROP DATABASE", StringComparison.Ordinal) ? "main" : table.Database)}"
+            );
         }
     }
 }

@@ -39,7 +39,7 @@ internal sealed class LoadConnection(Uri node, CertificateTrust? trust = null) :
     /// <exception cref="AuthenticationException">The node's certificate is not valid.</exception>
     public async Task ConnectAsync(CancellationToken cancellation)
     {
-        await _socket.ConnectAsync(node.DnsSafeHost, node.Port, cancellation).ConfigureAwait(false);
+        await _socket.ConnectAsync(node.DnsSafeHost, node.Port, cancellation);
         _stream = new NetworkStream(_socket, ownsSocket: false);
         if (node.Scheme == Uri.UriSchemeHttps)
         {
@@ -47,7 +47,7 @@ internal sealed class LoadConnection(Uri node, CertificateTrust? trust = null) :
             _stream = tls;
             var options = (trust ?? CertificateTrust.OfSystem).CreateClientOptions();
             options.TargetHost = node.DnsSafeHost;
-            await tls.AuthenticateAsClientAsync(options, cancellation).ConfigureAwait(false);
+            await tls.AuthenticateAsClientAsync(options, cancellation);
         }
     }
 
@@ -56,7 +56,7 @@ internal sealed class LoadConnection(Uri node, CertificateTrust? trust = null) :
     /// <exception cref="IOException">The connection failed, or the node closed it.</exception>
     public async ValueTask<int> SendAsync(ReadOnlyMemory<byte> request, CancellationToken cancellation)
     {
-        await _stream!.WriteAsync(request, cancellation).ConfigureAwait(false);
+        await _stream!.WriteAsync(request, cancellation);
         _filled = 0;
         do
         {
@@ -65,7 +65,7 @@ internal sealed class LoadConnection(Uri node, CertificateTrust? trust = null) :
                 Array.Resize(ref _buffer, _buffer.Length * 2);
             }
 
-            var received = await _stream.ReadAsync(_buffer.AsMemory(_filled), cancellation).ConfigureAwait(false);
+            var received = await _stream.ReadAsync(_buffer.AsMemory(_filled), cancellation);
             if (received == 0)
             {
                 throw new IOException($"{node.Authority} closed the connection.");

@@ -89,18 +89,18 @@ internal sealed class LoadGenerator(
         var running = Task.WhenAll(_logs.Select((log, i) => RunClientAsync(i, log, stop.Token)));
         using var timeoutSource = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         var watching = WatchAsync(timeoutSource.Token);
-        await WaitAsync(warmUp, cancellation).ConfigureAwait(false);
+        await WaitAsync(warmUp, cancellation);
         var start = Stopwatch.GetTimestamp();
         Volatile.Write(ref _phase, Measuring);
-        await WaitAsync(time, cancellation).ConfigureAwait(false);
+        await WaitAsync(time, cancellation);
         Volatile.Write(ref _phase, Over);
         var elapsed = Stopwatch.GetElapsedTime(start);
 
         // Let running requests complete, with a time limit.
         stop.CancelAfter(cancellation.IsCancellationRequested ? TimeSpan.FromSeconds(1) : Timeout);
-        await running.ConfigureAwait(false);
-        await timeoutSource.CancelAsync().ConfigureAwait(false);
-        await watching.ConfigureAwait(false);
+        await running;
+        await timeoutSource.CancelAsync();
+        await watching;
         return new(
             elapsed,
             [.. Enumerable.Range(0, operations).Select(operation => Sum(_logs.Select(log => log.Latencies[operation])))],
@@ -114,7 +114,7 @@ internal sealed class LoadGenerator(
 
     /// <summary>Waits; returns early, without an exception, if cancelled.</summary>
     private static async Task WaitAsync(TimeSpan time, CancellationToken cancellation) =>
-        await Task.WhenAny(Task.Delay(time, cancellation)).ConfigureAwait(false);
+        await Task.WhenAny(Task.Delay(time, cancellation));
 
     private async Task RunClientAsync(int client, ClientLog log, CancellationToken cancellation)
     {
@@ -126,19 +126,19 @@ internal sealed class LoadGenerator(
             log.Begin(connection);
             try
             {
-                await connection.ConnectAsync(cancellation).ConfigureAwait(false);
+                await connection.ConnectAsync(cancellation);
                 while (Volatile.Read(ref _phase) != Over)
                 {
                     var request = next();
                     var start = log.Begin(connection);
-                    var status = await connection.SendAsync(request.Bytes, cancellation).ConfigureAwait(false);
+                    var status = await connection.SendAsync(request.Bytes, cancellation);
                     if (status != 200)
                     {
                         var problem = ProblemOf(connection.LastAnswer);
                         log.Fail(CodeOf(problem, status), problem);
                         if (status >= 500)
                         {
-                            await WaitAsync(_pause, cancellation).ConfigureAwait(false);
+                            await WaitAsync(_pause, cancellation);
                         }
                     }
                     else if (Volatile.Read(ref _phase) == Measuring)
@@ -150,7 +150,7 @@ internal sealed class LoadGenerator(
             catch (Exception e) when (e is SocketException or IOException or AuthenticationException or ObjectDisposedException)
             {
                 log.Fail("unreachable", $"{order[attempt % order.Length].Authority}: {e.GetBaseException().Message}");
-                await WaitAsync(_pause, cancellation).ConfigureAwait(false);
+                await WaitAsync(_pause, cancellation);
             }
             catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
             {
@@ -170,7 +170,7 @@ internal sealed class LoadGenerator(
     {
         while (!cancellation.IsCancellationRequested)
         {
-            await WaitAsync(TimeSpan.FromSeconds(1), cancellation).ConfigureAwait(false);
+            await WaitAsync(TimeSpan.FromSeconds(1), cancellation);
             foreach (var log in _logs)
             {
                 log.BreakAfter(Timeout);

@@ -121,25 +121,30 @@ internal sealed class LoadTable
     {
         if (_ownsDatabase)
         {
-            await BeginAsync($"CREATE DATABASE {Database}", "main").ConfigureAwait(false);
+            await BeginAsync($"CREATE DATABASE {Database}", "main");
         }
 
-        await BeginAsync($"CREATE TABLE {_table} (id INTEGER PRIMARY KEY, client INTEGER, value TEXT)", Database).ConfigureAwait(false);
+        await BeginAsync($"CREATE TABLE {_table} (id INTEGER PRIMARY KEY, client INTEGER, value TEXT)", Database);
         var index = await ExecAsync(
-                $"WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ?) INSERT INTO {_table} "
-                    + "(id, value) SELECT i, ? FROM n",
-                Database,
-                SqlValue.From(Rows),
-                SqlValue.From(_value)
-            )
-            .ConfigureAwait(false);
+            $"WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ?) INSERT INTO {_table} "
+                + "(id, value) SELECT i, ? FROM n",
+            Database,
+            SqlValue.From(Rows),
+            SqlValue.From(_value)
+        );
         foreach (var node in cluster.Nodes)
         {
             try
             {
-                await cluster
-                    .Client.QueryAsync(node, NodeRequest.Query("SELECT 1") with { Database = Database, MinIndex = index }, cancellation)
-                    .ConfigureAwait(false);
+                await cluster.Client.QueryAsync(
+                    node,
+                    NodeRequest.Query("SELECT 1") with
+                    {
+                        Database = Database,
+                        MinIndex = index,
+                    },
+                    cancellation
+                );
             }
             catch (NodeException)
             {
@@ -151,7 +156,7 @@ internal sealed class LoadTable
         {
             try
             {
-                await ExecAsync(sql, database).ConfigureAwait(false);
+                await ExecAsync(sql, database);
                 MayExist = true;
             }
             catch (Exception e) when (e is not NodeProblemException { IsTransient: false })

@@ -67,36 +67,32 @@ internal static class SendDummyTool
             async (parsed, cancellation) =>
             {
                 var settings = options.Read(parsed);
-                using var connection = await ClusterConnection.OpenAsync(settings, cancellation).ConfigureAwait(false);
+                using var connection = await ClusterConnection.OpenAsync(settings, cancellation);
                 var limit = TimeSpan.FromSeconds(parsed.GetValue(retryFor));
-                var cluster = await connection
-                    .SendAsync(node => connection.Client.GetClusterAsync(node, cancellation), cancellation)
-                    .ConfigureAwait(false);
+                var cluster = await connection.SendAsync(node => connection.Client.GetClusterAsync(node, cancellation), cancellation);
                 var targets = Targets(cluster, parsed.GetValue(to));
-                await CreateTableAsync(connection, cluster, limit, cancellation).ConfigureAwait(false);
+                await CreateTableAsync(connection, cluster, limit, cancellation);
 
                 var run = new Run(connection.Client, targets, limit, parsed.GetValue(count), parsed.GetValue(prefix)!);
                 var output = parsed.InvocationConfiguration.Output;
                 var console = ToolConsole.Create(output);
                 if (console.Profile.Out.IsTerminal && !settings.Json)
                 {
-                    await InsertWithProgressAsync(console, run, parsed.GetValue(concurrency), cancellation).ConfigureAwait(false);
+                    await InsertWithProgressAsync(console, run, parsed.GetValue(concurrency), cancellation);
                 }
                 else
                 {
-                    await run.InsertAllAsync(parsed.GetValue(concurrency), cancellation).ConfigureAwait(false);
+                    await run.InsertAllAsync(parsed.GetValue(concurrency), cancellation);
                 }
 
                 foreach (var (message, failures) in run.Failures)
                 {
-                    await parsed
-                        .InvocationConfiguration.Error.WriteLineAsync($"distdb: {failures} failed: {message}")
-                        .ConfigureAwait(false);
+                    await parsed.InvocationConfiguration.Error.WriteLineAsync($"distdb: {failures} failed: {message}");
                 }
 
                 if (settings.Json)
                 {
-                    await output.WriteLineAsync(run.ToJson()).ConfigureAwait(false);
+                    await output.WriteLineAsync(run.ToJson());
                 }
                 else
                 {
@@ -134,7 +130,7 @@ internal static class SendDummyTool
     {
         var client = connection.Client;
         var look = NodeRequest.Query("SELECT 1 FROM sqlite_master WHERE type = 'table' AND name = 'users'");
-        var existing = await connection.SendAsync(node => client.QueryAsync(node, look, cancellation), cancellation).ConfigureAwait(false);
+        var existing = await connection.SendAsync(node => client.QueryAsync(node, look, cancellation), cancellation);
         if (existing.Rows.Count > 0)
         {
             return;
@@ -145,9 +141,7 @@ internal static class SendDummyTool
         var create = NodeRequest.Exec(CreateTableSql) with { Id = NewId() };
         try
         {
-            await Failover
-                .SendAsync([new(master.Address)], 0, limit, node => client.ExecAsync(node, create, cancellation), cancellation)
-                .ConfigureAwait(false);
+            await Failover.SendAsync([new(master.Address)], 0, limit, node => client.ExecAsync(node, create, cancellation), cancellation);
         }
         catch (NodeException e)
         {
@@ -171,10 +165,10 @@ internal static class SendDummyTool
                 {
                     task.Value = run.Inserted + run.Failed;
                     task.Description = string.Create(CultureInfo.InvariantCulture, $"Inserting, {run.Rate:N0}/s");
-                    await Task.WhenAny(inserting, Task.Delay(100, CancellationToken.None)).ConfigureAwait(false);
+                    await Task.WhenAny(inserting, Task.Delay(100, CancellationToken.None));
                 }
 
-                await inserting.ConfigureAwait(false);
+                await inserting;
             });
 
     private static string NewId() => RandomNumberGenerator.GetHexString(16, lowercase: true);
@@ -207,8 +201,7 @@ internal static class SendDummyTool
         /// <summary>Inserts all rows. If cancelled, returns early without an exception, so that the results are still reported.</summary>
         public async Task InsertAllAsync(int concurrency, CancellationToken cancellation)
         {
-            await Task.WhenAll(Enumerable.Range(0, Math.Min(concurrency, count)).Select(_ => InsertSomeAsync(cancellation)))
-                .ConfigureAwait(false);
+            await Task.WhenAll(Enumerable.Range(0, Math.Min(concurrency, count)).Select(_ => InsertSomeAsync(cancellation)));
             _duration = TimeProvider.System.GetElapsedTime(_start);
         }
 
@@ -240,9 +233,7 @@ internal static class SendDummyTool
                 };
                 try
                 {
-                    await Failover
-                        .SendAsync(targets, i, limit, node => client.ExecAsync(node, insert, cancellation), cancellation)
-                        .ConfigureAwait(false);
+                    await Failover.SendAsync(targets, i, limit, node => client.ExecAsync(node, insert, cancellation), cancellation);
                     Interlocked.Increment(ref _inserted);
                 }
                 catch (NodeException e)

@@ -256,7 +256,7 @@ internal sealed class ClusterClient : IDisposable
                 using var end = timeoutSource.Token.Register(stream.Dispose);
                 try
                 {
-                    return await take(stream, () => timeoutSource.CancelAfter(_timeout)).ConfigureAwait(false);
+                    return await take(stream, () => timeoutSource.CancelAfter(_timeout));
                 }
                 catch (Exception e) when (e is IOException or ObjectDisposedException && timeoutSource.IsCancellationRequested)
                 {
@@ -326,7 +326,7 @@ internal sealed class ClusterClient : IDisposable
             request,
             async (_, stream, timeoutSource) =>
             {
-                using var answer = await ParseAsync(stream, timeoutSource.Token).ConfigureAwait(false);
+                using var answer = await ParseAsync(stream, timeoutSource.Token);
                 return answer is not null ? read(answer.RootElement) : throw NotADistDbNode(node, HttpStatusCode.OK);
             },
             cancellation
@@ -344,18 +344,15 @@ internal sealed class ClusterClient : IDisposable
         using var _ = request;
         try
         {
-            using var response = await _http
-                .SendAsync(request, HttpCompletionOption.ResponseHeadersRead, limit.Token)
-                .ConfigureAwait(false);
-            var stream = await response.Content.ReadAsStreamAsync(limit.Token).ConfigureAwait(false);
-            await using (stream.ConfigureAwait(false))
+            using var response = await _http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, limit.Token);
+            await using (var stream = await response.Content.ReadAsStreamAsync(limit.Token))
             {
                 if (response.IsSuccessStatusCode)
                 {
-                    return await read(response, stream, limit).ConfigureAwait(false);
+                    return await read(response, stream, limit);
                 }
 
-                using var answer = await ParseAsync(stream, limit.Token).ConfigureAwait(false);
+                using var answer = await ParseAsync(stream, limit.Token);
                 throw Problem(node, response, answer?.RootElement);
             }
         }
@@ -388,7 +385,7 @@ internal sealed class ClusterClient : IDisposable
     {
         try
         {
-            return await JsonDocument.ParseAsync(stream, default, cancellation).ConfigureAwait(false);
+            return await JsonDocument.ParseAsync(stream, default, cancellation);
         }
         catch (JsonException)
         {

@@ -46,9 +46,9 @@ internal sealed class ClusterConnection : IDisposable
         {
             // Use the user's timeout to find a node, even if later requests have a longer one.
             using var finder = settings.Connect();
-            var node = await settings.FindNodeAsync(finder, cancellation).ConfigureAwait(false);
+            var node = await settings.FindNodeAsync(finder, cancellation);
             var connection = new ClusterConnection(settings, client, node);
-            await connection.LearnAsync(cancellation).ConfigureAwait(false);
+            await connection.LearnAsync(cancellation);
             return connection;
         }
         catch
@@ -64,7 +64,7 @@ internal sealed class ClusterConnection : IDisposable
         IEnumerable<Uri> members = [];
         try
         {
-            var answer = await Client.GetMembersAsync(Current, cancellation).ConfigureAwait(false);
+            var answer = await Client.GetMembersAsync(Current, cancellation);
             members = answer.Members.Select(member => new Uri(member.Address));
         }
         catch (NodeException)
@@ -101,7 +101,7 @@ internal sealed class ClusterConnection : IDisposable
         try
         {
             var first = Math.Max(0, _nodes.FindIndex(node => node.Authority == Current.Authority));
-            var (node, answer) = await Failover.SendAsync(_nodes, first, timeout, send, cancellation).ConfigureAwait(false);
+            var (node, answer) = await Failover.SendAsync(_nodes, first, timeout, send, cancellation);
             if (node != Current)
             {
                 Current = node;
@@ -112,7 +112,7 @@ internal sealed class ClusterConnection : IDisposable
         }
         catch (NodeProblemException e) when (e is { Code: "not_master", Master: not null })
         {
-            return await AskMasterAsync(e, send, timeout, cancellation).ConfigureAwait(false);
+            return await AskMasterAsync(e, send, timeout, cancellation);
         }
     }
 
@@ -127,7 +127,7 @@ internal sealed class ClusterConnection : IDisposable
     {
         try
         {
-            return (await Failover.SendAsync([refusal.Master!], 0, timeout, send, cancellation).ConfigureAwait(false)).Answer;
+            return (await Failover.SendAsync([refusal.Master!], 0, timeout, send, cancellation)).Answer;
         }
         catch (NodeUnreachableException e)
         {

@@ -198,9 +198,7 @@ internal sealed record ConnectionSettings(
     {
         IReadOnlyList<Uri> candidates = Urls.Count > 0 ? Urls : [.. Enumerable.Range(0, PortsTried).Select(NodeAt)];
         return (
-            await Failover
-                .SendAsync(candidates, 0, TimeSpan.Zero, node => client.GetHealthAsync(node, cancellation), cancellation)
-                .ConfigureAwait(false)
+            await Failover.SendAsync(candidates, 0, TimeSpan.Zero, node => client.GetHealthAsync(node, cancellation), cancellation)
         ).Node;
     }
 }

@@ -33,7 +33,7 @@ internal static class Failover
             NodeException failure;
             try
             {
-                return (node, await send(node).ConfigureAwait(false));
+                return (node, await send(node));
             }
             catch (NodeException e) when (e.IsTransient)
             {
@@ -52,7 +52,7 @@ internal static class Failover
                 throw reported;
             }
 
-            await Task.Delay(pause, cancellation).ConfigureAwait(false);
+            await Task.Delay(pause, cancellation);
         }
     }
 }

@@ -56,12 +56,12 @@ internal sealed class RowStream(IRowsSink sink)
         var pipe = PipeReader.Create(stream, new(bufferSize: 65_536, leaveOpen: true));
         while (true)
         {
-            var read = await pipe.ReadAsync(cancellation).ConfigureAwait(false);
+            var read = await pipe.ReadAsync(cancellation);
             onProgress();
             pipe.AdvanceTo(rows.Take(read.Buffer, read.IsCompleted), read.Buffer.End);
             if (read.IsCompleted)
             {
-                await pipe.CompleteAsync().ConfigureAwait(false);
+                await pipe.CompleteAsync();
                 return rows._index is { } index
                     ? new(rows._hasRows, rows._rowsAffected, rows._lastInsertId, index, rows._node, rows._elapsedMs)
                     {

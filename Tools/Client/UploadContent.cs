@@ -13,9 +13,9 @@ internal sealed class UploadContent(Stream file, Action<long> onProgress) : Http
     {
         var buffer = new byte[BufferBytes];
         file.Position = 0;
-        while (await file.ReadAsync(buffer).ConfigureAwait(false) is > 0 and var count)
+        while (await file.ReadAsync(buffer) is > 0 and var count)
         {
-            await stream.WriteAsync(buffer.AsMemory(0, count)).ConfigureAwait(false);
+            await stream.WriteAsync(buffer.AsMemory(0, count));
             onProgress(file.Position);
         }
     }

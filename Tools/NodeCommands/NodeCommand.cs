@@ -96,11 +96,11 @@ internal static class NodeCommand
     {
         try
         {
-            return await NodeHost.RunAsync(read(), cancellationToken).ConfigureAwait(false);
+            return await NodeHost.RunAsync(read(), cancellationToken);
         }
         catch (SettingsException e)
         {
-            await Console.Error.WriteLineAsync(e.Message).ConfigureAwait(false);
+            await Console.Error.WriteLineAsync(e.Message);
             return 2;
         }
     }

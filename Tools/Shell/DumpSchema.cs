@@ -74,11 +74,12 @@ internal sealed class DumpSchema
 
     public static async Task<DumpSchema> ReadAsync(ShellSession session, CancellationToken cancellation)
     {
-        var objects = await session.QueryAsync($"{ObjectsSql} ORDER BY m.rowid", cancellation).ConfigureAwait(false);
-        var columns = await session.QueryAsync(ColumnsSql, cancellation).ConfigureAwait(false);
-        var own = await session
-            .QueryAsync("SELECT name FROM sqlite_master WHERE name IN ('sqlite_sequence', 'sqlite_stat1')", cancellation)
-            .ConfigureAwait(false);
+        var objects = await session.QueryAsync($"{ObjectsSql} ORDER BY m.rowid", cancellation);
+        var columns = await session.QueryAsync(ColumnsSql, cancellation);
+        var own = await session.QueryAsync(
+            "SELECT name FROM sqlite_master WHERE name IN ('sqlite_sequence', 'sqlite_stat1')",
+            cancellation
+        );
         return new(
             [.. objects.Rows.Select(Read)],
             columns

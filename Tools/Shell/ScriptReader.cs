@@ -14,7 +14,7 @@ internal static class ScriptReader
     {
         var splitter = new StatementSplitter();
         var number = 0;
-        await foreach (var line in ReadLinesAsync(reader).ConfigureAwait(false))
+        await foreach (var line in ReadLinesAsync(reader))
         {
             number++;
             if (splitter.IsBetween && IsCommand(line))
@@ -43,7 +43,7 @@ internal static class ScriptReader
         var buffer = new char[4096];
         var line = new StringBuilder();
         var number = 1;
-        while (await ReadBlockAsync().ConfigureAwait(false) is > 0 and var count)
+        while (await ReadBlockAsync() is > 0 and var count)
         {
             for (var start = 0; start < count; )
             {
@@ -69,7 +69,7 @@ internal static class ScriptReader
         {
             try
             {
-                return await reader.ReadAsync(buffer.AsMemory()).ConfigureAwait(false);
+                return await reader.ReadAsync(buffer.AsMemory());
             }
             catch (DecoderFallbackException)
             {

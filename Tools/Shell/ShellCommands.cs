@@ -137,28 +137,24 @@ internal sealed class ShellCommands
 
     private async Task ShowSchemaAsync(string[] arguments, CancellationToken cancellation)
     {
-        var answer = await _session
-            .QueryAsync(
-                $"SELECT sql FROM sqlite_master WHERE sql IS NOT NULL AND {OwnObjects} AND tbl_name LIKE ? ORDER BY "
-                    + "tbl_name, type <> 'table', type <> 'view', type, name",
-                cancellation,
-                Pattern(arguments)
-            )
-            .ConfigureAwait(false);
+        var answer = await _session.QueryAsync(
+            $"SELECT sql FROM sqlite_master WHERE sql IS NOT NULL AND {OwnObjects} AND tbl_name LIKE ? ORDER BY "
+                + "tbl_name, type <> 'table', type <> 'view', type, name",
+            cancellation,
+            Pattern(arguments)
+        );
         foreach (var row in answer.Rows)
         {
-            await _session.Output.WriteLineAsync($"{StatementSplitter.CloseComment(row[0].Text)};").ConfigureAwait(false);
+            await _session.Output.WriteLineAsync($"{StatementSplitter.CloseComment(row[0].Text)};");
         }
 
-        await _session.Output.FlushAsync(cancellation).ConfigureAwait(false);
+        await _session.Output.FlushAsync(cancellation);
     }
 
     private async Task ShowDatabasesAsync(string[] arguments, CancellationToken cancellation)
     {
         var cluster = _session.Cluster;
-        var answer = await _session
-            .SendAsync(node => cluster.Client.GetDatabasesAsync(node, cancellation), cancellation)
-            .ConfigureAwait(false);
+        var answer = await _session.SendAsync(node => cluster.Client.GetDatabasesAsync(node, cancellation), cancellation);
         _session.Show(
             ["database", "bytes", "tables", "foreign_keys"],
             answer.Databases.Select(database =>
@@ -184,7 +180,7 @@ internal sealed class ShellCommands
         _session.Database = arguments[0];
         try
         {
-            await _session.QueryAsync("SELECT 1", cancellation).ConfigureAwait(false);
+            await _session.QueryAsync("SELECT 1", cancellation);
         }
         catch
         {
@@ -199,10 +195,8 @@ internal sealed class ShellCommands
     private async Task ShowNodesAsync(string[] arguments, CancellationToken cancellation)
     {
         var cluster = _session.Cluster;
-        var answer = await _session
-            .SendAsync(node => cluster.Client.GetClusterAsync(node, cancellation), cancellation)
-            .ConfigureAwait(false);
-        await cluster.LearnAsync(cancellation).ConfigureAwait(false);
+        var answer = await _session.SendAsync(node => cluster.Client.GetClusterAsync(node, cancellation), cancellation);
+        await cluster.LearnAsync(cancellation);
         _session.Show(
             ["in_use", "id", "address", "role", "leader", "suffrage", "reachable"],
             answer.Nodes.Select(node =>
@@ -223,17 +217,15 @@ internal sealed class ShellCommands
     private async Task ChooseNodeAsync(string[] arguments, CancellationToken cancellation)
     {
         var cluster = _session.Cluster;
-        var answer = await _session
-            .SendAsync(node => cluster.Client.GetMembersAsync(node, cancellation), cancellation)
-            .ConfigureAwait(false);
+        var answer = await _session.SendAsync(node => cluster.Client.GetMembersAsync(node, cancellation), cancellation);
         var chosen = answer.Members.FirstOrDefault(member => member.Id.ToString(CultureInfo.InvariantCulture) == arguments[0])
             ?? throw new ShellException(
                 $"There is no node {arguments[0]}; there are {string.Join(", ", answer.Members.Select(member => member.Id))}."
             );
         var address = new Uri(chosen.Address);
-        await cluster.Client.GetHealthAsync(address, cancellation).ConfigureAwait(false);
+        await cluster.Client.GetHealthAsync(address, cancellation);
         cluster.Use(address);
-        await cluster.LearnAsync(cancellation).ConfigureAwait(false);
+        await cluster.LearnAsync(cancellation);
         _session.Note($"Using node {chosen.Id} at {chosen.Address}.");
     }
 
@@ -275,7 +267,7 @@ internal sealed class ShellCommands
         try
         {
             using var reader = Utf8Text.Open(arguments[0]);
-            await _runScript(reader, arguments[0], cancellation).ConfigureAwait(false);
+            await _runScript(reader, arguments[0], cancellation);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or InvalidDataException)
         {
@@ -291,7 +283,7 @@ internal sealed class ShellCommands
     {
         if (arguments is not [var path])
         {
-            await new SqlDump(_session, _session.Output).RunAsync(cancellation).ConfigureAwait(false);
+            await new SqlDump(_session, _session.Output).RunAsync(cancellation);
             return;
         }
 
@@ -299,10 +291,9 @@ internal sealed class ShellCommands
         var draft = path + ".partial";
         try
         {
-            var file = new StreamWriter(draft);
-            await using (file.ConfigureAwait(false))
+            await using (var file = new StreamWriter(draft))
             {
-                await new SqlDump(_session, file).RunAsync(cancellation).ConfigureAwait(false);
+                await new SqlDump(_session, file).RunAsync(cancellation);
             }
 
             File.Move(draft, path, overwrite: true);
@@ -334,9 +325,8 @@ internal sealed class ShellCommands
         }
 
         var count = await DoAsync(() =>
-                ImportTool.ImportCsvAsync(new(_session.Cluster, _session.Database, table, path, ','), path, _session.Errors, cancellation)
-            )
-            .ConfigureAwait(false);
+            ImportTool.ImportCsvAsync(new(_session.Cluster, _session.Database, table, path, ','), path, _session.Errors, cancellation)
+        );
         _session.HasChangedSchema = true;
         _session.Note(string.Create(CultureInfo.InvariantCulture, $"{count} rows."));
     }
@@ -350,9 +340,8 @@ internal sealed class ShellCommands
 
         var download = new Download(arguments[0], mayOverwrite: false, isArchive: false);
         var done = await DoAsync(() =>
-                BackupTool.TakeAsync(_session.Settings, _session.Database, "strong", download, _session.Errors, cancellation)
-            )
-            .ConfigureAwait(false);
+            BackupTool.TakeAsync(_session.Settings, _session.Database, "strong", download, _session.Errors, cancellation)
+        );
         _session.Note(done.Describe());
     }
 
@@ -361,7 +350,7 @@ internal sealed class ShellCommands
     {
         try
         {
-            return await run().ConfigureAwait(false);
+            return await run();
         }
         catch (ToolException e)
         {

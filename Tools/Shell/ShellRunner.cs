@@ -39,7 +39,7 @@ internal sealed class ShellRunner
         {
             foreach (var (reader, name) in scripts)
             {
-                await RunScriptAsync(reader, name, interrupt.Token).ConfigureAwait(false);
+                await RunScriptAsync(reader, name, interrupt.Token);
                 if (_commands.HasQuit)
                 {
                     break;
@@ -58,7 +58,7 @@ internal sealed class ShellRunner
         }
         finally
         {
-            await _session.Output.FlushAsync(CancellationToken.None).ConfigureAwait(false);
+            await _session.Output.FlushAsync(CancellationToken.None);
         }
     }
 
@@ -99,7 +99,7 @@ internal sealed class ShellRunner
                 history.Add(text);
                 using var source = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
                 Volatile.Write(ref running, source);
-                await TryAsync(text, source.Token).ConfigureAwait(false);
+                await TryAsync(text, source.Token);
                 Volatile.Write(ref running, null);
             }
         }
@@ -168,9 +168,9 @@ internal sealed class ShellRunner
         try
         {
             using var reader = new StringReader(text);
-            await foreach (var statement in ScriptReader.ReadAsync(reader).ConfigureAwait(false))
+            await foreach (var statement in ScriptReader.ReadAsync(reader))
             {
-                await DoAsync(statement, cancellation).ConfigureAwait(false);
+                await DoAsync(statement, cancellation);
             }
         }
         catch (Exception e) when (e is ShellException or NodeProblemException)
@@ -191,11 +191,11 @@ internal sealed class ShellRunner
 
     private async Task RunScriptAsync(TextReader reader, string name, CancellationToken cancellation)
     {
-        await foreach (var statement in ScriptReader.ReadAsync(reader).ConfigureAwait(false))
+        await foreach (var statement in ScriptReader.ReadAsync(reader))
         {
             try
             {
-                await DoAsync(statement, cancellation).ConfigureAwait(false);
+                await DoAsync(statement, cancellation);
             }
             catch (NodeProblemException e)
             {
@@ -237,7 +237,7 @@ internal sealed class ShellRunner
         try
         {
             var cluster = _session.Cluster;
-            _completion.Databases = await cluster.Client.GetDatabasesAsync(cluster.Current, cancellation).ConfigureAwait(false);
+            _completion.Databases = await cluster.Client.GetDatabasesAsync(cluster.Current, cancellation);
         }
         catch (Exception e) when (e is NodeException or OperationCanceledException or ObjectDisposedException)
         {

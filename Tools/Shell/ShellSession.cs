@@ -72,7 +72,7 @@ internal sealed class ShellSession(ClusterConnection cluster, TextWriter output,
                 Begin();
                 break;
             case ({ Verb: TransactionVerb.Commit }, _):
-                await CommitAsync(cancellation).ConfigureAwait(false);
+                await CommitAsync(cancellation);
                 break;
             case ({ Verb: TransactionVerb.Rollback }, _):
                 Rollback();
@@ -91,7 +91,7 @@ internal sealed class ShellSession(ClusterConnection cluster, TextWriter output,
                 }
                 else
                 {
-                    await RunAsync(statement, cancellation).ConfigureAwait(false);
+                    await RunAsync(statement, cancellation);
                 }
 
                 break;
@@ -208,8 +208,7 @@ internal sealed class ShellSession(ClusterConnection cluster, TextWriter output,
         IReadOnlyList<TransactionResult> results;
         try
         {
-            results = await SendAsync(node => cluster.Client.RunTransactionAsync(node, request, cancellation), cancellation)
-                .ConfigureAwait(false);
+            results = await SendAsync(node => cluster.Client.RunTransactionAsync(node, request, cancellation), cancellation);
         }
         catch (NodeProblemException e) when (e.Statement is { } position && position < statements.Count)
         {
@@ -253,7 +252,7 @@ internal sealed class ShellSession(ClusterConnection cluster, TextWriter output,
                         ForeignKeys = _hasForeignKeys || IsOfDatabase(statement),
                     }
                     : NodeRequest.Run(statement.Text);
-            await ExecuteAsync(request with { Id = NewId() }, cancellation).ConfigureAwait(false);
+            await ExecuteAsync(request with { Id = NewId() }, cancellation);
         }
         finally
         {
@@ -271,11 +270,11 @@ internal sealed class ShellSession(ClusterConnection cluster, TextWriter output,
         StatementAnswer answer;
         try
         {
-            answer = await SendAsync(node => RunOnAsync(node, request, printer, cancellation), cancellation).ConfigureAwait(false);
+            answer = await SendAsync(node => RunOnAsync(node, request, printer, cancellation), cancellation);
         }
         finally
         {
-            await output.FlushAsync(CancellationToken.None).ConfigureAwait(false);
+            await output.FlushAsync(CancellationToken.None);
         }
 
         _counters = answer.Counters ?? counters;
@@ -283,7 +282,7 @@ internal sealed class ShellSession(ClusterConnection cluster, TextWriter output,
         if (answer.HasRows)
         {
             printer.End();
-            await output.FlushAsync(cancellation).ConfigureAwait(false);
+            await output.FlushAsync(cancellation);
             if (answer.RowsAffected is null || printer.Count > 0)
             {
                 Note(Count(printer.Count, "row") + ".");
@@ -296,15 +295,13 @@ internal sealed class ShellSession(ClusterConnection cluster, TextWriter output,
             Note(changed > 0 ? $"{Count(changed, "row")} changed." : "Done.");
             if (Mode == OutputMode.Json && !answer.HasRows)
             {
-                await output
-                    .WriteLineAsync(
-                        string.Create(
-                            CultureInfo.InvariantCulture,
-                            $"{{\"rows_affected\":{changed},\"last_insert_id\":{answer.LastInsertId},\"index\":{answer.Index}}}"
-                        )
+                await output.WriteLineAsync(
+                    string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"{{\"rows_affected\":{changed},\"last_insert_id\":{answer.LastInsertId},\"index\":{answer.Index}}}"
                     )
-                    .ConfigureAwait(false);
-                await output.FlushAsync(cancellation).ConfigureAwait(false);
+                );
+                await output.FlushAsync(cancellation);
             }
         }
 
@@ -315,7 +312,7 @@ internal sealed class ShellSession(ClusterConnection cluster, TextWriter output,
     {
         try
         {
-            return await cluster.Client.RunAsync(node, request, printer, cancellation).ConfigureAwait(false);
+            return await cluster.Client.RunAsync(node, request, printer, cancellation);
         }
         catch (NodeUnreachableException e) when (printer.HasShown)
         {

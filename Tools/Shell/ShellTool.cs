@@ -51,7 +51,7 @@ internal static class ShellTool
             async (parsed, cancellation) =>
             {
                 var settings = connection.Read(parsed);
-                using var cluster = await ClusterConnection.OpenAsync(settings, cancellation).ConfigureAwait(false);
+                using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
                 var configuration = parsed.InvocationConfiguration;
                 var scripts = parsed.GetValue(statements) ?? [];
                 var isInteractive =
@@ -75,12 +75,10 @@ internal static class ShellTool
                         $"distdb: switched to {node.GetLeftPart(UriPartial.Authority)}, because the previous node is unavailable."
                     );
                 var runner = new ShellRunner(session, configuration.Error);
-                return isInteractive ? await runner.PromptAsync(cancellation).ConfigureAwait(false)
+                return isInteractive ? await runner.PromptAsync(cancellation)
                     : scripts.Length > 0
-                        ? await runner
-                            .RunScriptsAsync(scripts.Select(script => ((TextReader)new StringReader(script), "-c")), cancellation)
-                            .ConfigureAwait(false)
-                    : await runner.RunScriptsAsync([(Utf8Text.Open(Console.OpenStandardInput()), "-")], cancellation).ConfigureAwait(false);
+                        ? await runner.RunScriptsAsync(scripts.Select(script => ((TextReader)new StringReader(script), "-c")), cancellation)
+                    : await runner.RunScriptsAsync([(Utf8Text.Open(Console.OpenStandardInput()), "-")], cancellation);
             },
             ownsInterrupts: true
         );

@@ -40,11 +40,11 @@ internal sealed class SqlDump(ShellSession session, TextWriter output) : IRowsSi
     {
         for (var attempt = 1; ; attempt++)
         {
-            _schema = await DumpSchema.ReadAsync(session, cancellation).ConfigureAwait(false);
+            _schema = await DumpSchema.ReadAsync(session, cancellation);
             try
             {
-                await DumpAsync(cancellation).ConfigureAwait(false);
-                await output.FlushAsync(cancellation).ConfigureAwait(false);
+                await DumpAsync(cancellation);
+                await output.FlushAsync(cancellation);
                 return;
             }
             catch (SchemaChangedException) when (attempt < SchemaTries)
@@ -58,7 +58,7 @@ internal sealed class SqlDump(ShellSession session, TextWriter output) : IRowsSi
             catch when (_hasBegun)
             {
                 WriteLine("-- INCOMPLETE: the dump was interrupted. Do not use it.");
-                await output.FlushAsync(CancellationToken.None).ConfigureAwait(false);
+                await output.FlushAsync(CancellationToken.None);
                 throw;
             }
         }
@@ -149,7 +149,7 @@ internal sealed class SqlDump(ShellSession session, TextWriter output) : IRowsSi
         do
         {
             var request = session.Fill(NodeRequest.Query(Select(first)));
-            await session.SendAsync(node => RunOnAsync(node, request, cancellation), cancellation).ConfigureAwait(false);
+            await session.SendAsync(node => RunOnAsync(node, request, cancellation), cancellation);
             Begin();
             EndInsert();
             first += TablesOfSelect;
@@ -159,7 +159,7 @@ internal sealed class SqlDump(ShellSession session, TextWriter output) : IRowsSi
         {
             // Settings such as the ranking function, which are stored separately from the rows.
             var query = $"SELECT k, v FROM {SqlName.Quote(table + "_config")} WHERE k <> 'version'";
-            var settings = await session.QueryAsync(query, cancellation).ConfigureAwait(false);
+            var settings = await session.QueryAsync(query, cancellation);
             foreach (var setting in settings.Rows)
             {
                 var name = SqlName.Quote(table);
@@ -183,7 +183,7 @@ internal sealed class SqlDump(ShellSession session, TextWriter output) : IRowsSi
 
         foreach (var pragma in (string[])["user_version", "application_id"])
         {
-            if ((await session.QueryAsync($"PRAGMA {pragma}", cancellation).ConfigureAwait(false)).Rows is [[{ Integer: not 0 } value]])
+            if ((await session.QueryAsync($"PRAGMA {pragma}", cancellation)).Rows is [[{ Integer: not 0 } value]])
             {
                 WriteLine($"PRAGMA {pragma}={value};");
             }
@@ -201,7 +201,7 @@ internal sealed class SqlDump(ShellSession session, TextWriter output) : IRowsSi
     {
         try
         {
-            return await session.Cluster.Client.RunAsync(node, request, this, cancellation).ConfigureAwait(false);
+            return await session.Cluster.Client.RunAsync(node, request, this, cancellation);
         }
         catch (NodeUnreachableException e) when (_hasBegun)
         {

@@ -46,7 +46,7 @@ internal sealed class ReplicaComparison(ClusterClient client, IReadOnlyList<Repl
         _reader.WaitFor(index);
         foreach (var database in databases.OrderBy(name => name != "main").ThenBy(name => name, StringComparer.Ordinal))
         {
-            await CompareDatabaseAsync(database, report, cancellation).ConfigureAwait(false);
+            await CompareDatabaseAsync(database, report, cancellation);
         }
 
         var (min, max) = _reader.IndexRange;
@@ -55,8 +55,7 @@ internal sealed class ReplicaComparison(ClusterClient client, IReadOnlyList<Repl
 
     private async Task CompareDatabaseAsync(string database, Action<TableComparison> report, CancellationToken cancellation)
     {
-        var reading = await ReadAsync(replicas, NodeRequest.Query(SchemaSql) with { Database = database }, cancellation)
-            .ConfigureAwait(false);
+        var reading = await ReadAsync(replicas, NodeRequest.Query(SchemaSql) with { Database = database }, cancellation);
         foreach (var (replica, problem) in reading.Refusals)
         {
             _findings.Add(
@@ -90,7 +89,7 @@ internal sealed class ReplicaComparison(ClusterClient client, IReadOnlyList<Repl
                 .ToArray();
             if (having.Length > 0)
             {
-                var comparison = await CompareTableAsync(database, table.Key.Name, having, cancellation).ConfigureAwait(false);
+                var comparison = await CompareTableAsync(database, table.Key.Name, having, cancellation);
                 Note(comparison.Finding);
                 _tableCount++;
                 report(comparison);
@@ -99,7 +98,7 @@ internal sealed class ReplicaComparison(ClusterClient client, IReadOnlyList<Repl
 
         if (objects.Any(group => group.Any(found => found.Object.UsesSequence)))
         {
-            await CompareSequencesAsync(database, holders, cancellation).ConfigureAwait(false);
+            await CompareSequencesAsync(database, holders, cancellation);
         }
     }
 
@@ -141,21 +140,19 @@ internal sealed class ReplicaComparison(ClusterClient client, IReadOnlyList<Repl
             try
             {
                 // Read at the index at which the schema was read, so that the table has these columns.
-                var paging = await TablePaging
-                    .CreateAsync(
-                        request =>
-                            client.QueryAsync(
-                                replica.Address,
-                                request with
-                                {
-                                    Database = database,
-                                    MinIndex = _reader.HighestIndex,
-                                },
-                                cancellation
-                            ),
-                        table
-                    )
-                    .ConfigureAwait(false);
+                var paging = await TablePaging.CreateAsync(
+                    request =>
+                        client.QueryAsync(
+                            replica.Address,
+                            request with
+                            {
+                                Database = database,
+                                MinIndex = _reader.HighestIndex,
+                            },
+                            cancellation
+                        ),
+                    table
+                );
                 if (paging is null)
                 {
                     return Unread(
@@ -176,15 +173,13 @@ internal sealed class ReplicaComparison(ClusterClient client, IReadOnlyList<Repl
             }
         }
 
-        var (finding, same) = await CompareRowsAsync(database, table, readers, cancellation).ConfigureAwait(false);
+        var (finding, same) = await CompareRowsAsync(database, table, readers, cancellation);
         _rowCount += same;
         var contents = new List<TableContent>();
         foreach (var reader in readers.Where(reader => reader.Replica.Failure is null))
         {
             contents.Add(
-                finding is null
-                    ? new(reader.Replica, reader.Columns, reader.Shown, same)
-                    : await ShowAsync(database, reader, cancellation).ConfigureAwait(false)
+                finding is null ? new(reader.Replica, reader.Columns, reader.Shown, same) : await ShowAsync(database, reader, cancellation)
             );
         }
 
@@ -205,13 +200,11 @@ internal sealed class ReplicaComparison(ClusterClient client, IReadOnlyList<Repl
         long same = 0;
         while (true)
         {
-            var reading = await _reader
-                .ReadAsync(
-                    [.. readers.Select(reader => reader.Replica)],
-                    replica => readers.First(reader => reader.Replica == replica).NextPage(pageRows) with { Database = database },
-                    cancellation
-                )
-                .ConfigureAwait(false);
+            var reading = await _reader.ReadAsync(
+                [.. readers.Select(reader => reader.Replica)],
+                replica => readers.First(reader => reader.Replica == replica).NextPage(pageRows) with { Database = database },
+                cancellation
+            );
             if (reading.Refusals.Count > 0)
             {
                 var (replica, problem) = reading.Refusals[0];
@@ -268,9 +261,14 @@ internal sealed class ReplicaComparison(ClusterClient client, IReadOnlyList<Repl
             {
                 // At least one row, to get the column names.
                 var rows = Math.Clamp(shownRowsMax - reader.Shown.Count, 1, PageRows);
-                var answer = await client
-                    .QueryAsync(reader.Replica.Address, reader.NextPage(rows) with { Database = database }, cancellation)
-                    .ConfigureAwait(false);
+                var answer = await client.QueryAsync(
+                    reader.Replica.Address,
+                    reader.NextPage(rows) with
+                    {
+                        Database = database,
+                    },
+                    cancellation
+                );
                 reader.Take(answer, shownRowsMax);
                 if (answer.Rows.Count < rows)
                 {
@@ -278,9 +276,7 @@ internal sealed class ReplicaComparison(ClusterClient client, IReadOnlyList<Repl
                 }
             }
 
-            var count = await client
-                .QueryAsync(reader.Replica.Address, reader.Paging.Count() with { Database = database }, cancellation)
-                .ConfigureAwait(false);
+            var count = await client.QueryAsync(reader.Replica.Address, reader.Paging.Count() with { Database = database }, cancellation);
             return new(reader.Replica, reader.Columns, reader.Shown, count.Rows[0][0].Integer);
         }
         catch (NodeException)
@@ -292,8 +288,7 @@ internal sealed class ReplicaComparison(ClusterClient client, IReadOnlyList<Repl
 
     private async Task CompareSequencesAsync(string database, IReadOnlyList<Replica> holders, CancellationToken cancellation)
     {
-        var reading = await ReadAsync(holders, NodeRequest.Query(SequencesSql) with { Database = database }, cancellation)
-            .ConfigureAwait(false);
+        var reading = await ReadAsync(holders, NodeRequest.Query(SequencesSql) with { Database = database }, cancellation);
         foreach (var (replica, problem) in reading.Refusals)
         {
             Note(

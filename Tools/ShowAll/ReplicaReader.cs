@@ -46,7 +46,7 @@ internal sealed class ReplicaReader(ClusterClient client)
         Reading? previous = null;
         for (var attempt = 0; ; attempt++)
         {
-            var reading = await ReadOnceAsync(replicas, request, cancellation).ConfigureAwait(false);
+            var reading = await ReadOnceAsync(replicas, request, cancellation);
             if (reading.Agree || reading.Refusals.Count > 0)
             {
                 return Use(reading);
@@ -63,7 +63,7 @@ internal sealed class ReplicaReader(ClusterClient client)
             }
 
             previous = reading;
-            await Task.Delay(Pause(attempt), cancellation).ConfigureAwait(false);
+            await Task.Delay(Pause(attempt), cancellation);
         }
     }
 
@@ -74,11 +74,10 @@ internal sealed class ReplicaReader(ClusterClient client)
     )
     {
         var outcomes = await Task.WhenAll(
-                replicas
-                    .Where(replica => replica.Failure is null)
-                    .Select(replica => SendAsync(replica, request(replica) with { MinIndex = HighestIndex }, cancellation))
-            )
-            .ConfigureAwait(false);
+            replicas
+                .Where(replica => replica.Failure is null)
+                .Select(replica => SendAsync(replica, request(replica) with { MinIndex = HighestIndex }, cancellation))
+        );
         var answers = outcomes.Where(outcome => outcome.Answer is not null).Select(outcome => (outcome.Replica, outcome.Answer!)).ToArray();
         var refusals = outcomes
             .Where(outcome => outcome.Problem is not null)
@@ -100,7 +99,7 @@ internal sealed class ReplicaReader(ClusterClient client)
     {
         try
         {
-            return (replica, await client.QueryAsync(replica.Address, request, cancellation).ConfigureAwait(false), null);
+            return (replica, await client.QueryAsync(replica.Address, request, cancellation), null);
         }
         catch (NodeProblemException e) when (e.Code is "sql_error" or "too_large" or "no_such_database")
         {

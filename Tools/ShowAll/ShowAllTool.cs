@@ -65,9 +65,9 @@ internal static class ShowAllTool
                     ? json
                     : new TextComparisonReport(ToolConsole.Create(output), parsed.GetValue(rows) > 0);
                 using var client = settings.Connect();
-                var replicas = await FindReplicasAsync(settings, parsed.GetValue(count), cancellation).ConfigureAwait(false);
+                var replicas = await FindReplicasAsync(settings, parsed.GetValue(count), cancellation);
                 var part = (parsed.GetValue(database)?.ToLowerInvariant(), parsed.GetValue(table));
-                return await RunAsync(client, replicas, part, parsed.GetValue(rows), report, cancellation).ConfigureAwait(false);
+                return await RunAsync(client, replicas, part, parsed.GetValue(rows), report, cancellation);
             }
         );
         return command;
@@ -82,7 +82,7 @@ internal static class ShowAllTool
         CancellationToken cancellation
     )
     {
-        var statuses = await GetStatusesAsync(client, replicas, cancellation).ConfigureAwait(false);
+        var statuses = await GetStatusesAsync(client, replicas, cancellation);
         if (statuses.Count == 0)
         {
             throw new ToolException(
@@ -102,9 +102,12 @@ internal static class ShowAllTool
             throw new ToolException($"There is no database {part.Database}; 'distdb shell -c .databases' lists them.", ExitCode.WrongUsage);
         }
 
-        var result = await new ReplicaComparison(client, replicas, rowsMax, part.Table)
-            .RunAsync(databases, statuses.Max(status => status.AppliedIndex), report.Add, cancellation)
-            .ConfigureAwait(false);
+        var result = await new ReplicaComparison(client, replicas, rowsMax, part.Table).RunAsync(
+            databases,
+            statuses.Max(status => status.AppliedIndex),
+            report.Add,
+            cancellation
+        );
         if (part.Table is not null && result is { TableCount: 0, Identical: true, IsSuccess: true })
         {
             throw new ToolException(
@@ -131,10 +134,8 @@ internal static class ShowAllTool
             return [.. Enumerable.Range(0, all).Select(id => new Replica(id, settings.NodeAt(id)))];
         }
 
-        using var connection = await ClusterConnection.OpenAsync(settings, cancellation).ConfigureAwait(false);
-        var cluster = await connection
-            .SendAsync(node => connection.Client.GetClusterAsync(node, cancellation), cancellation)
-            .ConfigureAwait(false);
+        using var connection = await ClusterConnection.OpenAsync(settings, cancellation);
+        var cluster = await connection.SendAsync(node => connection.Client.GetClusterAsync(node, cancellation), cancellation);
         if (count is { } expected && cluster.Nodes.Count != expected)
         {
             throw new ToolException(
@@ -154,25 +155,24 @@ internal static class ShowAllTool
     )
     {
         var statuses = await Task.WhenAll(
-                replicas.Select(async replica =>
+            replicas.Select(async replica =>
+            {
+                try
                 {
-                    try
-                    {
-                        return await client.GetStatusAsync(replica.Address, cancellation).ConfigureAwait(false);
-                    }
-                    catch (NodeUnreachableException e)
-                    {
-                        replica.Failure = $"cannot be reached: {e.Reason}";
-                    }
-                    catch (NodeProblemException e)
-                    {
-                        replica.Failure = $"cannot be read: {e.Message.TrimEnd('.')}";
-                    }
+                    return await client.GetStatusAsync(replica.Address, cancellation);
+                }
+                catch (NodeUnreachableException e)
+                {
+                    replica.Failure = $"cannot be reached: {e.Reason}";
+                }
+                catch (NodeProblemException e)
+                {
+                    replica.Failure = $"cannot be read: {e.Message.TrimEnd('.')}";
+                }
 
-                    return null;
-                })
-            )
-            .ConfigureAwait(false);
+                return null;
+            })
+        );
 
         var clusterId = statuses.FirstOrDefault(status => status is not null)?.ClusterId;
         foreach (var (replica, status) in replicas.Zip(statuses).Where(pair => pair.Second is not null))

@@ -35,19 +35,18 @@ internal sealed class TablePaging
     {
         // The primary key of a WITHOUT ROWID table is the table itself, so its index is not listed in sqlite_master.
         var keys = await query(
-                NodeRequest.Query(
-                    """
-                    SELECT name,
-                        EXISTS (SELECT 1 FROM pragma_index_list(?1) AS list WHERE list.origin = 'pk' AND NOT EXISTS (
-                            SELECT 1 FROM sqlite_master WHERE type = 'index' AND sqlite_master.name = list.name)),
-                        EXISTS (SELECT 1 FROM sqlite_master WHERE type = 'table' AND name = ?1 AND sql LIKE '%COLLATE%')
-                    FROM pragma_table_xinfo(?1) WHERE pk > 0 ORDER BY pk
-                    """,
-                    SqlValue.From(table)
-                )
+            NodeRequest.Query(
+                """
+                SELECT name,
+                    EXISTS (SELECT 1 FROM pragma_index_list(?1) AS list WHERE list.origin = 'pk' AND NOT EXISTS (
+                        SELECT 1 FROM sqlite_master WHERE type = 'index' AND sqlite_master.name = list.name)),
+                    EXISTS (SELECT 1 FROM sqlite_master WHERE type = 'table' AND name = ?1 AND sql LIKE '%COLLATE%')
+                FROM pragma_table_xinfo(?1) WHERE pk > 0 ORDER BY pk
+                """,
+                SqlValue.From(table)
             )
-            .ConfigureAwait(false);
-        var columns = await query(NodeRequest.Query($"SELECT * FROM {SqlName.Quote(table)} LIMIT 0")).ConfigureAwait(false);
+        );
+        var columns = await query(NodeRequest.Query($"SELECT * FROM {SqlName.Quote(table)} LIMIT 0"));
         if (keys.Rows.Count > 0 && keys.Rows[0][1].Integer == 1)
         {
             // A column's own collation may treat different keys as equal, and a page could then skip rows. BINARY does not. Add it only if
