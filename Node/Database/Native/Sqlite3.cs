@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using System.Text;
 using unsafe AuthorizeCallback = delegate* unmanaged<nint, int, byte*, byte*, byte*, byte*, int>;
@@ -37,487 +38,154 @@ internal sealed unsafe class Sqlite3(nint library)
     /// <summary>SQLITE_TRANSIENT: SQLite copies the value before the call returns.</summary>
     public static readonly nint Transient = -1;
 
-    public readonly delegate* unmanaged<byte*> sqlite3_libversion = (delegate* unmanaged<byte*>)Export(library, nameof(sqlite3_libversion));
-
-    public readonly delegate* unmanaged<int> sqlite3_libversion_number = (delegate* unmanaged<int>)Export(
-        library,
-        nameof(sqlite3_libversion_number)
-    );
-
-    public readonly delegate* unmanaged<byte*> sqlite3_sourceid = (delegate* unmanaged<byte*>)Export(library, nameof(sqlite3_sourceid));
-
-    public readonly delegate* unmanaged<int, byte*> sqlite3_compileoption_get = (delegate* unmanaged<int, byte*>)Export(
-        library,
-        nameof(sqlite3_compileoption_get)
-    );
-
-    public readonly delegate* unmanaged<byte*, Vfs*> sqlite3_vfs_find = (delegate* unmanaged<byte*, Vfs*>)Export(
-        library,
-        nameof(sqlite3_vfs_find)
-    );
-
-    public readonly delegate* unmanaged<Vfs*, int, int> sqlite3_vfs_register = (delegate* unmanaged<Vfs*, int, int>)Export(
-        library,
-        nameof(sqlite3_vfs_register)
-    );
-
-    public readonly delegate* unmanaged<byte*, nint*, int, byte*, int> sqlite3_open_v2 = (delegate* unmanaged<
-        byte*,
-        nint*,
-        int,
-        byte*,
-        int>)Export(library, nameof(sqlite3_open_v2));
-
-    public readonly delegate* unmanaged<nint, int> sqlite3_close_v2 = (delegate* unmanaged<nint, int>)Export(
-        library,
-        nameof(sqlite3_close_v2)
-    );
-
-    public readonly delegate* unmanaged<nint, void> sqlite3_interrupt = (delegate* unmanaged<nint, void>)Export(
-        library,
-        nameof(sqlite3_interrupt)
-    );
+    public readonly delegate* unmanaged<byte*> sqlite3_libversion = (delegate* unmanaged<byte*>)Export(library);
+    public readonly delegate* unmanaged<int> sqlite3_libversion_number = (delegate* unmanaged<int>)Export(library);
+    public readonly delegate* unmanaged<byte*> sqlite3_sourceid = (delegate* unmanaged<byte*>)Export(library);
+    public readonly delegate* unmanaged<int, byte*> sqlite3_compileoption_get = (delegate* unmanaged<int, byte*>)Export(library);
+    public readonly delegate* unmanaged<byte*, Vfs*> sqlite3_vfs_find = (delegate* unmanaged<byte*, Vfs*>)Export(library);
+    public readonly delegate* unmanaged<Vfs*, int, int> sqlite3_vfs_register = (delegate* unmanaged<Vfs*, int, int>)Export(library);
+    public readonly delegate* unmanaged<byte*, nint*, int, byte*, int> sqlite3_open_v2 =
+        (delegate* unmanaged<byte*, nint*, int, byte*, int>)Export(library);
+    public readonly delegate* unmanaged<nint, int> sqlite3_close_v2 = (delegate* unmanaged<nint, int>)Export(library);
+    public readonly delegate* unmanaged<nint, void> sqlite3_interrupt = (delegate* unmanaged<nint, void>)Export(library);
 
     /// <summary>Variadic in C; the option used here takes an int and a function.</summary>
-    public readonly delegate* unmanaged<int, int, delegate* unmanaged<nint, nint, int>, int> sqlite3_test_control = (delegate* unmanaged<
-        int,
-        int,
-        delegate* unmanaged<nint, nint, int>,
-        int>)Export(library, nameof(sqlite3_test_control));
+    public readonly delegate* unmanaged<int, int, delegate* unmanaged<nint, nint, int>, int> sqlite3_test_control =
+        (delegate* unmanaged<int, int, delegate* unmanaged<nint, nint, int>, int>)Export(library);
 
     /// <summary>Variadic in C; the option used here takes a pointer and two ints. Must be called before SQLite is used.</summary>
-    public readonly delegate* unmanaged<int, nint, int, int, int> sqlite3_config = (delegate* unmanaged<int, nint, int, int, int>)Export(
-        library,
-        nameof(sqlite3_config)
-    );
+    public readonly delegate* unmanaged<int, nint, int, int, int> sqlite3_config =
+        (delegate* unmanaged<int, nint, int, int, int>)Export(library);
 
     /// <summary>The operating system's error code of the last failure to open or access a file.</summary>
-    public readonly delegate* unmanaged<nint, int> sqlite3_system_errno = (delegate* unmanaged<nint, int>)Export(
-        library,
-        nameof(sqlite3_system_errno)
-    );
-
-    public readonly delegate* unmanaged<long, long> sqlite3_soft_heap_limit64 = (delegate* unmanaged<long, long>)Export(
-        library,
-        nameof(sqlite3_soft_heap_limit64)
-    );
-
-    public readonly delegate* unmanaged<long> sqlite3_memory_used = (delegate* unmanaged<long>)Export(library, nameof(sqlite3_memory_used));
-
-    public readonly delegate* unmanaged<nint, int, int> sqlite3_extended_result_codes = (delegate* unmanaged<nint, int, int>)Export(
-        library,
-        nameof(sqlite3_extended_result_codes)
-    );
-
-    public readonly delegate* unmanaged<nint, byte*> sqlite3_errmsg = (delegate* unmanaged<nint, byte*>)Export(
-        library,
-        nameof(sqlite3_errmsg)
-    );
-
-    public readonly delegate* unmanaged<nint, int, int> sqlite3_busy_timeout = (delegate* unmanaged<nint, int, int>)Export(
-        library,
-        nameof(sqlite3_busy_timeout)
-    );
-
-    public readonly delegate* unmanaged<nint, int, int, int> sqlite3_limit = (delegate* unmanaged<nint, int, int, int>)Export(
-        library,
-        nameof(sqlite3_limit)
-    );
+    public readonly delegate* unmanaged<nint, int> sqlite3_system_errno = (delegate* unmanaged<nint, int>)Export(library);
+    public readonly delegate* unmanaged<long, long> sqlite3_soft_heap_limit64 = (delegate* unmanaged<long, long>)Export(library);
+    public readonly delegate* unmanaged<long> sqlite3_memory_used = (delegate* unmanaged<long>)Export(library);
+    public readonly delegate* unmanaged<nint, int, int> sqlite3_extended_result_codes =
+        (delegate* unmanaged<nint, int, int>)Export(library);
+    public readonly delegate* unmanaged<nint, byte*> sqlite3_errmsg = (delegate* unmanaged<nint, byte*>)Export(library);
+    public readonly delegate* unmanaged<nint, int, int> sqlite3_busy_timeout = (delegate* unmanaged<nint, int, int>)Export(library);
+    public readonly delegate* unmanaged<nint, int, int, int> sqlite3_limit = (delegate* unmanaged<nint, int, int, int>)Export(library);
 
     /// <summary>Variadic in C; the options used here take an int and an optional out pointer.</summary>
-    public readonly delegate* unmanaged<nint, int, int, int*, int> sqlite3_db_config = (delegate* unmanaged<
-        nint,
-        int,
-        int,
-        int*,
-        int>)Export(library, nameof(sqlite3_db_config));
+    public readonly delegate* unmanaged<nint, int, int, int*, int> sqlite3_db_config =
+        (delegate* unmanaged<nint, int, int, int*, int>)Export(library);
 
     /// <summary>The last two arguments, the entry point and the error message, are optional.</summary>
-    public readonly delegate* unmanaged<nint, byte*, byte*, byte**, int> sqlite3_load_extension = (delegate* unmanaged<
-        nint,
-        byte*,
-        byte*,
-        byte**,
-        int>)Export(library, nameof(sqlite3_load_extension));
-
-    public readonly delegate* unmanaged<nint, byte*, int, void*, int> sqlite3_file_control = (delegate* unmanaged<
-        nint,
-        byte*,
-        int,
-        void*,
-        int>)Export(library, nameof(sqlite3_file_control));
-
-    public readonly delegate* unmanaged<nint, int, int*, int*, int, int> sqlite3_db_status = (delegate* unmanaged<
-        nint,
-        int,
-        int*,
-        int*,
-        int,
-        int>)Export(library, nameof(sqlite3_db_status));
-
-    public readonly delegate* unmanaged<nint, int> sqlite3_get_autocommit = (delegate* unmanaged<nint, int>)Export(
-        library,
-        nameof(sqlite3_get_autocommit)
-    );
-
-    public readonly delegate* unmanaged<nint, int> sqlite3_changes = (delegate* unmanaged<nint, int>)Export(
-        library,
-        nameof(sqlite3_changes)
-    );
-
-    public readonly delegate* unmanaged<nint, int> sqlite3_total_changes = (delegate* unmanaged<nint, int>)Export(
-        library,
-        nameof(sqlite3_total_changes)
-    );
-
-    public readonly delegate* unmanaged<nint, long> sqlite3_last_insert_rowid = (delegate* unmanaged<nint, long>)Export(
-        library,
-        nameof(sqlite3_last_insert_rowid)
-    );
-
-    public readonly delegate* unmanaged<nint, long, void> sqlite3_set_last_insert_rowid = (delegate* unmanaged<nint, long, void>)Export(
-        library,
-        nameof(sqlite3_set_last_insert_rowid)
-    );
-
-    public readonly delegate* unmanaged<nint, byte*, int, int*, int*, int> sqlite3_wal_checkpoint_v2 = (delegate* unmanaged<
-        nint,
-        byte*,
-        int,
-        int*,
-        int*,
-        int>)Export(library, nameof(sqlite3_wal_checkpoint_v2));
-
-    public readonly delegate* unmanaged<nint, WalCallback, nint, nint> sqlite3_wal_hook = (delegate* unmanaged<
-        nint,
-        WalCallback,
-        nint,
-        nint>)Export(library, nameof(sqlite3_wal_hook));
-    public readonly delegate* unmanaged<nint, byte*, nint, byte*, nint> sqlite3_backup_init = (delegate* unmanaged<
-        nint,
-        byte*,
-        nint,
-        byte*,
-        nint>)Export(library, nameof(sqlite3_backup_init));
-
-    public readonly delegate* unmanaged<nint, int, int> sqlite3_backup_step = (delegate* unmanaged<nint, int, int>)Export(
-        library,
-        nameof(sqlite3_backup_step)
-    );
-
-    public readonly delegate* unmanaged<nint, int> sqlite3_backup_finish = (delegate* unmanaged<nint, int>)Export(
-        library,
-        nameof(sqlite3_backup_finish)
-    );
-
-    public readonly delegate* unmanaged<nint, int> sqlite3_extended_errcode = (delegate* unmanaged<nint, int>)Export(
-        library,
-        nameof(sqlite3_extended_errcode)
-    );
-
-    public readonly delegate* unmanaged<nint, AuthorizeCallback, nint, int> sqlite3_set_authorizer = (delegate* unmanaged<
-        nint,
-        AuthorizeCallback,
-        nint,
-        int>)Export(library, nameof(sqlite3_set_authorizer));
-
+    public readonly delegate* unmanaged<nint, byte*, byte*, byte**, int> sqlite3_load_extension =
+        (delegate* unmanaged<nint, byte*, byte*, byte**, int>)Export(library);
+    public readonly delegate* unmanaged<nint, byte*, int, void*, int> sqlite3_file_control =
+        (delegate* unmanaged<nint, byte*, int, void*, int>)Export(library);
+    public readonly delegate* unmanaged<nint, int, int*, int*, int, int> sqlite3_db_status =
+        (delegate* unmanaged<nint, int, int*, int*, int, int>)Export(library);
+    public readonly delegate* unmanaged<nint, int> sqlite3_get_autocommit = (delegate* unmanaged<nint, int>)Export(library);
+    public readonly delegate* unmanaged<nint, int> sqlite3_changes = (delegate* unmanaged<nint, int>)Export(library);
+    public readonly delegate* unmanaged<nint, int> sqlite3_total_changes = (delegate* unmanaged<nint, int>)Export(library);
+    public readonly delegate* unmanaged<nint, long> sqlite3_last_insert_rowid = (delegate* unmanaged<nint, long>)Export(library);
+    public readonly delegate* unmanaged<nint, long, void> sqlite3_set_last_insert_rowid =
+        (delegate* unmanaged<nint, long, void>)Export(library);
+    public readonly delegate* unmanaged<nint, byte*, int, int*, int*, int> sqlite3_wal_checkpoint_v2 =
+        (delegate* unmanaged<nint, byte*, int, int*, int*, int>)Export(library);
+    public readonly delegate* unmanaged<nint, WalCallback, nint, nint> sqlite3_wal_hook =
+        (delegate* unmanaged<nint, WalCallback, nint, nint>)Export(library);
+    public readonly delegate* unmanaged<nint, byte*, nint, byte*, nint> sqlite3_backup_init =
+        (delegate* unmanaged<nint, byte*, nint, byte*, nint>)Export(library);
+    public readonly delegate* unmanaged<nint, int, int> sqlite3_backup_step = (delegate* unmanaged<nint, int, int>)Export(library);
+    public readonly delegate* unmanaged<nint, int> sqlite3_backup_finish = (delegate* unmanaged<nint, int>)Export(library);
+    public readonly delegate* unmanaged<nint, int> sqlite3_extended_errcode = (delegate* unmanaged<nint, int>)Export(library);
+    public readonly delegate* unmanaged<nint, AuthorizeCallback, nint, int> sqlite3_set_authorizer =
+        (delegate* unmanaged<nint, AuthorizeCallback, nint, int>)Export(library);
     public readonly delegate* unmanaged<nint, int, delegate* unmanaged<nint, int>, nint, void> sqlite3_progress_handler =
-        (delegate* unmanaged<nint, int, delegate* unmanaged<nint, int>, nint, void>)Export(library, nameof(sqlite3_progress_handler));
-
-    public readonly delegate* unmanaged<nint, UpdateCallback, nint, nint> sqlite3_update_hook = (delegate* unmanaged<
-        nint,
-        UpdateCallback,
-        nint,
-        nint>)Export(library, nameof(sqlite3_update_hook));
-
+        (delegate* unmanaged<nint, int, delegate* unmanaged<nint, int>, nint, void>)Export(library);
+    public readonly delegate* unmanaged<nint, UpdateCallback, nint, nint> sqlite3_update_hook =
+        (delegate* unmanaged<nint, UpdateCallback, nint, nint>)Export(library);
     public readonly delegate* unmanaged<nint, byte*, int, int, nint, nint, nint, nint, nint, int> sqlite3_create_function_v2 =
-        (delegate* unmanaged<nint, byte*, int, int, nint, nint, nint, nint, nint, int>)Export(library, nameof(sqlite3_create_function_v2));
-
+        (delegate* unmanaged<nint, byte*, int, int, nint, nint, nint, nint, nint, int>)Export(library);
     public readonly delegate* unmanaged<nint, byte*, int, nint, CollationCallback, nint, int> sqlite3_create_collation_v2 =
-        (delegate* unmanaged<nint, byte*, int, nint, CollationCallback, nint, int>)Export(library, nameof(sqlite3_create_collation_v2));
+        (delegate* unmanaged<nint, byte*, int, nint, CollationCallback, nint, int>)Export(library);
 
     /// <summary>The memory of an aggregate function for the current group: zeros at the first call, and null if there is none.</summary>
-    public readonly delegate* unmanaged<nint, int, void*> sqlite3_aggregate_context = (delegate* unmanaged<nint, int, void*>)Export(
-        library,
-        nameof(sqlite3_aggregate_context)
-    );
-
-    public readonly delegate* unmanaged<nint, byte*, Module*, nint, nint, int> sqlite3_create_module_v2 = (delegate* unmanaged<
-        nint,
-        byte*,
-        Module*,
-        nint,
-        nint,
-        int>)Export(library, nameof(sqlite3_create_module_v2));
+    public readonly delegate* unmanaged<nint, int, void*> sqlite3_aggregate_context =
+        (delegate* unmanaged<nint, int, void*>)Export(library);
+    public readonly delegate* unmanaged<nint, byte*, Module*, nint, nint, int> sqlite3_create_module_v2 =
+        (delegate* unmanaged<nint, byte*, Module*, nint, nint, int>)Export(library);
 
     /// <summary>Removes all modules that are not in a null-terminated list.</summary>
-    public readonly delegate* unmanaged<nint, byte**, int> sqlite3_drop_modules = (delegate* unmanaged<nint, byte**, int>)Export(
-        library,
-        nameof(sqlite3_drop_modules)
-    );
-
-    public readonly delegate* unmanaged<nint, byte*, int> sqlite3_declare_vtab = (delegate* unmanaged<nint, byte*, int>)Export(
-        library,
-        nameof(sqlite3_declare_vtab)
-    );
-
-    public readonly delegate* unmanaged<int, nint> sqlite3_malloc = (delegate* unmanaged<int, nint>)Export(library, nameof(sqlite3_malloc));
-
-    public readonly delegate* unmanaged<nint, ulong, nint> sqlite3_realloc64 = (delegate* unmanaged<nint, ulong, nint>)Export(
-        library,
-        nameof(sqlite3_realloc64)
-    );
-    public readonly delegate* unmanaged<ExtensionEntry, int> sqlite3_auto_extension = (delegate* unmanaged<ExtensionEntry, int>)Export(
-        library,
-        nameof(sqlite3_auto_extension)
-    );
-    public readonly delegate* unmanaged<ExtensionEntry, int> sqlite3_cancel_auto_extension = (delegate* unmanaged<
-        ExtensionEntry,
-        int>)Export(library, nameof(sqlite3_cancel_auto_extension));
-    public readonly delegate* unmanaged<nint, void> sqlite3_free = (delegate* unmanaged<nint, void>)Export(library, nameof(sqlite3_free));
-
-    public readonly delegate* unmanaged<nint, nint> sqlite3_user_data = (delegate* unmanaged<nint, nint>)Export(
-        library,
-        nameof(sqlite3_user_data)
-    );
-
-    public readonly delegate* unmanaged<nint, long> sqlite3_value_int64 = (delegate* unmanaged<nint, long>)Export(
-        library,
-        nameof(sqlite3_value_int64)
-    );
-
-    public readonly delegate* unmanaged<nint, int> sqlite3_value_type = (delegate* unmanaged<nint, int>)Export(
-        library,
-        nameof(sqlite3_value_type)
-    );
-
-    public readonly delegate* unmanaged<nint, int> sqlite3_value_numeric_type = (delegate* unmanaged<nint, int>)Export(
-        library,
-        nameof(sqlite3_value_numeric_type)
-    );
-    public readonly delegate* unmanaged<nint, double> sqlite3_value_double = (delegate* unmanaged<nint, double>)Export(
-        library,
-        nameof(sqlite3_value_double)
-    );
-
-    public readonly delegate* unmanaged<nint, byte*> sqlite3_value_text = (delegate* unmanaged<nint, byte*>)Export(
-        library,
-        nameof(sqlite3_value_text)
-    );
-
-    public readonly delegate* unmanaged<nint, byte*> sqlite3_value_blob = (delegate* unmanaged<nint, byte*>)Export(
-        library,
-        nameof(sqlite3_value_blob)
-    );
-
-    public readonly delegate* unmanaged<nint, int> sqlite3_value_bytes = (delegate* unmanaged<nint, int>)Export(
-        library,
-        nameof(sqlite3_value_bytes)
-    );
-
-    public readonly delegate* unmanaged<nint, PreupdateCallback, nint, nint> sqlite3_preupdate_hook = (delegate* unmanaged<
-        nint,
-        PreupdateCallback,
-        nint,
-        nint>)Export(library, nameof(sqlite3_preupdate_hook));
-
-    public readonly delegate* unmanaged<nint, int, nint*, int> sqlite3_preupdate_old = (delegate* unmanaged<nint, int, nint*, int>)Export(
-        library,
-        nameof(sqlite3_preupdate_old)
-    );
-
-    public readonly delegate* unmanaged<nint, int, nint*, int> sqlite3_preupdate_new = (delegate* unmanaged<nint, int, nint*, int>)Export(
-        library,
-        nameof(sqlite3_preupdate_new)
-    );
-
-    public readonly delegate* unmanaged<nint, long, void> sqlite3_result_int64 = (delegate* unmanaged<nint, long, void>)Export(
-        library,
-        nameof(sqlite3_result_int64)
-    );
-
-    public readonly delegate* unmanaged<nint, double, void> sqlite3_result_double = (delegate* unmanaged<nint, double, void>)Export(
-        library,
-        nameof(sqlite3_result_double)
-    );
-    public readonly delegate* unmanaged<nint, nint, void> sqlite3_result_value = (delegate* unmanaged<nint, nint, void>)Export(
-        library,
-        nameof(sqlite3_result_value)
-    );
-
-    public readonly delegate* unmanaged<nint, void*, ulong, nint, void> sqlite3_result_blob64 = (delegate* unmanaged<
-        nint,
-        void*,
-        ulong,
-        nint,
-        void>)Export(library, nameof(sqlite3_result_blob64));
-
-    public readonly delegate* unmanaged<nint, byte*, ulong, nint, byte, void> sqlite3_result_text64 = (delegate* unmanaged<
-        nint,
-        byte*,
-        ulong,
-        nint,
-        byte,
-        void>)Export(library, nameof(sqlite3_result_text64));
-
-    public readonly delegate* unmanaged<nint, byte*, int, void> sqlite3_result_error = (delegate* unmanaged<nint, byte*, int, void>)Export(
-        library,
-        nameof(sqlite3_result_error)
-    );
-
-    public readonly delegate* unmanaged<nint, int, void> sqlite3_result_error_code = (delegate* unmanaged<nint, int, void>)Export(
-        library,
-        nameof(sqlite3_result_error_code)
-    );
-
-    public readonly delegate* unmanaged<nint, void> sqlite3_result_error_toobig = (delegate* unmanaged<nint, void>)Export(
-        library,
-        nameof(sqlite3_result_error_toobig)
-    );
-
-    public readonly delegate* unmanaged<nint, byte*, int, uint, nint*, byte**, int> sqlite3_prepare_v3 = (delegate* unmanaged<
-        nint,
-        byte*,
-        int,
-        uint,
-        nint*,
-        byte**,
-        int>)Export(library, nameof(sqlite3_prepare_v3));
+    public readonly delegate* unmanaged<nint, byte**, int> sqlite3_drop_modules = (delegate* unmanaged<nint, byte**, int>)Export(library);
+    public readonly delegate* unmanaged<nint, byte*, int> sqlite3_declare_vtab = (delegate* unmanaged<nint, byte*, int>)Export(library);
+    public readonly delegate* unmanaged<int, nint> sqlite3_malloc = (delegate* unmanaged<int, nint>)Export(library);
+    public readonly delegate* unmanaged<nint, ulong, nint> sqlite3_realloc64 = (delegate* unmanaged<nint, ulong, nint>)Export(library);
+    public readonly delegate* unmanaged<ExtensionEntry, int> sqlite3_auto_extension =
+        (delegate* unmanaged<ExtensionEntry, int>)Export(library);
+    public readonly delegate* unmanaged<ExtensionEntry, int> sqlite3_cancel_auto_extension =
+        (delegate* unmanaged<ExtensionEntry, int>)Export(library);
+    public readonly delegate* unmanaged<nint, void> sqlite3_free = (delegate* unmanaged<nint, void>)Export(library);
+    public readonly delegate* unmanaged<nint, nint> sqlite3_user_data = (delegate* unmanaged<nint, nint>)Export(library);
+    public readonly delegate* unmanaged<nint, long> sqlite3_value_int64 = (delegate* unmanaged<nint, long>)Export(library);
+    public readonly delegate* unmanaged<nint, int> sqlite3_value_type = (delegate* unmanaged<nint, int>)Export(library);
+    public readonly delegate* unmanaged<nint, int> sqlite3_value_numeric_type = (delegate* unmanaged<nint, int>)Export(library);
+    public readonly delegate* unmanaged<nint, double> sqlite3_value_double = (delegate* unmanaged<nint, double>)Export(library);
+    public readonly delegate* unmanaged<nint, byte*> sqlite3_value_text = (delegate* unmanaged<nint, byte*>)Export(library);
+    public readonly delegate* unmanaged<nint, byte*> sqlite3_value_blob = (delegate* unmanaged<nint, byte*>)Export(library);
+    public readonly delegate* unmanaged<nint, int> sqlite3_value_bytes = (delegate* unmanaged<nint, int>)Export(library);
+    public readonly delegate* unmanaged<nint, PreupdateCallback, nint, nint> sqlite3_preupdate_hook =
+        (delegate* unmanaged<nint, PreupdateCallback, nint, nint>)Export(library);
+    public readonly delegate* unmanaged<nint, int, nint*, int> sqlite3_preupdate_old =
+        (delegate* unmanaged<nint, int, nint*, int>)Export(library);
+    public readonly delegate* unmanaged<nint, int, nint*, int> sqlite3_preupdate_new =
+        (delegate* unmanaged<nint, int, nint*, int>)Export(library);
+    public readonly delegate* unmanaged<nint, long, void> sqlite3_result_int64 = (delegate* unmanaged<nint, long, void>)Export(library);
+    public readonly delegate* unmanaged<nint, double, void> sqlite3_result_double =
+        (delegate* unmanaged<nint, double, void>)Export(library);
+    public readonly delegate* unmanaged<nint, nint, void> sqlite3_result_value = (delegate* unmanaged<nint, nint, void>)Export(library);
+    public readonly delegate* unmanaged<nint, void*, ulong, nint, void> sqlite3_result_blob64 =
+        (delegate* unmanaged<nint, void*, ulong, nint, void>)Export(library);
+    public readonly delegate* unmanaged<nint, byte*, ulong, nint, byte, void> sqlite3_result_text64 =
+        (delegate* unmanaged<nint, byte*, ulong, nint, byte, void>)Export(library);
+    public readonly delegate* unmanaged<nint, byte*, int, void> sqlite3_result_error =
+        (delegate* unmanaged<nint, byte*, int, void>)Export(library);
+    public readonly delegate* unmanaged<nint, int, void> sqlite3_result_error_code = (delegate* unmanaged<nint, int, void>)Export(library);
+    public readonly delegate* unmanaged<nint, void> sqlite3_result_error_toobig = (delegate* unmanaged<nint, void>)Export(library);
+    public readonly delegate* unmanaged<nint, byte*, int, uint, nint*, byte**, int> sqlite3_prepare_v3 =
+        (delegate* unmanaged<nint, byte*, int, uint, nint*, byte**, int>)Export(library);
 
     private readonly delegate* unmanaged<nint, int> _step = (delegate* unmanaged<nint, int>)Export(library, "sqlite3_step");
 
-    public readonly delegate* unmanaged<nint, int> sqlite3_reset = (delegate* unmanaged<nint, int>)Export(library, nameof(sqlite3_reset));
+    public readonly delegate* unmanaged<nint, int> sqlite3_reset = (delegate* unmanaged<nint, int>)Export(library);
+    public readonly delegate* unmanaged<nint, int> sqlite3_clear_bindings = (delegate* unmanaged<nint, int>)Export(library);
+    public readonly delegate* unmanaged<nint, int> sqlite3_finalize = (delegate* unmanaged<nint, int>)Export(library);
+    public readonly delegate* unmanaged<nint, nint, nint> sqlite3_next_stmt = (delegate* unmanaged<nint, nint, nint>)Export(library);
+    public readonly delegate* unmanaged<nint, int> sqlite3_stmt_readonly = (delegate* unmanaged<nint, int>)Export(library);
+    public readonly delegate* unmanaged<nint, int> sqlite3_stmt_isexplain = (delegate* unmanaged<nint, int>)Export(library);
+    public readonly delegate* unmanaged<nint, int, int, int> sqlite3_stmt_status =
+        (delegate* unmanaged<nint, int, int, int>)Export(library);
+    public readonly delegate* unmanaged<nint, int> sqlite3_bind_parameter_count = (delegate* unmanaged<nint, int>)Export(library);
+    public readonly delegate* unmanaged<nint, int, byte*> sqlite3_bind_parameter_name =
+        (delegate* unmanaged<nint, int, byte*>)Export(library);
+    public readonly delegate* unmanaged<nint, int, int> sqlite3_bind_null = (delegate* unmanaged<nint, int, int>)Export(library);
+    public readonly delegate* unmanaged<nint, int, long, int> sqlite3_bind_int64 =
+        (delegate* unmanaged<nint, int, long, int>)Export(library);
+    public readonly delegate* unmanaged<nint, int, double, int> sqlite3_bind_double =
+        (delegate* unmanaged<nint, int, double, int>)Export(library);
+    public readonly delegate* unmanaged<nint, int, byte*, ulong, nint, byte, int> sqlite3_bind_text64 =
+        (delegate* unmanaged<nint, int, byte*, ulong, nint, byte, int>)Export(library);
+    public readonly delegate* unmanaged<nint, int, byte*, ulong, nint, int> sqlite3_bind_blob64 =
+        (delegate* unmanaged<nint, int, byte*, ulong, nint, int>)Export(library);
+    public readonly delegate* unmanaged<nint, int, void*, byte*, nint, int> sqlite3_bind_pointer =
+        (delegate* unmanaged<nint, int, void*, byte*, nint, int>)Export(library);
+    public readonly delegate* unmanaged<nint, int> sqlite3_column_count = (delegate* unmanaged<nint, int>)Export(library);
+    public readonly delegate* unmanaged<nint, int, byte*> sqlite3_column_name = (delegate* unmanaged<nint, int, byte*>)Export(library);
+    public readonly delegate* unmanaged<nint, int, byte*> sqlite3_column_decltype = (delegate* unmanaged<nint, int, byte*>)Export(library);
+    public readonly delegate* unmanaged<nint, int, int> sqlite3_column_type = (delegate* unmanaged<nint, int, int>)Export(library);
+    public readonly delegate* unmanaged<nint, int, long> sqlite3_column_int64 = (delegate* unmanaged<nint, int, long>)Export(library);
+    public readonly delegate* unmanaged<nint, int, double> sqlite3_column_double = (delegate* unmanaged<nint, int, double>)Export(library);
+    public readonly delegate* unmanaged<nint, int, byte*> sqlite3_column_text = (delegate* unmanaged<nint, int, byte*>)Export(library);
+    public readonly delegate* unmanaged<nint, int, byte*> sqlite3_column_blob = (delegate* unmanaged<nint, int, byte*>)Export(library);
+    public readonly delegate* unmanaged<nint, int, nint> sqlite3_column_value = (delegate* unmanaged<nint, int, nint>)Export(library);
+    public readonly delegate* unmanaged<nint, int, int> sqlite3_column_bytes = (delegate* unmanaged<nint, int, int>)Export(library);
 
-    public readonly delegate* unmanaged<nint, int> sqlite3_clear_bindings = (delegate* unmanaged<nint, int>)Export(
-        library,
-        nameof(sqlite3_clear_bindings)
-    );
-
-    public readonly delegate* unmanaged<nint, int> sqlite3_finalize = (delegate* unmanaged<nint, int>)Export(
-        library,
-        nameof(sqlite3_finalize)
-    );
-
-    public readonly delegate* unmanaged<nint, nint, nint> sqlite3_next_stmt = (delegate* unmanaged<nint, nint, nint>)Export(
-        library,
-        nameof(sqlite3_next_stmt)
-    );
-
-    public readonly delegate* unmanaged<nint, int> sqlite3_stmt_readonly = (delegate* unmanaged<nint, int>)Export(
-        library,
-        nameof(sqlite3_stmt_readonly)
-    );
-
-    public readonly delegate* unmanaged<nint, int> sqlite3_stmt_isexplain = (delegate* unmanaged<nint, int>)Export(
-        library,
-        nameof(sqlite3_stmt_isexplain)
-    );
-
-    public readonly delegate* unmanaged<nint, int, int, int> sqlite3_stmt_status = (delegate* unmanaged<nint, int, int, int>)Export(
-        library,
-        nameof(sqlite3_stmt_status)
-    );
-
-    public readonly delegate* unmanaged<nint, int> sqlite3_bind_parameter_count = (delegate* unmanaged<nint, int>)Export(
-        library,
-        nameof(sqlite3_bind_parameter_count)
-    );
-
-    public readonly delegate* unmanaged<nint, int, byte*> sqlite3_bind_parameter_name = (delegate* unmanaged<nint, int, byte*>)Export(
-        library,
-        nameof(sqlite3_bind_parameter_name)
-    );
-
-    public readonly delegate* unmanaged<nint, int, int> sqlite3_bind_null = (delegate* unmanaged<nint, int, int>)Export(
-        library,
-        nameof(sqlite3_bind_null)
-    );
-
-    public readonly delegate* unmanaged<nint, int, long, int> sqlite3_bind_int64 = (delegate* unmanaged<nint, int, long, int>)Export(
-        library,
-        nameof(sqlite3_bind_int64)
-    );
-
-    public readonly delegate* unmanaged<nint, int, double, int> sqlite3_bind_double = (delegate* unmanaged<nint, int, double, int>)Export(
-        library,
-        nameof(sqlite3_bind_double)
-    );
-
-    public readonly delegate* unmanaged<nint, int, byte*, ulong, nint, byte, int> sqlite3_bind_text64 = (delegate* unmanaged<
-        nint,
-        int,
-        byte*,
-        ulong,
-        nint,
-        byte,
-        int>)Export(library, nameof(sqlite3_bind_text64));
-
-    public readonly delegate* unmanaged<nint, int, byte*, ulong, nint, int> sqlite3_bind_blob64 = (delegate* unmanaged<
-        nint,
-        int,
-        byte*,
-        ulong,
-        nint,
-        int>)Export(library, nameof(sqlite3_bind_blob64));
-
-    public readonly delegate* unmanaged<nint, int, void*, byte*, nint, int> sqlite3_bind_pointer = (delegate* unmanaged<
-        nint,
-        int,
-        void*,
-        byte*,
-        nint,
-        int>)Export(library, nameof(sqlite3_bind_pointer));
-    public readonly delegate* unmanaged<nint, int> sqlite3_column_count = (delegate* unmanaged<nint, int>)Export(
-        library,
-        nameof(sqlite3_column_count)
-    );
-
-    public readonly delegate* unmanaged<nint, int, byte*> sqlite3_column_name = (delegate* unmanaged<nint, int, byte*>)Export(
-        library,
-        nameof(sqlite3_column_name)
-    );
-
-    public readonly delegate* unmanaged<nint, int, byte*> sqlite3_column_decltype = (delegate* unmanaged<nint, int, byte*>)Export(
-        library,
-        nameof(sqlite3_column_decltype)
-    );
-
-    public readonly delegate* unmanaged<nint, int, int> sqlite3_column_type = (delegate* unmanaged<nint, int, int>)Export(
-        library,
-        nameof(sqlite3_column_type)
-    );
-
-    public readonly delegate* unmanaged<nint, int, long> sqlite3_column_int64 = (delegate* unmanaged<nint, int, long>)Export(
-        library,
-        nameof(sqlite3_column_int64)
-    );
-
-    public readonly delegate* unmanaged<nint, int, double> sqlite3_column_double = (delegate* unmanaged<nint, int, double>)Export(
-        library,
-        nameof(sqlite3_column_double)
-    );
-
-    public readonly delegate* unmanaged<nint, int, byte*> sqlite3_column_text = (delegate* unmanaged<nint, int, byte*>)Export(
-        library,
-        nameof(sqlite3_column_text)
-    );
-
-    public readonly delegate* unmanaged<nint, int, byte*> sqlite3_column_blob = (delegate* unmanaged<nint, int, byte*>)Export(
-        library,
-        nameof(sqlite3_column_blob)
-    );
-
-    public readonly delegate* unmanaged<nint, int, nint> sqlite3_column_value = (delegate* unmanaged<nint, int, nint>)Export(
-        library,
-        nameof(sqlite3_column_value)
-    );
-
-    public readonly delegate* unmanaged<nint, int, int> sqlite3_column_bytes = (delegate* unmanaged<nint, int, int>)Export(
-        library,
-        nameof(sqlite3_column_bytes)
-    );
-
-    private static void* Export(nint library, string name) => (void*)NativeLibrary.GetExport(library, name);
+    /// <summary>Finds the function with the name of the field that is initialized.</summary>
+    private static void* Export(nint library, [CallerMemberName] string name = "") => (void*)NativeLibrary.GetExport(library, name);
 
     /// <summary>Converts a C string owned by SQLite to a managed string; empty for null.</summary>
     public static string Text(byte* text) => Marshal.PtrToStringUTF8((nint)text) ?? "";
