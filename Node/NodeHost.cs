@@ -256,6 +256,11 @@ internal static partial class NodeHost
                 kestrel.Limits.MaxRequestHeaderCount = HeaderCountMax;
                 kestrel.Limits.MaxRequestLineSize = RequestLineBytesMax;
 
+                if (!settings.OpensPort)
+                {
+                    return;
+                }
+
                 var (host, port) = (settings.Location.Host, settings.Location.Port);
                 if (host == "localhost")
                 {

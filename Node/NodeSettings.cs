@@ -19,6 +19,9 @@ internal sealed record NodeSettings
     /// <summary>URLs of nodes in the cluster that this node should join; empty for a node of a new cluster.</summary>
     public required IReadOnlyList<Uri> Join { get; init; }
 
+    /// <summary>Whether the node listens on its port. False for a single node that only its application uses.</summary>
+    public bool OpensPort { get; init; } = true;
+
     /// <summary>Whether this node is a read replica, which never votes.</summary>
     public bool IsReadReplica { get; init; }
 

@@ -47,7 +47,9 @@ internal sealed class ToolTable(params string[] columns)
         var table = ToolConsole.NewTable(columns);
         foreach (var row in _rows)
         {
-            table.AddRow(row.Select(cell => new Text(ToolConsole.Printable(cell.Text), cell.Color is { } color ? new(color) : null)));
+            table.AddRow(
+                row.Select(cell => new Text(ToolConsole.Printable(cell.Text), cell.Color is { } color ? new(color) : Style.Plain))
+            );
         }
 
         return table;

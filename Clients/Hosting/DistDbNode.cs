@@ -7,8 +7,6 @@ using DistDb.Node.Database;
 using DistDb.Node.Replication;
 using DistDb.Node.Telemetry;
 using Microsoft.AspNetCore.Builder;
-using Microsoft.AspNetCore.Hosting.Server;
-using Microsoft.AspNetCore.TestHost;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -74,6 +72,7 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable
     {
         // A host that was never started does not stop its services.
         await StopAsync(CancellationToken.None).ConfigureAwait(false);
+        _invoker?.Dispose();
         _network?.Dispose();
         if (_app is not null)
         {
@@ -90,7 +89,6 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable
     {
         SqliteLibrary.Initialize();
         var settings = SettingsFactory.Create(_options.Value);
-        var opensPort = SettingsFactory.OpensPort(_options.Value);
         var logger = _loggers.CreateLogger<DistDbNode>();
         _app = NodeHost.Build(settings, builder =>
         {
@@ -102,11 +100,7 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable
                 .AddFilter("Microsoft", LogLevel.Warning)
                 .AddFilter("System", LogLevel.Warning)
                 .AddProvider(new ApplicationLog(_loggers));
-            var web = builder.Services.Last(s => s.ServiceType == typeof(IServer));
-            builder.Services.AddSingleton<IServer>(provider => new InProcessServer(
-                opensPort ? (IServer)ActivatorUtilities.CreateInstance(provider, web.ImplementationType!) : null,
-                new TestServer(provider)
-            ));
+            InProcessListener.AddTo(builder.Services);
         });
         _lifetime = _app.Lifetime;
         NodeHost.SetFilesAside(settings, logger);
@@ -114,7 +108,7 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable
         Cluster = _app.Services.GetRequiredService<ClusterNode>();
         NodeHost.RequireNoVote(settings, Cluster);
         await _app.StartAsync().ConfigureAwait(false);
-        if (opensPort)
+        if (settings.OpensPort)
         {
             NodeHost.WarnAboutAccess(settings, _app.Services.GetRequiredService<AccessControl>().Mode, logger);
         }
@@ -132,7 +126,7 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable
                 SslOptions = settings.Tls.Trust.CreateClientOptions(),
             }
         );
-        _invoker = new(((InProcessServer)_app.Services.GetRequiredService<IServer>()).CreateHandler());
+        _invoker = new(_app.Services.GetRequiredService<InProcessListener>().CreateHandler());
     }
 
     /// <summary>Sends requests to the node in this process without a network, and to others if the node names them.</summary>

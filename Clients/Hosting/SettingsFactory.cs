@@ -32,7 +32,7 @@ internal static class SettingsFactory
     }
 
     /// <summary>Whether the node listens for other nodes and clients.</summary>
-    public static bool OpensPort(DistDbOptions options) => options.Nodes.Count > 0;
+    private static bool OpensPort(DistDbOptions options) => options.Nodes.Count > 0;
 
     private static NodeSettings Convert(DistDbOptions options)
     {
@@ -108,6 +108,7 @@ internal static class SettingsFactory
         return new()
         {
             Location = location,
+            OpensPort = OpensPort(options),
             Join = [.. options.Join.Select(address => ParseAddress(address, "Join"))],
             IsReadReplica = options.ReadReplica,
             IsRebuilding = false,

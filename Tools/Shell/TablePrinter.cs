@@ -60,7 +60,7 @@ internal sealed class TablePrinter(TextWriter output, bool isTerminal) : RowsPri
                     {
                         SqlValueKind.Null => _null,
                         SqlValueKind.Blob => _blob,
-                        _ => null,
+                        _ => Style.Plain,
                     }
                 ))
             );

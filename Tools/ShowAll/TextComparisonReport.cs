@@ -22,7 +22,7 @@ internal sealed class TextComparisonReport(IAnsiConsole console, bool showsRows)
             var rows = counts is [{ } count] ? Count(count, "row") : "different numbers of rows";
             console.Line(
                 $"{name.PadRight(NameWidth)} {rows}{(table.Finding is null ? "" : "  differs")}",
-                table.Finding is null ? null : _bad
+                table.Finding is null ? Style.Plain : _bad
             );
             return;
         }
@@ -66,7 +66,7 @@ internal sealed class TextComparisonReport(IAnsiConsole console, bool showsRows)
             var table = ToolConsole.NewTable(content.Columns);
             for (var i = 0; i < content.Rows.Count; i++)
             {
-                var style = different.Contains(i) ? _bad : null;
+                var style = different.Contains(i) ? _bad : Style.Plain;
                 table.AddRow(content.Rows[i].Select(value => new Text(ToolConsole.Show(value, quoted: false), style)));
             }
 

@@ -11,8 +11,8 @@ using Microsoft.Extensions.Hosting;
 namespace DistDb.Bench.InProcess;
 
 /// <summary>
-/// <c>distdb-bench in-process</c>: compares reads by key on a node in this process with reads over HTTP, and with a plain SQLite file. All
-/// variants run alternately in this process, so the ratios between them are meaningful on a busy machine.
+/// <c>distdb-bench in-process</c>: compares reads and writes by key on a node in this process with HTTP, and with a plain SQLite file.
+/// All variants run alternately in this process, so the ratios between them are meaningful on a busy machine.
 /// </summary>
 internal static class InProcessCommand
 {
@@ -26,7 +26,7 @@ internal static class InProcessCommand
     {
         var command = new Command(
             "in-process",
-            "Compare a node in this process with HTTP and a plain SQLite file: processor time per read"
+            "Compare a node in this process with HTTP and a plain SQLite file: time per read and write"
         );
         command.SetTool(async (parsed, _) => await RunAsync(parsed.InvocationConfiguration.Output).ConfigureAwait(false));
         return command;
@@ -55,20 +55,22 @@ internal static class InProcessCommand
 
             var onFile = new DbContextOptionsBuilder<NotesContext>().UseSqlite(file).Options;
             var onNode = new DbContextOptionsBuilder<NotesContext>().UseDistDb(local).Options;
-            (string Name, Action<int> Read)[] variants =
+            (string Name, Action<int> Run)[] variants =
             [
                 ("SQLite file", key => Read(file, key)),
                 ("node in this process", key => Read(local, key)),
                 ("node over HTTP", key => Read(http, key)),
                 ("EF Core, SQLite file", key => Find(onFile, key)),
                 ("EF Core, node in this process", key => Find(onNode, key)),
+                ("write, node in this process", key => Write(local, key)),
+                ("write, node over HTTP", key => Write(http, key)),
             ];
-            var costs = variants.ToDictionary(v => v.Name, _ => new List<double>());
+            var costs = variants.ToDictionary(v => v.Name, _ => new List<(double Processor, double Elapsed)>());
             for (var round = 0; round <= Rounds; round++)
             {
-                foreach (var (name, read) in variants)
+                foreach (var (name, run) in variants)
                 {
-                    var cost = Measure(read);
+                    var cost = Measure(run);
                     if (round > 0)
                     {
                         costs[name].Add(cost);
@@ -76,9 +78,11 @@ internal static class InProcessCommand
                 }
             }
 
+            await output.WriteLineAsync($"{"", -32}{"processor", 11}{"elapsed", 11}").ConfigureAwait(false);
             foreach (var (name, all) in costs)
             {
-                await output.WriteLineAsync($"{name, -32}{all.Order().ElementAt(Rounds / 2), 8:0.0} us").ConfigureAwait(false);
+                var (processor, elapsed) = (Median(all.Select(c => c.Processor)), Median(all.Select(c => c.Elapsed)));
+                await output.WriteLineAsync($"{name, -32}{processor, 8:0.0} us{elapsed, 8:0.0} us").ConfigureAwait(false);
             }
 
             await app.StopAsync().ConfigureAwait(false);
@@ -90,8 +94,10 @@ internal static class InProcessCommand
         }
     }
 
-    /// <summary>The processor time of a read in microseconds, of all threads. The first round also compiles the code.</summary>
-    private static double Measure(Action<int> read)
+    private static double Median(IEnumerable<double> rounds) => rounds.Order().ElementAt(Rounds / 2);
+
+    /// <summary>Microseconds per operation; the processor time is that of all threads. The first round also compiles the code.</summary>
+    private static (double Processor, double Elapsed) Measure(Action<int> run)
     {
         using var process = Process.GetCurrentProcess();
         var before = process.TotalProcessorTime;
@@ -99,21 +105,27 @@ internal static class InProcessCommand
         var count = 0;
         while (Stopwatch.GetElapsedTime(started) < TimeSpan.FromSeconds(1))
         {
-            read(1 + (count++ % 1000));
+            run(1 + (count++ % 1000));
         }
 
         process.Refresh();
-        return (process.TotalProcessorTime - before).TotalMicroseconds / count;
+        return (
+            (process.TotalProcessorTime - before).TotalMicroseconds / count,
+            Stopwatch.GetElapsedTime(started).TotalMicroseconds / count
+        );
     }
 
     private static void Run(DbConnection connection, string sql)
     {
         using var command = connection.CreateCommand();
-#pragma warning disable CA2100 // The statements are constants.
+#pragma warning disable CA2100 // The statements contain no input.
         command.CommandText = sql;
 #pragma warning restore CA2100
         command.ExecuteNonQuery();
     }
+
+    private static void Write(DbConnection connection, int key) =>
+        Run(connection, $"UPDATE Notes SET Text = hex(randomblob(4)) WHERE Id = {key}");
 
     private static void Read(DbConnection connection, int key)
     {

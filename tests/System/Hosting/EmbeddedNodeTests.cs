@@ -354,6 +354,32 @@ public sealed class EmbeddedNodeTests : IDisposable
     }
 
     [Fact]
+    public async Task An_application_can_send_large_requests_and_cancel_queries()
+    {
+        using var app = await StartAsync(0, 1);
+        await using var connection = await OpenAsync(app);
+        await RunAsync(connection, "CREATE TABLE notes(text TEXT)");
+        await using var command = connection.CreateCommand();
+
+        // Each character takes six bytes in JSON, so the body exceeds the limit for other clients.
+        command.CommandText = "INSERT INTO notes VALUES (@text)";
+        command.Parameters.AddWithValue("@text", new string('\u0001', 3 << 20));
+        (await command.ExecuteNonQueryAsync()).Should().Be(1);
+
+        // Queries in a transaction use the in-memory connection too.
+        await using (command.Transaction = await connection.BeginTransactionAsync(DistDbTransactionMode.ReadOnly))
+        {
+            command.CommandText = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 1e9) SELECT count(*) FROM n";
+            using var timeout = new CancellationTokenSource(100);
+            await command.Awaiting(c => c.ExecuteScalarAsync(timeout.Token)).Should().ThrowAsync<OperationCanceledException>();
+        }
+
+        (await ReadAsync(connection, "SELECT length(text) FROM notes")).Should().Be(3L << 20);
+        await app.StopAsync();
+        _log.Collector.GetSnapshot().Should().NotContain(record => record.Level >= LogLevel.Error);
+    }
+
+    [Fact]
     public async Task The_node_can_be_added_twice()
     {
         using var app = await StartAsync(0, 1, services => services.AddDistDb());
