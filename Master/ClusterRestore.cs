@@ -13,7 +13,6 @@ namespace DistDb.Master;
 /// </summary>
 /// <param name="options">The backup and the point in time.</param>
 /// <param name="archive">The node's log archive, which also contains the old cluster's log; null for none.</param>
-/// <param name="node">This node.</param>
 /// <param name="logger">Logs the progress and failures.</param>
 internal sealed partial class ClusterRestore(
     ClusterRestoreOptions options,

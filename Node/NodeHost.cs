@@ -230,7 +230,6 @@ internal static partial class NodeHost
         });
 
     /// <summary>Creates all components without starting them. Opens no files.</summary>
-    /// <param name="settings">The settings.</param>
     /// <param name="configureProcess">Adds what affects the whole process, such as logging.</param>
     internal static WebApplication Build(NodeSettings settings, Action<WebApplicationBuilder> configureProcess)
     {

@@ -4,7 +4,6 @@ using DistDb.Node.Raft;
 namespace DistDb.Node;
 
 /// <summary>The location of a node, its files and the other nodes, as set on the command line.</summary>
-/// <param name="Id">The node.</param>
 /// <param name="NodeCount">The number of nodes, excluding node 0.</param>
 /// <param name="Host">The address to listen on: <c>localhost</c> or an IP address.</param>
 /// <param name="Port">The port to listen on.</param>

@@ -11,8 +11,6 @@ internal static class IntegerOption
     /// <param name="description">Description for the help.</param>
     /// <param name="helpName">Name of the value in the help.</param>
     /// <param name="byDefault">Default if neither the option nor the variable is set.</param>
-    /// <param name="min">Minimum value.</param>
-    /// <param name="max">Maximum value.</param>
     /// <param name="variable">Environment variable for the default.</param>
     public static Option<int> Create(
         string name,

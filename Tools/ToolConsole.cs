@@ -51,7 +51,6 @@ internal static class ToolConsole
     }
 
     /// <summary>Formats a value like an SQL literal.</summary>
-    /// <param name="value">The value.</param>
     /// <param name="quoted">Whether to quote text. Not necessary if the column shows the type.</param>
     /// <param name="cut">Whether to truncate long values.</param>
     public static string Show(SqlValue value, bool quoted, bool cut = true)

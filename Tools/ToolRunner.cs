@@ -20,7 +20,6 @@ internal static class ToolRunner
     }
 
     /// <summary>Sets the action of a command.</summary>
-    /// <param name="command">The command.</param>
     /// <param name="run">The action. It must end soon after it is cancelled. The first Ctrl-C cancels it; a second one ends the
     /// process.</param>
     /// <param name="ownsInterrupts">Whether the command handles Ctrl-C itself.</param>

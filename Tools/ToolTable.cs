@@ -7,7 +7,6 @@ using Spectre.Console;
 namespace DistDb.Tools;
 
 /// <summary>A cell of a <see cref="ToolTable"/>.</summary>
-/// <param name="Text">The text.</param>
 /// <param name="Color">The color on a terminal; null for the default.</param>
 internal readonly record struct ToolCell(string Text, Color? Color = null)
 {

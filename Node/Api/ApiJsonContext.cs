@@ -65,7 +65,5 @@ internal sealed record HealthStatus(
 );
 
 /// <summary>The result of a health check.</summary>
-/// <param name="Name">Its name.</param>
-/// <param name="Ok">Whether it succeeded.</param>
 /// <param name="Detail">The problem, as a sentence; null if there is none.</param>
 internal sealed record HealthCheckStatus(string Name, bool Ok, string? Detail);

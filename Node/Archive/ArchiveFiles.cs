@@ -6,7 +6,6 @@ namespace DistDb.Node.Archive;
 /// The segments in the archive of a running node. All methods throw an <see cref="IOException"/> or an
 /// <see cref="UnauthorizedAccessException"/> if it cannot be used.
 /// </summary>
-/// <param name="options">The archive.</param>
 internal sealed class ArchiveFiles(LogArchiveOptions options) : IDisposable
 {
     private readonly ObjectStore? _store = options.Location is { } location ? ObjectStore.Open(location, TimeProvider.System) : null;

@@ -5,8 +5,6 @@ using DistDb.Node.Database.Files;
 namespace DistDb.Node.Archive;
 
 /// <summary>What to replay to reach a point in time.</summary>
-/// <param name="Database">The database.</param>
-/// <param name="Index">The last entry.</param>
 /// <param name="TimeMs">The time of that entry, in milliseconds since 1970 UTC.</param>
 /// <param name="Loads">The files that were loaded into the database in between.</param>
 internal sealed record ArchivePlan(string Database, long Index, long TimeMs, List<ArchivedLoad> Loads)

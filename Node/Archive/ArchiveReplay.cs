@@ -40,9 +40,6 @@ internal sealed class ArchiveReplay : IDisposable
     public long EntryCount { get; private set; }
 
     /// <summary>Copies a backup to a new file and opens it.</summary>
-    /// <param name="backupPath">The backup.</param>
-    /// <param name="backup">The backup's description.</param>
-    /// <param name="path">The new file.</param>
     /// <param name="stagingFolder">The folder for staging databases; null if none are needed.</param>
     /// <param name="extensions">The extensions that the nodes had loaded.</param>
     /// <exception cref="IOException">The file cannot be copied.</exception>
@@ -134,7 +131,6 @@ internal sealed class ArchiveReplay : IDisposable
     }
 
     /// <summary>Closes the database, so that its file can be copied.</summary>
-    /// <param name="index">The target entry.</param>
     /// <exception cref="PointInTimeException">The database does not exist at this entry.</exception>
     public void End(long index)
     {

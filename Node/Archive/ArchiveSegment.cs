@@ -9,11 +9,7 @@ namespace DistDb.Node.Archive;
 /// <c>distdb-log-&lt;cluster&gt;-node&lt;id&gt;-&lt;first&gt;-&lt;last&gt;.db</c>. A folder may contain segments of several nodes and
 /// clusters. See <see cref="ArchiveSegmentWriter"/> for the format.
 /// </summary>
-/// <param name="Path">The file.</param>
-/// <param name="ClusterId">The cluster.</param>
 /// <param name="Node">The node that archived its log.</param>
-/// <param name="First">The first entry.</param>
-/// <param name="Last">The last entry.</param>
 internal sealed partial record ArchiveSegment(string Path, Guid ClusterId, NodeId Node, LogIndex First, LogIndex Last)
 {
     /// <summary>The start of all names.</summary>

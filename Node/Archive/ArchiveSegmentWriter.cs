@@ -37,7 +37,6 @@ internal sealed class ArchiveSegmentWriter : IDisposable
 
     /// <summary>Starts a segment.</summary>
     /// <param name="options">The archive, whose folder must exist.</param>
-    /// <param name="clusterId">The cluster.</param>
     /// <param name="node">The node that archives its log.</param>
     /// <param name="sqlite">The fingerprint of the SQLite library that executed its entries.</param>
     /// <exception cref="SqliteException">The file cannot be written.</exception>

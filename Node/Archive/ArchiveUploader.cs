@@ -7,9 +7,7 @@ namespace DistDb.Node.Archive;
 /// Uploads the segments that <see cref="LogArchiver"/> has written to a local folder. They are on disk until the store has them, so an
 /// outage only delays the upload. The newest segment stays in the folder, because the archiver continues after it.
 /// </summary>
-/// <param name="folder">The local folder.</param>
 /// <param name="open">Opens the archive; called when it is first used.</param>
-/// <param name="time">The clock.</param>
 internal sealed class ArchiveUploader(string folder, Func<ObjectStore> open, TimeProvider time) : IDisposable
 {
     private static readonly TimeSpan _interval = TimeSpan.FromSeconds(1);

@@ -3,7 +3,6 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Archive;
 
 /// <summary>A committed log entry in the archive.</summary>
-/// <param name="Entry">The entry.</param>
 /// <param name="Overruled">A digest of the effect that a majority of the nodes observed, if it differed from the one that the leader
 /// recorded; otherwise null.</param>
 /// <param name="Sqlite">The fingerprint of the SQLite library that executed the entry.</param>

@@ -27,7 +27,6 @@ internal sealed class ArchivedLog
 
     /// <summary>Finds a cluster's segments.</summary>
     /// <param name="folders">The folders to search, also in object stores.</param>
-    /// <param name="clusterId">The cluster.</param>
     /// <param name="downloads">Downloads segments from object stores. Must not be disposed before the log is read.</param>
     /// <exception cref="PointInTimeException">There are none.</exception>
     public static ArchivedLog Open(IReadOnlyList<string> folders, Guid clusterId, ArchiveDownloads downloads)
@@ -61,7 +60,6 @@ internal sealed class ArchivedLog
     }
 
     /// <summary>Reads consecutive entries, up to the first gap.</summary>
-    /// <param name="from">The first entry.</param>
     /// <exception cref="PointInTimeException">A segment is damaged.</exception>
     public IEnumerable<ArchivedEntry> Read(LogIndex from)
     {

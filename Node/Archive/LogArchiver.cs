@@ -10,13 +10,10 @@ namespace DistDb.Node.Archive;
 /// <para>Call <see cref="Sweep"/> on one thread at a time; <see cref="ArchivedIndex"/> is thread safe.</para>
 /// </summary>
 /// <param name="options">The folder and the interval.</param>
-/// <param name="node">This node.</param>
-/// <param name="log">Its log.</param>
 /// <param name="applied">Returns the last applied entry.</param>
 /// <param name="clusterId">Returns the cluster's id; empty if it is not known yet.</param>
 /// <param name="overruled">Returns <see cref="ArchivedEntry.Overruled"/> of an applied entry.</param>
 /// <param name="sqliteOf">Returns <see cref="ArchivedEntry.Sqlite"/> of an applied entry.</param>
-/// <param name="time">The clock.</param>
 internal sealed class LogArchiver(
     LogArchiveOptions options,
     NodeId node,

@@ -9,7 +9,6 @@ namespace DistDb.Node.Archive;
 /// looks like an incomplete one. It is stored as an empty file:
 /// <c>distdb-log-&lt;cluster&gt;-node&lt;id&gt;-end-&lt;index&gt;-&lt;time&gt;</c>.
 /// </summary>
-/// <param name="ClusterId">The cluster.</param>
 /// <param name="Index">The last committed entry.</param>
 /// <param name="TimeMs">A time before the majority was asked, in milliseconds since 1970 UTC.</param>
 internal sealed partial record LogEnd(Guid ClusterId, long Index, long TimeMs)

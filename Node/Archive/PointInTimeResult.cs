@@ -1,7 +1,6 @@
 namespace DistDb.Node.Archive;
 
 /// <summary>The result of a restore to a point in time.</summary>
-/// <param name="Database">The database's name.</param>
 /// <param name="Index">The last entry included.</param>
 /// <param name="TimeMs">The time of that entry, in milliseconds since 1970 UTC.</param>
 /// <param name="BackupIndex">The last entry included in the backup.</param>
@@ -27,7 +26,4 @@ internal sealed record PointInTimeResult(
 }
 
 /// <summary>The progress of a restore.</summary>
-/// <param name="Index">The current entry.</param>
-/// <param name="From">The backup's entry.</param>
-/// <param name="To">The target entry.</param>
 internal readonly record struct PointInTimeProgress(long Index, long From, long To);

@@ -5,7 +5,6 @@ using DistDb.Node.ObjectStorage;
 namespace DistDb.Node.Backups;
 
 /// <summary>A folder in an object store for scheduled backups. Other objects in it are ignored.</summary>
-/// <param name="location">The folder.</param>
 /// <param name="node">The name of this node, without a space.</param>
 /// <param name="open">Opens the folder; called when it is first used.</param>
 /// <param name="keys">The keys that encrypt the backups; null for none.</param>

@@ -4,7 +4,6 @@ using DistDb.Node.Platform;
 namespace DistDb.Node.Backups;
 
 /// <summary>A folder for scheduled backups. Other files in it are ignored.</summary>
-/// <param name="path">The folder.</param>
 /// <param name="keys">The keys that encrypt the backups; null for none.</param>
 internal sealed class BackupFolder(string path, BackupKeys? keys = null) : IBackupTarget
 {

@@ -11,10 +11,8 @@ internal static class BackupReader
     private const string ListName = "SHA256SUMS";
 
     /// <summary>Saves databases as <c>&lt;database&gt;.db</c>, and checks them. Damage in other databases is ignored if possible.</summary>
-    /// <param name="path">The archive.</param>
     /// <param name="folder">An existing folder for the files; null to only check them.</param>
     /// <param name="includes">Selects the databases by their names.</param>
-    /// <param name="cancellation">Cancels the operation.</param>
     /// <returns>The names of all databases in the archive.</returns>
     /// <exception cref="InvalidDataException">The file is damaged, or not a backup archive.</exception>
     /// <exception cref="IOException">A file cannot be read or written.</exception>

@@ -11,7 +11,6 @@ namespace DistDb.Node.Backups;
 /// <param name="isReady">Whether the node is ready, so that its data is worth a backup.</param>
 /// <param name="collect">Creates backups of all databases in a folder, like <see cref="BackupWriter.CollectAsync"/>.</param>
 /// <param name="workFolder">A folder for temporary files; created if necessary.</param>
-/// <param name="time">The clock.</param>
 /// <param name="logger">Logs backups and failures.</param>
 internal sealed partial class BackupSchedule(
     BackupScheduleOptions options,

@@ -14,7 +14,6 @@ internal sealed record BackupSource(string Location, string? Older = null)
     /// <param name="from">A file or a folder with scheduled backups, which may be in an object store.</param>
     /// <param name="target">Selects the newest backup in the folder before this point; the oldest if there is none.</param>
     /// <param name="workFolder">An existing folder for temporary files.</param>
-    /// <param name="cancellation">Cancels the operation.</param>
     /// <exception cref="FileNotFoundException">There is no backup.</exception>
     /// <exception cref="IOException">The folder cannot be read.</exception>
     public static async Task<BackupSource> FindAsync(
@@ -63,7 +62,6 @@ internal sealed record BackupSource(string Location, string? Older = null)
     /// <summary>Returns the local path of the backup, which is downloaded first if it is in an object store.</summary>
     /// <param name="path">The file for a download.</param>
     /// <param name="progress">Receives the downloaded and total bytes; may be null.</param>
-    /// <param name="cancellation">Cancels the operation.</param>
     /// <exception cref="IOException">The backup cannot be downloaded.</exception>
     public async Task<string> FetchAsync(string path, Action<long, long?>? progress, CancellationToken cancellation)
     {

@@ -33,7 +33,6 @@ internal sealed class BackupWriter
     public long Bytes => Databases.Sum(d => new FileInfo(DatabaseFile.PathIn(_folder, d.Database)).Length);
 
     /// <summary>Creates backups of all of a node's databases, except the query history, which is specific to its cluster.</summary>
-    /// <param name="node">The node.</param>
     /// <param name="isStrong">Whether they must have all acknowledged writes, which needs a majority.</param>
     /// <param name="folder">An existing folder for the files. They are needed until the archive is written.</param>
     /// <param name="cancellationToken">Cancels the operation between two databases.</param>
@@ -52,9 +51,7 @@ internal sealed class BackupWriter
     }
 
     /// <summary>Creates an archive of existing backups.</summary>
-    /// <param name="backups">At least one.</param>
     /// <param name="folder">The folder with their files.</param>
-    /// <param name="cancellationToken">Cancels the operation.</param>
     /// <exception cref="IOException">A file cannot be read.</exception>
     public static async Task<BackupWriter> OfAsync(
         IReadOnlyList<BackupDescription> backups,

@@ -21,8 +21,6 @@ internal interface IBackupTarget
     Task<IAsyncDisposable?> TryEnterAsync(CancellationToken cancellationToken);
 
     /// <summary>Writes a backup, which becomes visible only when it is complete and stored safely.</summary>
-    /// <param name="archive">The content.</param>
-    /// <param name="name">The name.</param>
     /// <param name="cancellationToken">Cancels the operation and deletes what was written.</param>
     /// <returns>The backup's path or URL, and its size.</returns>
     Task<(string Path, long Bytes)> WriteAsync(BackupWriter archive, BackupName name, CancellationToken cancellationToken);

@@ -14,7 +14,6 @@ internal abstract record Operation
 internal sealed record PromoteOperation(int Node) : Operation;
 
 /// <summary>Changes which nodes accept schema changes.</summary>
-/// <param name="Policy">The new policy.</param>
 internal sealed record SetSchemaPolicyOperation(SchemaPolicy Policy) : Operation;
 
 /// <summary>Makes every node compute a digest of its data at this entry and send it to the others.</summary>
@@ -29,8 +28,6 @@ internal sealed record RecordReadsOperation(IReadOnlyList<RecordedRead> Reads) :
 /// <param name="TimeMs">The time by the node's own clock, in milliseconds since 1970 UTC.</param>
 /// <param name="Client">The client's IP address.</param>
 /// <param name="Token">The name of the client's token, or null.</param>
-/// <param name="Database">The database.</param>
-/// <param name="Sql">The statement.</param>
 internal sealed record RecordedRead(long TimeMs, string Client, string? Token, string Database, string Sql);
 
 /// <summary>Creates an empty database.</summary>
@@ -59,13 +56,11 @@ internal sealed record LoadDatabaseOperation(string Name, string Staging, long B
 /// Makes all nodes use another SQLite library from this entry on, and recompute the stored results of expressions in the databases. Must be
 /// the only write in its entry.
 /// </summary>
-/// <param name="Fingerprint">The library's fingerprint.</param>
 /// <param name="Version">Its version, for messages.</param>
 internal sealed record UseSqliteOperation(string Fingerprint, string Version) : Operation;
 
 /// <summary>Creates a token for clients. Only its hash is stored; its owner alone knows the token.</summary>
 /// <param name="Name">Its name, of 1 to 64 characters.</param>
-/// <param name="Role">Its role.</param>
 /// <param name="Databases">The databases that it gives access to, each as a <see cref="DatabaseName.Value"/>; empty for all.</param>
 /// <param name="LifetimeMs">Milliseconds from this entry's time until it expires, at least 1; null for never.</param>
 /// <param name="Hash">SHA-256 of the token's UTF-8 bytes.</param>
@@ -84,14 +79,10 @@ internal sealed record CreateTokenOperation(
 }
 
 /// <summary>Revokes a token.</summary>
-/// <param name="Name">Its name.</param>
 internal sealed record RevokeTokenOperation(string Name) : Operation;
 
 /// <summary>Saves a query for all users of its database. Replaces the one with the same name.</summary>
-/// <param name="Query">The query.</param>
 internal sealed record SaveQueryOperation(SavedQuery Query) : Operation;
 
 /// <summary>Deletes a saved query.</summary>
-/// <param name="Database">Its database.</param>
-/// <param name="Name">Its name.</param>
 internal sealed record DeleteQueryOperation(string Database, string Name) : Operation;

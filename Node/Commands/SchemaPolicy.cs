@@ -14,7 +14,6 @@ internal enum SchemaPolicy
 internal static class SchemaPolicies
 {
     /// <summary>Whether a client may change the schema.</summary>
-    /// <param name="policy">The cluster's policy.</param>
     /// <param name="client">The client's address, or <see cref="ClientAddress.Application"/>.</param>
     /// <param name="isAtMaster">Whether the client uses the master.</param>
     public static bool Allows(this SchemaPolicy policy, string? client, bool isAtMaster) =>

@@ -21,10 +21,8 @@ internal sealed class SharedLimit(long max)
     public static string? ShareOf(string? token, TokenRole role) => role == TokenRole.Admin ? null : token;
 
     /// <summary>The rule, for callers that count themselves.</summary>
-    /// <param name="max">The limit.</param>
     /// <param name="taken">The amount that all use.</param>
     /// <param name="own">The part of it that the share uses; 0 without a share.</param>
-    /// <param name="amount">The additional amount.</param>
     public static bool Allows(long max, long taken, long own, long amount) => max - taken - amount >= (own == 0 ? 0 : own + amount);
 
     /// <summary>Takes an amount until <see cref="GiveBack"/>. Returns false if it exceeds the limit or the share.</summary>

@@ -13,7 +13,6 @@ internal sealed record StatementSummary(string Operation, string? Table)
     public static StatementSummary Vacuum { get; } = new("VACUUM", null);
 
     /// <summary>Combines the summaries of a write's statements.</summary>
-    /// <param name="statements">At least one.</param>
     public static StatementSummary Of(IReadOnlyList<StatementSummary> statements)
     {
         var first = statements[0];

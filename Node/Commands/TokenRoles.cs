@@ -22,8 +22,6 @@ internal static class TokenRoles
 
     /// <summary>The error for a client whose role is insufficient.</summary>
     /// <param name="what">The action, as the beginning of a sentence: "To change rows".</param>
-    /// <param name="needed">The required role.</param>
-    /// <param name="had">The client's role.</param>
     public static Failure Refusal(string what, TokenRole needed, TokenRole had) =>
         new(
             FailureCode.Forbidden,

@@ -3,7 +3,6 @@ using DistDb.Data.Core;
 namespace DistDb.Node.Commands;
 
 /// <summary>The module and the arguments of a <c>CREATE VIRTUAL TABLE</c> statement.</summary>
-/// <param name="Module">In lower case.</param>
 /// <param name="Arguments">The text of each argument.</param>
 internal sealed record VirtualTableDefinition(string Module, IReadOnlyList<string> Arguments)
 {

@@ -279,7 +279,6 @@ internal sealed unsafe class Connection : IDisposable
         };
 
     /// <summary>Opens an existing file for reading, with the machine's clock and random numbers.</summary>
-    /// <param name="path">The file.</param>
     /// <param name="library">The SQLite to use; null for the bundled one. All connections to a file must use the same.</param>
     /// <param name="foreignKeys">Whether the database enforces foreign keys; the result of <c>PRAGMA foreign_keys</c>.</param>
     /// <param name="clientBusyTimeout">See <see cref="ClientBusyTimeoutMs"/>.</param>

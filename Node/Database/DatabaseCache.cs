@@ -11,8 +11,6 @@ namespace DistDb.Node.Database;
 /// <para>Only the writing thread may use it, except for members that are marked as thread safe.</para>
 /// </summary>
 /// <param name="folder">The folder of the files. Nothing is opened yet.</param>
-/// <param name="options">Settings.</param>
-/// <param name="list">The existing databases.</param>
 internal sealed class DatabaseCache(string folder, DatabaseOptions options, DatabaseList list)
 {
     /// <summary>

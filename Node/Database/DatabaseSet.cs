@@ -40,7 +40,6 @@ internal sealed class DatabaseSet : IDisposable
     private long _appliedIndex;
 
     /// <param name="folder">The folder of the files. Nothing is opened yet.</param>
-    /// <param name="options">Settings.</param>
     public DatabaseSet(string folder, DatabaseOptions options)
     {
         _databases = new(folder, options, _list);
@@ -189,7 +188,6 @@ internal sealed class DatabaseSet : IDisposable
     /// together. The content is the same as with a commit for each.
     /// </summary>
     /// <param name="batch">The open entry's writes.</param>
-    /// <param name="next">The next entry.</param>
     /// <exception cref="InvalidOperationException"><see cref="MayShareCommit"/> is false.</exception>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public void BeginNext(WriteBatch batch, EntryContext next)
@@ -207,12 +205,10 @@ internal sealed class DatabaseSet : IDisposable
     public long ContentIndexOf(string name) => name == _mainName ? _mainContentIndex : WriterOf(name).AppliedIndex;
 
     /// <inheritdoc cref="DatabaseWriter.Step"/>
-    /// <param name="name">An existing database.</param>
     public StepOutcome Step(string name, InteractiveTransaction transaction, Statement statement, WriteRights rights, TimeSpan limit) =>
         WriterOf(name).Step(transaction, statement, rights, limit);
 
     /// <inheritdoc cref="DatabaseWriter.Describe(InteractiveTransaction, Statement)"/>
-    /// <param name="name">An existing database.</param>
     public StepOutcome Describe(string name, InteractiveTransaction transaction, Statement statement) =>
         _databases.Get(name).Writer.Describe(transaction, statement);
 
@@ -269,7 +265,6 @@ internal sealed class DatabaseSet : IDisposable
     }
 
     /// <summary>Stores the cluster's id and its SQLite library, as part of the open entry.</summary>
-    /// <param name="id">The cluster's id.</param>
     /// <param name="sqlite">The library's fingerprint; null to keep the current one.</param>
     /// <param name="policy">Which nodes accept schema changes.</param>
     /// <inheritdoc cref="DatabaseWriter.SetClusterId" path="/exception"/>
@@ -384,7 +379,6 @@ internal sealed class DatabaseSet : IDisposable
     /// Replaces all databases with those of another folder. Waits for running queries, and blocks later ones until it is complete. After a
     /// crash in between, <see cref="DatabaseFile.ReplaceFolder"/> completes it.
     /// </summary>
-    /// <param name="newFolder">The other folder.</param>
     /// <param name="index">The last entry that its files include.</param>
     /// <exception cref="StorageFailedException">The new files cannot be opened.</exception>
     /// <exception cref="IOException">The folder cannot be moved.</exception>

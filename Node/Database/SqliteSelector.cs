@@ -52,9 +52,6 @@ internal sealed class SqliteSelector(DatabaseCache databases, DatabaseList list)
     /// Executes the entry that changes the library: recomputes stored values of expressions in all files, which must be closed. <c>main</c>
     /// is last, so that after a crash the entry is repeated for the files that lack it.
     /// </summary>
-    /// <param name="library">The new library.</param>
-    /// <param name="entry">The entry.</param>
-    /// <param name="command">Its operation.</param>
     /// <param name="batch">Its writes, for the query history; null if they are not recorded.</param>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public RecomputeReport Change(SqliteLibrary library, EntryContext entry, WriteCommand command, WriteBatch? batch)

@@ -6,10 +6,8 @@ internal static class EncryptedFile
     private const int BufferBytes = ChunkCipher.ChunkBytes + ChunkCipher.TagBytes;
 
     /// <summary>Writes content to a stream, which stays open. After an exception, the output cannot be decrypted.</summary>
-    /// <param name="output">Receives the file.</param>
     /// <param name="keys">The keys; null to write the content unchanged.</param>
     /// <param name="write">Writes the content to the given stream, asynchronously.</param>
-    /// <param name="cancellation">Cancels the operation.</param>
     public static async Task WriteAsync(Stream output, BackupKeys? keys, Func<Stream, Task> write, CancellationToken cancellation)
     {
         if (keys is null)
@@ -43,10 +41,8 @@ internal static class EncryptedFile
     }
 
     /// <summary>Decrypts a file if it is encrypted.</summary>
-    /// <param name="path">The file.</param>
     /// <param name="plainPath">A new file for the content. It is deleted after an error.</param>
     /// <param name="keys">The keys, or null.</param>
-    /// <param name="cancellation">Cancels the operation.</param>
     /// <returns>The file with the content: <paramref name="plainPath"/>, or <paramref name="path"/> if it is not encrypted.</returns>
     /// <exception cref="InvalidDataException">The key is missing, or the file was changed or cut.</exception>
     /// <exception cref="IOException">A file cannot be read or written.</exception>

@@ -3,7 +3,6 @@ using System.Buffers.Binary;
 namespace DistDb.Node.ObjectStorage;
 
 /// <summary>A stored object.</summary>
-/// <param name="Bytes">Its size.</param>
 /// <param name="ETag">Identifies its current content.</param>
 /// <param name="Checksum">The CRC32 of its content; null if the store does not provide it.</param>
 internal sealed record ObjectDescription(long Bytes, string ETag, uint? Checksum)

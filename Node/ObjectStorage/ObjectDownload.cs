@@ -4,9 +4,7 @@ using System.IO.Hashing;
 namespace DistDb.Node.ObjectStorage;
 
 /// <summary>Reads a large object. If the connection fails, the download continues where it ended.</summary>
-/// <param name="store">The store.</param>
 /// <param name="name">The name of the object.</param>
-/// <param name="description">The object's description.</param>
 internal sealed class ObjectDownload(ObjectStore store, string name, ObjectDescription description)
 {
     private const int BufferBytes = 128 << 10;
@@ -17,11 +15,9 @@ internal sealed class ObjectDownload(ObjectStore store, string name, ObjectDescr
     private static readonly TimeSpan _retryInterval = TimeSpan.FromSeconds(1);
 
     /// <summary>Saves an object to a new file.</summary>
-    /// <param name="store">The store.</param>
     /// <param name="name">The name of the object.</param>
     /// <param name="path">The file, which is deleted after an error.</param>
     /// <param name="onProgress">Called with the bytes received and the total; may be null.</param>
-    /// <param name="cancellationToken">Cancels the operation.</param>
     /// <exception cref="ObjectStoreException">The object does not exist or is damaged, or the store failed repeatedly.</exception>
     /// <exception cref="IOException">The file cannot be written.</exception>
     public static async Task SaveAsync(

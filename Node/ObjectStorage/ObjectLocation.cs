@@ -3,7 +3,6 @@ using System.Text.RegularExpressions;
 namespace DistDb.Node.ObjectStorage;
 
 /// <summary>A folder in an S3 bucket, written as <c>s3://bucket/prefix</c>.</summary>
-/// <param name="Bucket">The bucket.</param>
 /// <param name="Prefix">The common start of all keys, without a slash at either end; empty for the whole bucket.</param>
 internal sealed partial record ObjectLocation(string Bucket, string Prefix)
 {

@@ -9,9 +9,7 @@ namespace DistDb.Node.ObjectStorage;
 /// Objects in one folder of an S3 bucket. <see cref="ObjectUpload"/> and <see cref="ObjectDownload"/> transfer large ones. All errors are
 /// <see cref="ObjectStoreException"/>s. Thread safe.
 /// </summary>
-/// <param name="location">The folder.</param>
 /// <param name="client">The client, which is disposed with this object.</param>
-/// <param name="time">The clock.</param>
 internal sealed class ObjectStore(ObjectLocation location, IAmazonS3 client, TimeProvider time) : IDisposable
 {
     /// <summary>The client's own default is 24 days. A part of an upload must be sent within this time.</summary>
@@ -82,7 +80,6 @@ internal sealed class ObjectStore(ObjectLocation location, IAmazonS3 client, Tim
 
     /// <summary>The names of all objects in the folder, without those in subfolders.</summary>
     /// <param name="start">The start of the names to return.</param>
-    /// <param name="cancellationToken">Cancels the operation.</param>
     public async Task<List<string>> ListAsync(string start, CancellationToken cancellationToken)
     {
         var folder = Location.KeyOf("");
@@ -166,10 +163,8 @@ internal sealed class ObjectStore(ObjectLocation location, IAmazonS3 client, Tim
         );
 
     /// <summary>Opens the content of an object from an offset.</summary>
-    /// <param name="name">The object.</param>
     /// <param name="eTag">Its expected content; an error if it was overwritten.</param>
     /// <param name="offset">The first byte, less than the object's size.</param>
-    /// <param name="cancellationToken">Cancels the operation.</param>
     public Task<GetObjectResponse> OpenAsync(string name, string eTag, long offset, CancellationToken cancellationToken) =>
         CallAsync(
             token =>
@@ -193,10 +188,8 @@ internal sealed class ObjectStore(ObjectLocation location, IAmazonS3 client, Tim
         CallAsync(token => client.PutObjectAsync(PutRequest(name, content, content.Length), token), cancellationToken);
 
     /// <summary>Writes a small object if it was not changed in the meantime.</summary>
-    /// <param name="name">The object.</param>
     /// <param name="content">The new content. Must be unique, because the ETag of equal content is the same.</param>
     /// <param name="expected">The ETag of the existing object; null if it must not exist.</param>
-    /// <param name="cancellationToken">Cancels the operation.</param>
     /// <returns>The new ETag; null if the object was changed.</returns>
     public async Task<string?> TryWriteAsync(string name, byte[] content, string? expected, CancellationToken cancellationToken)
     {
@@ -223,8 +216,6 @@ internal sealed class ObjectStore(ObjectLocation location, IAmazonS3 client, Tim
     /// cannot list them.
     /// </summary>
     /// <param name="start">The start of the objects' names.</param>
-    /// <param name="age">The minimum age.</param>
-    /// <param name="cancellationToken">Cancels the operation.</param>
     public async Task AbortUploadsAsync(string start, TimeSpan age, CancellationToken cancellationToken)
     {
         List<MultipartUpload> uploads;

@@ -3,7 +3,6 @@ namespace DistDb.Node.ObjectStorage;
 /// <summary>An object store rejected a request, cannot be reached, or returned damaged data.</summary>
 /// <param name="message">The location and the reason, for the operator.</param>
 /// <param name="isTransient">Whether the same request may succeed later.</param>
-/// <param name="inner">The cause.</param>
 internal sealed class ObjectStoreException(string message, bool isTransient = false, Exception? inner = null) : IOException(message, inner)
 {
     /// <summary>Whether the same request may succeed later.</summary>

@@ -8,7 +8,6 @@ namespace DistDb.Node.ObjectStorage;
 /// Uploads the data that is written to this stream as one object, which becomes visible with <see cref="CompleteAsync"/>. The upload is in
 /// parts, each of which is kept in memory until it is stored. If the store fails, the upload continues with this part later.
 /// </summary>
-/// <param name="store">The store.</param>
 /// <param name="name">The name of the object.</param>
 /// <param name="bytesExpected">The approximate size of the object, which determines the size of the parts.</param>
 /// <param name="outageMax">How long the store may fail before the upload is given up.</param>

@@ -1,7 +1,6 @@
 namespace DistDb.Node.Raft;
 
 /// <summary>A leader's view of another member.</summary>
-/// <param name="Id">The member.</param>
 /// <param name="IsVoter">Whether it is a voter in the current configuration.</param>
 /// <param name="LogId">The id of the log that the other values refer to; 0 if the member has not responded yet.</param>
 /// <param name="MatchIndex">All entries up to this one are on its disk.</param>

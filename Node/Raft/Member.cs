@@ -1,7 +1,6 @@
 namespace DistDb.Node.Raft;
 
 /// <summary>A node of the cluster, as recorded in a configuration entry.</summary>
-/// <param name="Id">The node's id.</param>
 /// <param name="IsVoter">Whether it counts for majorities. Otherwise it is a learner, which receives the log but does not vote (thesis
 /// §4.2.1).</param>
 /// <param name="LogId">The id of its log: a random number created with the log file; 0 until the node has connected. A node that returns

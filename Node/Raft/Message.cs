@@ -1,8 +1,6 @@
 namespace DistDb.Node.Raft;
 
 /// <summary>A message between nodes. Messages may be lost, duplicated, delayed and reordered.</summary>
-/// <param name="From">The sender.</param>
-/// <param name="To">The receiver.</param>
 /// <param name="Term">The sender's term; in a pre-vote and its grant, the term of the possible election.</param>
 internal abstract record Message(NodeId From, NodeId To, Term Term);
 

@@ -37,7 +37,6 @@ internal sealed partial class RaftNode
     private int _electionTimeout;
     private int _heartbeatElapsed;
 
-    /// <param name="id">This node.</param>
     /// <param name="logId">The id of <paramref name="store"/>; see <see cref="Member.LogId"/>.</param>
     /// <param name="initial">The membership until a configuration entry is in the log; empty for a node that joins a cluster.</param>
     /// <param name="isVotingSuspended">Whether the log is new and it is not known yet whether the cluster is new as well; see
@@ -45,7 +44,6 @@ internal sealed partial class RaftNode
     /// <param name="hardState">The last written state, or default.</param>
     /// <param name="store">The log on disk.</param>
     /// <param name="commitIndex">An index known to be committed, such as the last one that was applied durably; zero if none.</param>
-    /// <param name="options">Limits.</param>
     /// <param name="random">The only source of randomness, used for election timeouts and terms.</param>
     public RaftNode(
         NodeId id,

@@ -44,7 +44,6 @@ internal sealed record Ready
 }
 
 /// <summary>A message that was ignored because no correct node sends it.</summary>
-/// <param name="Peer">The sender.</param>
 /// <param name="Reason">The defect, as a clause.</param>
 internal sealed record Refusal(NodeId Peer, string Reason);
 

@@ -75,8 +75,6 @@ internal static class ClusterRecovery
         return RaftStorage.Open(folder.RaftLogPath, folder.Node, new());
     }
 
-    /// <param name="folder">The node's folder.</param>
-    /// <param name="log">Its log.</param>
     /// <param name="timeMs">The latest time of all entries.</param>
     private static RecoverySummary Summarize(NodeFolder folder, RaftStorage log, out long timeMs)
     {

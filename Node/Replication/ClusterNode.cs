@@ -332,8 +332,6 @@ internal sealed class ClusterNode : BackgroundService
     /// </summary>
     /// <param name="client">The client's IP address.</param>
     /// <param name="token">The name of the client's token, or null.</param>
-    /// <param name="database">The database.</param>
-    /// <param name="sql">The statement.</param>
     public void RecordRead(string client, string? token, string database, string sql)
     {
         if (database != DatabaseName.HistoryQuery.Value)
@@ -362,7 +360,6 @@ internal sealed class ClusterNode : BackgroundService
         _writer.SubmitAsync(new PromoteOperation(node.Value), cancellationToken);
 
     /// <summary>Changes which nodes accept schema changes.</summary>
-    /// <param name="policy">The new policy.</param>
     /// <param name="cancellationToken">Cancels the wait, not the operation.</param>
     public Task<WriteResult> SetSchemaPolicyAsync(SchemaPolicy policy, CancellationToken cancellationToken) =>
         _writer.SubmitAsync(new SetSchemaPolicyOperation(policy), cancellationToken);
@@ -374,13 +371,11 @@ internal sealed class ClusterNode : BackgroundService
         _writer.SubmitAsync(operation, cancellationToken);
 
     /// <summary>Removes a member permanently. Returns null when that is committed, otherwise the reason for the failure.</summary>
-    /// <param name="node">The member.</param>
     /// <param name="cancellationToken">Cancels the wait, not the change.</param>
     public Task<Failure?> RemoveMemberAsync(NodeId node, CancellationToken cancellationToken) =>
         _replica.Members.ChangeAsync(new RemoveChange(node), cancellationToken);
 
     /// <summary>Changes the address of a member. Returns null when that is committed, otherwise the reason for the failure.</summary>
-    /// <param name="node">The member.</param>
     /// <param name="address">Its base URL without a trailing slash.</param>
     /// <param name="cancellationToken">Cancels the wait, not the change.</param>
     public Task<Failure?> MoveMemberAsync(NodeId node, string address, CancellationToken cancellationToken) =>

@@ -49,7 +49,6 @@ internal sealed partial class DatabaseTransfers(
     /// <summary>Copies databases as of one log entry into separate files. Other requests are not blocked.</summary>
     /// <param name="name">A database, which need not exist; null for all except the query history, which belongs to its cluster.</param>
     /// <param name="isStrong">Whether they must have all acknowledged writes, which needs a majority; otherwise this node's.</param>
-    /// <param name="folder">An existing folder.</param>
     /// <param name="cancellationToken">Cancels the operation between two databases.</param>
     /// <returns>The backups, sorted by name; or the reason for the failure.</returns>
     /// <exception cref="StorageFailedException">The disk failed, or is full.</exception>
@@ -125,7 +124,6 @@ internal sealed partial class DatabaseTransfers(
     /// </summary>
     /// <param name="backups">The databases, including <c>main</c>.</param>
     /// <param name="folder">The folder with their files, which <see cref="ImportedFile.Prepare"/> has accepted.</param>
-    /// <param name="cancellationToken">Cancels the transfer.</param>
     /// <returns>The reason for the failure, or null.</returns>
     public async Task<Failure?> LoadClusterAsync(
         IReadOnlyList<BackupDescription> backups,

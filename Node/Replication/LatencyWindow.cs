@@ -3,7 +3,6 @@ using DistDb.Node.Telemetry;
 namespace DistDb.Node.Replication;
 
 /// <summary>The latencies of the last full second. Thread safe.</summary>
-/// <param name="time">The clock.</param>
 internal sealed class LatencyWindow(TimeProvider time)
 {
     private readonly Lock _lock = new();
@@ -12,7 +11,6 @@ internal sealed class LatencyWindow(TimeProvider time)
     private long _second;
 
     /// <summary>Adds a request.</summary>
-    /// <param name="latency">Its duration.</param>
     public void Add(TimeSpan latency)
     {
         lock (_lock)

@@ -70,7 +70,6 @@ internal sealed partial class LogArchiving : IDisposable
 
     /// <summary>Archives what is applied, until cancelled.</summary>
     /// <param name="raft">Confirms where the log ends.</param>
-    /// <param name="cancellationToken">Ends the loop.</param>
     public async Task RunAsync(RaftLoop raft, CancellationToken cancellationToken)
     {
         var uploading = _uploader?.RunAsync(cancellationToken) ?? Task.CompletedTask;

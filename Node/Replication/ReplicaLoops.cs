@@ -23,7 +23,6 @@ internal sealed partial class ReplicaLoops(Replica replica, TimeSpan transferTim
 
     /// <summary>Runs until cancelled, until a loop fails, or until this node must leave the cluster. Does not throw.</summary>
     /// <param name="sweep">The periodic work, called every few dozen milliseconds.</param>
-    /// <param name="stoppingToken">Ends the loops.</param>
     public async Task RunAsync(Action sweep, CancellationToken stoppingToken)
     {
         var raft = LoopThread.Start("distdb raft", replica.Raft.Run);

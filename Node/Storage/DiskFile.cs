@@ -4,7 +4,6 @@ using Microsoft.Win32.SafeHandles;
 namespace DistDb.Node.Storage;
 
 /// <summary>An open file. Errors are <see cref="IOException"/>s. Tests override the methods to simulate faults.</summary>
-/// <param name="path">An existing file.</param>
 internal class DiskFile(string path) : IDisposable
 {
     private readonly SafeFileHandle _handle = File.OpenHandle(

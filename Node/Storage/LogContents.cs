@@ -5,10 +5,8 @@ namespace DistDb.Node.Storage;
 /// <summary>An entry without its data.</summary>
 /// <param name="Frame">The position of the frame that contains it.</param>
 /// <param name="Position">The position of its data.</param>
-/// <param name="Term">Its term.</param>
 /// <param name="Checksum">Detects changes on disk after the frame was checked.</param>
 /// <param name="Length">The size of its data, in bytes.</param>
-/// <param name="Kind">Its kind.</param>
 internal readonly record struct EntryLocation(long Frame, long Position, Term Term, long Checksum, int Length, EntryKind Kind);
 
 /// <summary>
@@ -47,7 +45,6 @@ internal sealed class LogContents
                 $"The log begins after entry {State.BaseIndex} and ends at entry {LastIndex}."
             );
 
-    /// <param name="record">The record.</param>
     /// <param name="frame">The position of its frame.</param>
     /// <param name="length">The size of the encoded record, in bytes.</param>
     /// <exception cref="InvalidDataException">Its entries leave a gap.</exception>

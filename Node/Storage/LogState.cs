@@ -8,9 +8,7 @@ namespace DistDb.Node.Storage;
 /// <param name="LogId">See <see cref="RaftStorage.LogId"/>.</param>
 /// <param name="ClusterId">Null if it is not known yet.</param>
 /// <param name="IsVotingSuspended">See <see cref="RaftStorage.IsVotingSuspended"/>.</param>
-/// <param name="HardState">Term and vote.</param>
 /// <param name="BaseIndex">The last compacted entry; 0 for none.</param>
-/// <param name="BaseTerm">Its term.</param>
 /// <param name="BaseMembership">The newest configuration up to that entry, or null.</param>
 internal sealed record LogState(
     NodeId Node,

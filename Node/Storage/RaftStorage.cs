@@ -105,9 +105,7 @@ internal sealed class RaftStorage : ILogStore, IDisposable
     }
 
     /// <summary>Opens or creates a node's log.</summary>
-    /// <param name="path">The file.</param>
     /// <param name="node">The node to which the log must belong.</param>
-    /// <param name="options">Settings.</param>
     /// <exception cref="RaftStorageException">The file cannot be opened, is damaged, or belongs to another node.</exception>
     public static RaftStorage Open(string path, NodeId node, RaftStorageOptions options)
     {

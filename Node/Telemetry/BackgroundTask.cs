@@ -4,8 +4,6 @@ namespace DistDb.Node.Telemetry;
 internal static partial class BackgroundTask
 {
     /// <summary>Waits for a task and logs its failure, which is a bug but does not affect the node's data. Does not throw.</summary>
-    /// <param name="task">The task.</param>
-    /// <param name="logger">Logs the failure.</param>
     /// <param name="work">What the task does, as the beginning of a sentence.</param>
     public static async Task LogFailureAsync(this Task task, ILogger logger, string work)
     {

@@ -37,8 +37,6 @@ internal sealed class LogLevels(LogLevel minimum)
         _levels.Where(l => string.Equals(NameOf(l), name, StringComparison.OrdinalIgnoreCase)).Select(l => (LogLevel?)l).FirstOrDefault();
 
     /// <summary>Whether a message is logged.</summary>
-    /// <param name="category">The logger's category.</param>
-    /// <param name="level">The message's level.</param>
     public bool Allow(string? category, LogLevel level) =>
         level >= Minimum
         && level

@@ -7,8 +7,6 @@ internal abstract class MetricSeries
 {
     public abstract void Record(double value);
 
-    /// <param name="text">The output.</param>
-    /// <param name="name">The metric's name.</param>
     /// <param name="labels">The labels, without braces.</param>
     public abstract void Write(TextWriter text, string name, string labels);
 

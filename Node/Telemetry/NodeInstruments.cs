@@ -148,7 +148,6 @@ internal sealed class NodeInstruments : IDisposable
     /// <summary>Records a response to a client.</summary>
     /// <param name="route">The route's pattern; empty for none.</param>
     /// <param name="command">The command of a request to <c>/query</c>; empty for other requests and unknown commands.</param>
-    /// <param name="code">The HTTP status.</param>
     /// <param name="started">The timestamp of the request's arrival; null if its duration is meaningless.</param>
     public void RequestAnswered(string route, string command, string code, long? started)
     {

@@ -24,8 +24,6 @@ internal static class NodeTracing
     public static ActivityContext Current => Activity.Current is { } activity && activity.Source == Source ? activity.Context : default;
 
     /// <summary>Starts the span of a request.</summary>
-    /// <param name="method">The HTTP method.</param>
-    /// <param name="route">The route's pattern.</param>
     /// <param name="traceParent">The client's W3C <c>traceparent</c> header, or null; ignored if invalid.</param>
     /// <param name="traceState">The client's <c>tracestate</c> header.</param>
     public static Activity? StartRequest(string method, string route, string? traceParent, string? traceState)
@@ -48,8 +46,6 @@ internal static class NodeTracing
         Current is { } parent && parent != default ? Source.StartActivity(name, kind, parent) : null;
 
     /// <summary>Records a completed span in a trace from another thread or node. Does nothing without a trace.</summary>
-    /// <param name="name">The span's name.</param>
-    /// <param name="parent">The parent's context.</param>
     /// <param name="started">The timestamp of its start.</param>
     /// <param name="index">The log entry, or null.</param>
     public static void Ended(string name, ActivityContext parent, long started, long? index = null)

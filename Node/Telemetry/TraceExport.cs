@@ -16,7 +16,6 @@ internal sealed class TraceExport : IDisposable
 
     private readonly TracerProvider _provider;
 
-    /// <param name="node">This node's id.</param>
     /// <param name="version">The version of distdb.</param>
     public TraceExport(int node, string version) =>
         _provider = Sdk.CreateTracerProviderBuilder()

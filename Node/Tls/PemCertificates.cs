@@ -7,7 +7,6 @@ namespace DistDb.Node.Tls;
 internal static class PemCertificates
 {
     /// <summary>All certificates in a file, in order; at least one.</summary>
-    /// <param name="pem">The file's text.</param>
     /// <param name="what">Their purpose, for the error message.</param>
     /// <param name="path">The file, for the error message.</param>
     /// <exception cref="InvalidDataException">There are none, or one cannot be read.</exception>

@@ -1,7 +1,6 @@
 namespace DistDb.Node.Transport;
 
 /// <summary>The acceptor's decision at the end of the handshake, after the dialer has identified itself.</summary>
-/// <param name="Kind">The decision.</param>
 /// <param name="Reason">The reason for the dialer's operator, as a clause; empty if the dialer was accepted.</param>
 internal sealed record AdmissionResult(PeerVerdictKind Kind, string Reason)
 {

@@ -3,7 +3,6 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Transport;
 
 /// <summary>An incoming connection from an authenticated node.</summary>
-/// <param name="identity">The node's identity.</param>
 /// <param name="lifetime">Cancelled to close the connection. May be disposed after <see cref="Dispose"/>.</param>
 internal sealed class IncomingLink(PeerIdentity identity, CancellationTokenSource lifetime) : IDisposable
 {

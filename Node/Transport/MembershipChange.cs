@@ -8,12 +8,10 @@ internal abstract record MembershipChange(NodeId Node);
 
 /// <summary>Adds a node, or adds it again with a new log. It starts as a learner.</summary>
 /// <param name="LogId">The id of its log.</param>
-/// <param name="Address">Its URL.</param>
 internal sealed record JoinChange(NodeId Node, ulong LogId, string Address) : MembershipChange(Node);
 
 /// <summary>Removes a node permanently.</summary>
 internal sealed record RemoveChange(NodeId Node) : MembershipChange(Node);
 
 /// <summary>Changes a node's address.</summary>
-/// <param name="Address">The new URL.</param>
 internal sealed record AddressChange(NodeId Node, string Address) : MembershipChange(Node);

@@ -25,10 +25,7 @@ internal sealed class OutgoingConnection : IDisposable
     private ExceptionDispatchInfo? _failure;
     private bool _isScheduled;
 
-    /// <param name="socket">The connection.</param>
     /// <param name="stream">The stream of the connection, with or without TLS. <see cref="Dispose"/> closes both.</param>
-    /// <param name="handshake">The completed handshake.</param>
-    /// <param name="options">Limits.</param>
     public OutgoingConnection(Socket socket, Stream stream, PeerHandshake handshake, PeerTransportOptions options)
     {
         _socket = socket;

@@ -106,7 +106,6 @@ internal sealed partial class PeerDirectory(PeerTransportOptions options, ILogge
     /// Decides about an incoming connection of an authenticated node. If accepted, it is registered until <see cref="Leave"/>.
     /// </summary>
     /// <param name="self">This node's identity, as sent to the other node.</param>
-    /// <param name="link">The connection.</param>
     public AdmissionResult Admit(PeerIdentity self, IncomingLink link)
     {
         IncomingLink? previous;
@@ -161,8 +160,6 @@ internal sealed partial class PeerDirectory(PeerTransportOptions options, ILogge
 
     /// <summary>Checks the identity of the node that an outgoing connection has reached. False if the connection is not needed.</summary>
     /// <param name="self">The identity that this node will send.</param>
-    /// <param name="link">The connection.</param>
-    /// <param name="identity">The other node.</param>
     /// <exception cref="PeerRefusedException">It is not the expected node, or is incompatible with this one.</exception>
     public bool Meet(PeerIdentity self, PeerLink link, PeerIdentity identity)
     {

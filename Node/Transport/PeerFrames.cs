@@ -54,8 +54,6 @@ internal static class PeerFrames
     /// Receives the next frame's content into <paramref name="buffer"/>, which is cleared first. False if the other node closed the
     /// connection.
     /// </summary>
-    /// <param name="stream">The connection.</param>
-    /// <param name="buffer">Receives the content.</param>
     /// <param name="bytesMax">Maximum size of the content, in bytes.</param>
     /// <param name="partReceived">Called after every part except the last.</param>
     /// <exception cref="PeerRefusedException">The frame is longer than <paramref name="bytesMax"/>.</exception>

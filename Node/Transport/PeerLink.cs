@@ -34,8 +34,6 @@ internal sealed partial class PeerLink
     private bool _hasTlsAfterAll;
 
     /// <param name="peer">The expected node; null for a host, where any member may run.</param>
-    /// <param name="address">Where to connect.</param>
-    /// <param name="options">Timeouts and limits.</param>
     /// <param name="directory">Checks the identity of the other node, and receives the events of this connection.</param>
     /// <param name="logger">Logs connections and failures.</param>
     public PeerLink(NodeId? peer, HostAddress address, PeerTransportOptions options, PeerDirectory directory, ILogger logger)

@@ -19,7 +19,6 @@ internal sealed record RaftPeerMessage(Message Message) : PeerMessage;
 /// <param name="OldestPending">The lowest sequence number of the origin's pending writes. The leader can forget older ones.</param>
 /// <param name="RemainingMs">The remaining time of the client's timeout, in milliseconds.</param>
 /// <param name="ResultBytesMax">The memory that the origin has reserved for result rows, in bytes.</param>
-/// <param name="Command">The write.</param>
 /// <param name="Trace">Its W3C trace context; default for none.</param>
 internal sealed record ForwardedWrite(
     Term Term,
@@ -41,14 +40,10 @@ internal sealed record ForwardedWrite(
 }
 
 /// <summary>The leader's response to a write that was not appended to the log in its term.</summary>
-/// <param name="Id">The write.</param>
-/// <param name="Term">The leader's term.</param>
 /// <param name="Failure">The error for the client.</param>
 internal sealed record WriteRefused(WriteId Id, Term Term, Failure Failure) : PeerMessage;
 
 /// <summary>The leader's response to a write whose idempotency key belongs to an earlier write that was applied.</summary>
-/// <param name="Id">The write.</param>
-/// <param name="Term">The leader's term.</param>
 /// <param name="Index">The log index of the earlier write.</param>
 /// <param name="Results">The results of the earlier write.</param>
 internal sealed record WriteDuplicate(WriteId Id, Term Term, LogIndex Index, IReadOnlyList<StatementResult> Results) : PeerMessage;
@@ -84,7 +79,6 @@ internal sealed record SnapshotOffer(
 }
 
 /// <summary>A database in a snapshot.</summary>
-/// <param name="Name">The database's name.</param>
 /// <param name="ByteCount">The size of its file, in bytes.</param>
 internal readonly record struct SnapshotPart(string Name, long ByteCount);
 
@@ -98,34 +92,25 @@ internal sealed record SnapshotChunkRequest(ulong Id, long Offset) : PeerMessage
 internal sealed record SnapshotChunk(ulong Id, long Offset, ReadOnlyMemory<byte> Bytes) : PeerMessage;
 
 /// <summary>The digests of a node's databases at the entry of a verification.</summary>
-/// <param name="Index">The entry.</param>
 /// <param name="WantsAnswer">Whether the sender still needs the receiver's report.</param>
 /// <param name="Digests">One for each database, in the encoding of the database layer.</param>
 internal sealed record VerifyReport(LogIndex Index, bool WantsAnswer, ReadOnlyMemory<byte> Digests) : PeerMessage;
 
 /// <summary>Requests the rows of a table at the entry of a verification.</summary>
-/// <param name="Index">The entry.</param>
-/// <param name="Database">The database.</param>
-/// <param name="Table">The table.</param>
 /// <param name="Buckets">The numbers of the requested parts.</param>
 internal sealed record VerifyKeysRequest(LogIndex Index, string Database, string Table, ReadOnlyMemory<byte> Buckets) : PeerMessage;
 
 /// <summary>The response to <see cref="VerifyKeysRequest"/>.</summary>
-/// <param name="Index">The entry.</param>
-/// <param name="Database">The database.</param>
-/// <param name="Table">The table.</param>
 /// <param name="Keys">The rows, in the encoding of the database layer.</param>
 internal sealed record VerifyKeys(LogIndex Index, string Database, string Table, ReadOnlyMemory<byte> Keys) : PeerMessage;
 
 /// <summary>The differences between the replicas at the entry of a verification, found by one node for all.</summary>
-/// <param name="Index">The entry.</param>
 /// <param name="Differences">The differences, in the encoding of the replication layer.</param>
 internal sealed record VerifyFindings(LogIndex Index, ReadOnlyMemory<byte> Differences) : PeerMessage;
 
 /// <summary>
 /// The effect of a log entry on a node. Sent to all other nodes while any of them has found a different effect than the recorded one.
 /// </summary>
-/// <param name="Index">The entry.</param>
 /// <param name="Effect">0 if the effect was the one that the leader recorded; otherwise a digest of the actual effect.</param>
 /// <param name="IsQuestion">Whether the sender does not know yet which effect is right and needs the votes of all nodes. Repeated until it
 /// does.</param>
@@ -133,12 +118,10 @@ internal sealed record ReplayVote(LogIndex Index, ulong Effect, bool IsQuestion)
 
 /// <summary>Requests a membership change from the leader. Repeated until the change is in the log or rejected.</summary>
 /// <param name="Number">The sender's id for the request, returned in a rejection.</param>
-/// <param name="Change">The requested change.</param>
 internal sealed record MembershipRequest(long Number, MembershipChange Change) : PeerMessage;
 
 /// <summary>The leader's rejection of a membership change.</summary>
 /// <param name="Number">The id of the request.</param>
-/// <param name="Failure">The reason.</param>
 internal sealed record MembershipRefused(long Number, Failure Failure) : PeerMessage;
 
 /// <summary>A step of an interactive transaction, sent from the client's node to the leader. Repeated until it is answered.</summary>
@@ -163,8 +146,6 @@ internal sealed record TransactionRequest(
 }
 
 /// <summary>The properties of an interactive transaction.</summary>
-/// <param name="Database">The database.</param>
-/// <param name="Role">The client's role.</param>
 /// <param name="Client">The client's IP address.</param>
 /// <param name="Token">The name of the client's token, or null.</param>
 /// <param name="WithoutForeignKeys">Whether the transaction runs without enforcing foreign keys.</param>
@@ -180,8 +161,6 @@ internal sealed record TransactionStart(
 );
 
 /// <summary>The leader's response to a <see cref="TransactionRequest"/>.</summary>
-/// <param name="Term">The leader's term.</param>
-/// <param name="Transaction">The transaction's id.</param>
 /// <param name="Number">The number of the request.</param>
 /// <param name="IsOver">Whether the transaction has ended without a commit.</param>
 /// <param name="Result">The statement's result; null if there was no statement, or it failed.</param>

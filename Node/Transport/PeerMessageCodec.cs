@@ -173,8 +173,6 @@ internal static class PeerMessageCodec
 
     /// <summary>Reads all messages of a frame.</summary>
     /// <param name="frame">The bytes.</param>
-    /// <param name="from">The sender.</param>
-    /// <param name="to">This node.</param>
     /// <exception cref="InvalidDataException">The bytes are damaged, or of a newer version.</exception>
     public static List<PeerMessage> ReadAll(ReadOnlySpan<byte> frame, NodeId from, NodeId to)
     {

@@ -5,9 +5,7 @@ using DistDb.Node.Api.Status;
 namespace DistDb.Tools.Admin;
 
 /// <summary>The result of a check.</summary>
-/// <param name="Name">What was checked.</param>
 /// <param name="Ok">Whether there is no problem.</param>
-/// <param name="Detail">The current state.</param>
 /// <param name="Advice">What to do; null if there is no problem.</param>
 internal sealed record Diagnosis(string Name, bool Ok, string Detail, string? Advice);
 

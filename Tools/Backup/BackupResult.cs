@@ -5,7 +5,6 @@ namespace DistDb.Tools.Backup;
 
 /// <summary>A completed backup.</summary>
 /// <param name="File">The full path of the file.</param>
-/// <param name="Bytes">The file's size.</param>
 /// <param name="Index">Log index of the backup: it contains exactly the entries up to this one.</param>
 internal sealed record BackupResult(string File, long Bytes, long Index)
 {

@@ -108,9 +108,6 @@ internal static class BackupTool
     /// <param name="settings">How to reach the cluster.</param>
     /// <param name="database">The database; null for all.</param>
     /// <param name="consistency"><c>strong</c> for all acknowledged writes, or <c>local</c> for what the node has.</param>
-    /// <param name="download">Saves the backup.</param>
-    /// <param name="error">Shows the progress.</param>
-    /// <param name="cancellation">Cancels the operation.</param>
     /// <exception cref="NodeException">No node could provide the backup.</exception>
     /// <exception cref="ToolException">The file cannot be written, or the backup is damaged.</exception>
     internal static async Task<BackupResult> TakeAsync(

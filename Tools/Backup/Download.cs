@@ -20,9 +20,7 @@ internal sealed class Download(string target, bool mayOverwrite, bool isArchive,
 
     /// <summary>Saves the backup. After an interrupted download, call this again to start over.</summary>
     /// <param name="response">The node's response headers.</param>
-    /// <param name="body">The response body.</param>
     /// <param name="onProgress">Called with the bytes received and the total, if known.</param>
-    /// <param name="cancellation">Cancels the operation.</param>
     /// <exception cref="ToolException">The file cannot be written, or the backup is damaged.</exception>
     /// <exception cref="IOException">The connection to the node failed.</exception>
     public async Task<BackupResult> TakeAsync(

@@ -143,10 +143,6 @@ internal static class ImportTool
     }
 
     /// <summary>Imports a CSV file.</summary>
-    /// <param name="import">The import.</param>
-    /// <param name="path">The file.</param>
-    /// <param name="error">Shows the progress.</param>
-    /// <param name="cancellation">Cancels the operation.</param>
     /// <returns>The number of imported rows.</returns>
     /// <exception cref="ToolException">The file is not valid CSV.</exception>
     internal static async Task<long> ImportCsvAsync(CsvImport import, string path, TextWriter error, CancellationToken cancellation)

@@ -64,7 +64,6 @@ internal sealed class Replay(
     /// <summary>Rolls the backups in a folder forward to the target point, and reports the results.</summary>
     /// <param name="folder">The backups, including <c>main</c>.</param>
     /// <param name="only">The only database to roll forward, or null for all.</param>
-    /// <param name="cancellation">Cancels the operation.</param>
     /// <returns>Those of the databases that exist at the point.</returns>
     /// <exception cref="ToolException">The replay failed. Nothing was restored.</exception>
     public Task<List<string>> RollForwardAsync(string folder, string? only, CancellationToken cancellation) =>

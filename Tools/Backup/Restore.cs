@@ -26,7 +26,6 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
     /// <param name="from">A file, a folder or bucket with backups, or <c>-</c> for standard input.</param>
     /// <param name="source">The database in a backup of all; null for the one with the target's name.</param>
     /// <param name="target">The database to create or replace; null for all, or for the source.</param>
-    /// <param name="cancellation">Cancels the operation.</param>
     /// <exception cref="ToolException">The backup cannot be used.</exception>
     /// <exception cref="NodeException">The cluster rejected a database, or the outcome is unknown.</exception>
     public async Task RunAsync(string from, string? source, string? target, CancellationToken cancellation)

@@ -17,11 +17,9 @@ internal static class SqlImport
     private const int Deny = 1;
 
     /// <summary>Runs the script.</summary>
-    /// <param name="scriptPath">The SQL script.</param>
     /// <param name="path">The file to create.</param>
     /// <param name="extensions">The extensions whose tables and functions it may use.</param>
     /// <param name="onProgress">Called with the number of bytes read so far.</param>
-    /// <param name="cancellation">Cancels the operation.</param>
     /// <exception cref="ToolException">A statement fails.</exception>
     public static async Task RunAsync(
         string scriptPath,

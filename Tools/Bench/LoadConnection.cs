@@ -11,7 +11,6 @@ namespace DistDb.Tools.Bench;
 /// A keep-alive HTTP/1.1 connection with one request at a time. The load generator shares CPU cores with the servers it measures, so
 /// requests are built in advance, and responses are only scanned for their end.
 /// </summary>
-/// <param name="node">The node's address.</param>
 /// <param name="trust">CAs that may sign the node's certificate; null for the operating system's.</param>
 internal sealed class LoadConnection(Uri node, CertificateTrust? trust = null) : IDisposable
 {

@@ -39,7 +39,6 @@ internal sealed record LoadResult(
 /// </summary>
 /// <param name="nodes">The nodes to use; clients are distributed evenly.</param>
 /// <param name="spares">Nodes to use if those fail.</param>
-/// <param name="clients">Number of clients.</param>
 /// <param name="operations">Number of operations in the mix.</param>
 /// <param name="sourceOf">Creates the request source of a client.</param>
 internal sealed class LoadGenerator(

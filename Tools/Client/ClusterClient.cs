@@ -203,11 +203,9 @@ internal sealed class ClusterClient : IDisposable
         GetAsync(node, "/databases", ApiJsonContext.Default.DatabasesAnswer, cancellation);
 
     /// <summary>Streams a backup of one or all databases. The timeout applies to the first byte, and then between bytes.</summary>
-    /// <param name="node">The node.</param>
     /// <param name="database">The database, or null for an archive of all.</param>
     /// <param name="consistency"><c>strong</c> for all acknowledged writes, or <c>local</c> for what the node has.</param>
     /// <param name="take">Reads the body; called once. Its callback restarts the timeout.</param>
-    /// <param name="cancellation">Cancels the operation.</param>
     /// <exception cref="NodeException">The request failed, or the connection was lost.</exception>
     internal Task<T> GetBackupAsync<T>(
         Uri node,
@@ -227,11 +225,8 @@ internal sealed class ClusterClient : IDisposable
         );
 
     /// <summary>Subscribes to server-sent events, starting after the last one received.</summary>
-    /// <param name="node">Any node.</param>
-    /// <param name="path">Path and query.</param>
     /// <param name="lastId">ID of the last event received; null for none.</param>
     /// <param name="take">Reads the body. Its callback restarts the timeout.</param>
-    /// <param name="cancellation">Cancels the operation.</param>
     /// <exception cref="NodeException">The request was rejected, or the connection was lost.</exception>
     internal Task<T> FollowAsync<T>(
         Uri node,
@@ -270,12 +265,8 @@ internal sealed class ClusterClient : IDisposable
     /// <summary>
     /// Restores a database from a file. Do not retry automatically: other clients may write to the database as soon as it is restored.
     /// </summary>
-    /// <param name="node">The master.</param>
-    /// <param name="database">The database.</param>
-    /// <param name="file">The file.</param>
     /// <param name="replaces">Whether to overwrite an existing database.</param>
     /// <param name="onProgress">Called with the number of bytes sent.</param>
-    /// <param name="cancellation">Cancels the operation.</param>
     /// <exception cref="NodeException">The restore failed, or its outcome is unknown.</exception>
     internal Task<RestoreAnswer> RestoreAsync(
         Uri node,

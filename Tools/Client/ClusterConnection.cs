@@ -31,9 +31,7 @@ internal sealed class ClusterConnection : IDisposable
     /// <summary>
     /// Connects to the first node that responds, from the addresses given by the user or, without any, the default ports.
     /// </summary>
-    /// <param name="settings">The connection settings.</param>
     /// <param name="atLeast">Minimum timeout, for slow requests.</param>
-    /// <param name="cancellation">Cancels the operation.</param>
     /// <exception cref="NodeException">No node responded; this is the first node's error.</exception>
     public static async Task<ClusterConnection> OpenAsync(
         ConnectionSettings settings,
@@ -93,7 +91,6 @@ internal sealed class ClusterConnection : IDisposable
     /// node. Only for requests that are safe to repeat (see <see cref="Failover"/>).
     /// </summary>
     /// <param name="send">Sends the request to a node.</param>
-    /// <param name="cancellation">Cancels the operation.</param>
     /// <param name="timeout">How long to retry if no node responds.</param>
     /// <exception cref="NodeException">The request failed on all nodes, or permanently.</exception>
     public async Task<T> SendAsync<T>(Func<Uri, Task<T>> send, CancellationToken cancellation, TimeSpan timeout = default)

@@ -163,7 +163,6 @@ internal sealed class ConnectionOptions
 /// <param name="Urls">Node addresses given by the user; empty for the default ports.</param>
 /// <param name="Host">Host of nodes that are addressed by port.</param>
 /// <param name="BasePort">The port of node 0.</param>
-/// <param name="Timeout">Request timeout.</param>
 /// <param name="Json">Whether to print JSON.</param>
 /// <param name="Token">The bearer token, or null.</param>
 /// <param name="Trust">The CAs given by the user, or null.</param>

@@ -12,8 +12,6 @@ internal static class Failover
     /// <param name="nodes">At least one node.</param>
     /// <param name="first">Index of the node to try first, modulo the number of nodes.</param>
     /// <param name="timeout">How long to retry after the first round; zero for no retries.</param>
-    /// <param name="send">Sends the request.</param>
-    /// <param name="cancellation">Cancels the operation.</param>
     /// <returns>The node that responded, and its response.</returns>
     /// <exception cref="NodeException">The first permanent failure; otherwise the last node's error response, or the first node's
     /// connection error.</exception>

@@ -26,8 +26,6 @@ internal sealed class NodeUnreachableException(Uri node, string reason, Exceptio
 }
 
 /// <summary>The node responded with a problem (RFC 9457).</summary>
-/// <param name="node">The node.</param>
-/// <param name="status">The HTTP status.</param>
 /// <param name="code">The stable error code, such as <c>no_quorum</c>.</param>
 /// <param name="detail">The node's error message.</param>
 /// <param name="retryAfter">The delay that the node requests before a retry.</param>

@@ -6,7 +6,6 @@ namespace DistDb.Tools.Client;
 
 /// <summary>The body of <c>POST /query</c>, limited to the fields used by the tools.</summary>
 /// <param name="Command"><c>query</c> for reads, <c>exec</c> for writes, <c>run</c> for either.</param>
-/// <param name="Sql">One statement.</param>
 internal sealed record NodeRequest(string Command, string Sql)
 {
     /// <summary>Values for the <c>?</c> parameters, in order.</summary>

@@ -43,10 +43,7 @@ internal sealed class RowStream(IRowsSink sink)
     private int _node;
     private double _elapsedMs;
 
-    /// <param name="stream">The response.</param>
-    /// <param name="sink">Receives the rows.</param>
     /// <param name="onProgress">Called when data arrives.</param>
-    /// <param name="cancellation">Cancels the operation.</param>
     /// <exception cref="FormatException">The response has an unexpected format.</exception>
     /// <exception cref="JsonException">The response is not valid JSON.</exception>
     /// <exception cref="IOException">The connection was lost.</exception>

@@ -136,7 +136,6 @@ internal sealed class BackupOptionGroup
     }
 
     /// <summary>Reads the settings for the log archive; null for none.</summary>
-    /// <param name="parsed">The command line.</param>
     /// <param name="location">The node's location, where files wait for their upload.</param>
     /// <exception cref="SettingsException">A value is invalid.</exception>
     public LogArchiveOptions? ReadArchive(ParseResult parsed, NodeLocation location)

@@ -55,7 +55,6 @@ internal sealed class DatabaseOptionGroup
     public IEnumerable<Option> All =>
         [_readers, _openDatabases, _freePercentMax, _resultBytesMax, _databaseBytesMax, _statementMemory, _extensions];
 
-    /// <param name="parsed">The command line.</param>
     /// <param name="requestTimeout">The timeout of a request.</param>
     /// <exception cref="SettingsException">A value is invalid.</exception>
     public DatabaseOptions Read(ParseResult parsed, TimeSpan requestTimeout)

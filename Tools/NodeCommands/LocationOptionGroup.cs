@@ -54,8 +54,6 @@ internal sealed class LocationOptionGroup
     public IEnumerable<Option> All => [_host, _basePort, _port, _advertise, Data, _peers, _dnsServer];
 
     /// <summary>Reads the data folder and the nodes' addresses.</summary>
-    /// <param name="parsed">The command line.</param>
-    /// <param name="id">The node.</param>
     /// <param name="nodeCount">The number of nodes, excluding node 0.</param>
     /// <param name="scheme">The URL scheme of nodes without an explicit address.</param>
     /// <exception cref="SettingsException">A value is invalid.</exception>
@@ -131,7 +129,6 @@ internal sealed class LocationOptionGroup
         int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var id) && id <= NodeLocation.NodeCountMax ? new(id) : null;
 
     /// <summary>Parses a URL, a host with a port, or an SRV name; null if it is invalid.</summary>
-    /// <param name="text">The value.</param>
     /// <param name="scheme">The URL scheme if the value has none.</param>
     public static Uri? ParseSeed(string text, string scheme)
     {

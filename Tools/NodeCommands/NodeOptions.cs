@@ -36,8 +36,6 @@ internal sealed class NodeOptions
     /// <inheritdoc cref="LocationOptionGroup.HasSeeds"/>
     public bool HasSeeds(ParseResult parsed) => _location.HasSeeds(parsed);
 
-    /// <param name="parsed">The command line.</param>
-    /// <param name="id">The node.</param>
     /// <param name="nodeCount">The number of nodes, excluding node 0.</param>
     /// <exception cref="SettingsException">A value is invalid.</exception>
     public NodeSettings Read(ParseResult parsed, NodeId id, int nodeCount)

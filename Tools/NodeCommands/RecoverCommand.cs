@@ -14,7 +14,6 @@ namespace DistDb.Tools.NodeCommands;
 /// </summary>
 internal static class RecoverCommand
 {
-    /// <param name="id">The node.</param>
     /// <param name="count">The initial number of nodes, excluding the master.</param>
     public static Command Create(Argument<int> id, Argument<int> count)
     {

@@ -8,7 +8,6 @@ namespace DistDb.Tools.NodeCommands;
 internal static class SettingOption
 {
     /// <param name="name">The option, such as <c>--max-body</c>.</param>
-    /// <param name="value">The default.</param>
     /// <param name="description">Description for the help.</param>
     public static Option<T> Create<T>(string name, T value, string description)
     {

@@ -5,15 +5,12 @@ namespace DistDb.Tools.Shell;
 
 /// <summary>A user-defined schema object.</summary>
 /// <param name="Type"><c>table</c>, <c>index</c>, <c>view</c> or <c>trigger</c>.</param>
-/// <param name="Name">Its name.</param>
 /// <param name="Table">The table that it belongs to.</param>
-/// <param name="Sql">Its CREATE statement.</param>
 /// <param name="IsVirtual">Whether it is a virtual table.</param>
 /// <param name="MayBeShadow">Whether its table has the name of a virtual table's shadow table.</param>
 internal sealed record DumpObject(string Type, string Name, string Table, string Sql, bool IsVirtual, bool MayBeShadow);
 
 /// <summary>A table whose rows are dumped.</summary>
-/// <param name="Name">Its name.</param>
 /// <param name="Columns">Columns to read and insert, as SQL: all columns that are not generated, and the rowid if no column contains
 /// it.</param>
 internal sealed record DumpTable(string Name, IReadOnlyList<string> Columns)
@@ -94,7 +91,6 @@ internal sealed class DumpSchema
         new(row[0].Text, row[1].Text, row[2].Text, row[3].Text, row[0].Text == "table" && row[4] == SqlValue.From(1), row[5].Integer != 0);
 
     /// <summary>Selects the columns of a table to dump.</summary>
-    /// <param name="table">The table.</param>
     /// <param name="withRowId">Whether to preserve the rowid.</param>
     /// <param name="hidden">A hidden column to include, although SELECT * omits it, or null.</param>
     public DumpTable ColumnsOf(string table, bool withRowId, string? hidden = null)

@@ -32,8 +32,6 @@ internal abstract class RowsPrinter(TextWriter output) : IRowsSink
 
     protected TextWriter Output => output;
 
-    /// <param name="mode">The format.</param>
-    /// <param name="output">The output.</param>
     /// <param name="isTerminal">Whether the output is a terminal; long values are then truncated.</param>
     public static RowsPrinter Create(OutputMode mode, TextWriter output, bool isTerminal) =>
         mode switch

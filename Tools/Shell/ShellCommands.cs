@@ -12,7 +12,6 @@ namespace DistDb.Tools.Shell;
 /// <param name="Description">Description for <c>.help</c>.</param>
 /// <param name="ArgumentsMin">Minimum number of arguments.</param>
 /// <param name="ArgumentsMax">Maximum number of arguments.</param>
-/// <param name="RunAsync">Runs the command.</param>
 internal sealed record ShellCommand(
     string Name,
     string Arguments,
@@ -38,7 +37,6 @@ internal sealed class ShellCommands
     private readonly Func<TextReader, string, CancellationToken, Task> _runScript;
     private int _depth;
 
-    /// <param name="session">The session.</param>
     /// <param name="runScript">Runs a script; its name is used in messages.</param>
     public ShellCommands(ShellSession session, Func<TextReader, string, CancellationToken, Task> runScript)
     {

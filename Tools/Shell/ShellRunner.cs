@@ -25,7 +25,6 @@ internal sealed class ShellRunner
 
     /// <summary>Runs scripts until the first failure.</summary>
     /// <param name="scripts">The scripts with their names for messages.</param>
-    /// <param name="cancellation">Cancels the operation.</param>
     /// <returns>The exit code.</returns>
     public async Task<int> RunScriptsAsync(IEnumerable<(TextReader Reader, string Name)> scripts, CancellationToken cancellation)
     {

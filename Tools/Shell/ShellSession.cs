@@ -12,8 +12,6 @@ namespace DistDb.Tools.Shell;
 /// The state of a shell between statements: cluster, database, output format and pending transaction. Statements after BEGIN are collected
 /// here and sent together at COMMIT.
 /// </summary>
-/// <param name="cluster">The cluster.</param>
-/// <param name="output">Output for results.</param>
 /// <param name="notes">Output for all other messages.</param>
 /// <param name="isInteractive">Whether a user types at a prompt.</param>
 internal sealed class ShellSession(ClusterConnection cluster, TextWriter output, TextWriter notes, bool isInteractive)

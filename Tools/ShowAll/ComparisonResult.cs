@@ -17,21 +17,15 @@ internal enum FindingKind
 
 /// <summary>A difference between replicas, or a reason why they could not be compared.</summary>
 /// <param name="Kind">The type of finding.</param>
-/// <param name="Database">The database.</param>
 /// <param name="Name">The table or other object; null for the whole database.</param>
 /// <param name="Detail">A sentence without a full stop.</param>
 internal sealed record Finding(FindingKind Kind, string Database, string? Name, string Detail);
 
 /// <summary>The displayed rows of a table on one replica.</summary>
-/// <param name="Replica">The replica.</param>
-/// <param name="Columns">The table's columns.</param>
-/// <param name="Rows">The first rows.</param>
 /// <param name="RowCount">Total number of rows; null if unknown.</param>
 internal sealed record TableContent(Replica Replica, IReadOnlyList<string> Columns, IReadOnlyList<SqlValue[]> Rows, long? RowCount);
 
 /// <summary>The comparison of one table between all replicas that have it.</summary>
-/// <param name="Database">The database.</param>
-/// <param name="Table">The table.</param>
 /// <param name="Contents">The content of each replica.</param>
 /// <param name="Finding">The difference; null if there is none.</param>
 internal sealed record TableComparison(string Database, string Table, IReadOnlyList<TableContent> Contents, Finding? Finding);

@@ -7,7 +7,6 @@ namespace DistDb.Tools.ShowAll;
 /// Compares all user data of the replicas: schema, rows, values and storage classes. Tables are read in pages from all replicas in
 /// parallel, so memory use is limited to a few pages, and the first difference is found without storing earlier rows.
 /// </summary>
-/// <param name="client">The HTTP client.</param>
 /// <param name="replicas">The replicas; at least one must be readable.</param>
 /// <param name="shownRowsMax">Rows of each table to keep in <see cref="TableContent"/>.</param>
 /// <param name="onlyTable">Compare only this table and its indexes and triggers; null for all tables.</param>
@@ -35,7 +34,6 @@ internal sealed class ReplicaComparison(ClusterClient client, IReadOnlyList<Repl
     /// up.</param>
     /// <param name="index">A log index that some node has applied; all replicas are read at this index or later.</param>
     /// <param name="report">Receives each table as soon as it is compared.</param>
-    /// <param name="cancellation">Cancels the operation.</param>
     public async Task<ComparisonResult> RunAsync(
         IEnumerable<string> databases,
         long index,

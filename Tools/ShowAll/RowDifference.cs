@@ -7,7 +7,6 @@ namespace DistDb.Tools.ShowAll;
 internal static class RowDifference
 {
     /// <param name="pages">The same page from each replica, with at least one difference; each row starts with its key.</param>
-    /// <param name="paging">The table's key.</param>
     /// <returns>A phrase that follows the table's name.</returns>
     public static string Describe(IReadOnlyList<(Replica Replica, RowsAnswer Answer)> pages, TablePaging paging)
     {

@@ -292,7 +292,6 @@ internal static class BackupEndpoints
 }
 
 /// <summary>The response of <c>POST /restore/{database}</c>.</summary>
-/// <param name="Database">The database.</param>
 /// <param name="Bytes">Size of its file on all nodes.</param>
 /// <param name="Index">The log index of the change.</param>
 /// <param name="Node">The node that responds.</param>

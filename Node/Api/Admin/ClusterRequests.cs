@@ -8,7 +8,6 @@ namespace DistDb.Node.Api.Admin;
 internal sealed record PromoteRequest([property: JsonRequired] int Id);
 
 /// <summary>The body of <c>POST /cluster/members</c>, which changes a member's address.</summary>
-/// <param name="Id">The member.</param>
 /// <param name="Address">Its base URL, such as <c>http://127.0.0.1:9001</c>.</param>
 [JsonUnmappedMemberHandling(JsonUnmappedMemberHandling.Disallow)]
 internal sealed record MemberRequest([property: JsonRequired] int Id, [property: JsonRequired] string Address);
@@ -18,15 +17,12 @@ internal sealed record MemberRequest([property: JsonRequired] int Id, [property:
 internal sealed record MembersAnswer(IReadOnlyList<MemberAnswer> Members);
 
 /// <summary>A member of the cluster.</summary>
-/// <param name="Id">Its node id.</param>
-/// <param name="Address">Its URL.</param>
 /// <param name="Role"><c>master</c> or <c>node</c>.</param>
 /// <param name="Suffrage"><c>voter</c>; <c>learner</c>, which has no vote until it is up to date; or <c>read_replica</c>.</param>
 /// <param name="Reachable">Whether it has responded within the last second; true for the node that responds.</param>
 internal sealed record MemberAnswer(int Id, string Address, string Role, string Suffrage, bool Reachable);
 
 /// <summary>The response of <c>POST /cluster/promote</c>.</summary>
-/// <param name="Master">The new master.</param>
 /// <param name="Index">The log index of the change.</param>
 /// <param name="Node">The node that responds.</param>
 internal sealed record PromoteAnswer(int Master, long Index, int Node);

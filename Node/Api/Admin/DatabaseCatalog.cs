@@ -32,7 +32,6 @@ internal sealed class DatabaseCatalog(ClusterNode node)
 
     /// <param name="access">The client's permissions; only its databases are listed.</param>
     /// <param name="memory">The memory reservation for the rows.</param>
-    /// <param name="cancellationToken">Cancels the request.</param>
     /// <exception cref="RequestRejectedException">A database cannot be read now, or the request timed out.</exception>
     public async Task<DatabasesAnswer> ReadAsync(ClientAccess access, MemoryReservation memory, CancellationToken cancellationToken)
     {

@@ -125,7 +125,6 @@ internal sealed record SavedQueriesAnswer(IReadOnlyList<SavedQueryFields> Querie
 
 /// <summary>The response of <c>PUT</c> and <c>DELETE /saved-queries</c>.</summary>
 /// <param name="Name">The query that was saved or deleted.</param>
-/// <param name="Database">Its database.</param>
 /// <param name="Index">The log index of the change.</param>
 /// <param name="Node">The node that responds.</param>
 internal sealed record SavedQueryChangeAnswer(string Name, string Database, long Index, int Node);

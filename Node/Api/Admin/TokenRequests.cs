@@ -13,7 +13,6 @@ internal sealed record TokenRequest(string Name, string Role, IReadOnlyList<stri
 
 /// <summary>The response of <c>POST /tokens</c> and <c>POST /tokens/init</c>.</summary>
 /// <param name="Token">The token. It cannot be shown again.</param>
-/// <param name="Name">Its name.</param>
 internal sealed record NewTokenAnswer(string Token, string Name);
 
 /// <summary>The response of <c>GET /tokens</c>.</summary>
@@ -21,7 +20,6 @@ internal sealed record NewTokenAnswer(string Token, string Name);
 internal sealed record TokensAnswer(IReadOnlyList<TokenAnswer> Tokens);
 
 /// <summary>Information about a token, without the token itself.</summary>
-/// <param name="Name">Its name.</param>
 /// <param name="Role"><c>read</c>, <c>write</c>, <c>schema</c> or <c>admin</c>.</param>
 /// <param name="Databases">The databases that it gives access to; null for all.</param>
 /// <param name="Created">When it was created.</param>
@@ -37,7 +35,6 @@ internal sealed record TokenAnswer(
 );
 
 /// <summary>The response of <c>DELETE /tokens/{name}</c>.</summary>
-/// <param name="Name">The revoked token.</param>
 /// <param name="Index">The log index of the change.</param>
 /// <param name="Node">The node that responds.</param>
 internal sealed record RevokedTokenAnswer(string Name, long Index, int Node);

@@ -5,7 +5,6 @@ using DistDb.Node.Database.Changes;
 namespace DistDb.Node.Api.Changes;
 
 /// <summary>The parameters of <c>GET /changes</c>.</summary>
-/// <param name="Database">The database.</param>
 /// <param name="Tables">The tables to report; empty for all.</param>
 /// <param name="From">The client's last position; null for the current one.</param>
 internal sealed record ChangesRequest(DatabaseName Database, IReadOnlyList<string> Tables, ChangePosition? From)

@@ -14,8 +14,6 @@ internal sealed record BatchTransaction(IReadOnlyList<HranaStatement> Statements
     private static readonly string[] _readingWords = ["SELECT", "VALUES", "EXPLAIN", "PRAGMA", "WITH"];
 
     /// <summary>Finds a transaction that begins at a step; null if there is none.</summary>
-    /// <param name="steps">The batch.</param>
-    /// <param name="first">The step.</param>
     public static BatchTransaction? Find(IReadOnlyList<HranaStep> steps, int first)
     {
         if (ControlOf(steps[first]) is not { Verb: TransactionVerb.Begin, Mode: not TransactionMode.ReadOnly and var mode })

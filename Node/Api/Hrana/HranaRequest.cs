@@ -4,8 +4,6 @@ using DistDb.Node.Database;
 namespace DistDb.Node.Api.Hrana;
 
 /// <summary>The context of a request to a stream.</summary>
-/// <param name="Access">The client's permissions.</param>
-/// <param name="Client">Its IP address.</param>
 /// <param name="ShownToken">Its token as sent, or null.</param>
 /// <param name="Memory">The memory reservation for rows.</param>
 /// <param name="Cancellation">Cancelled when the client has disconnected.</param>

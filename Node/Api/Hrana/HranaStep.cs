@@ -3,14 +3,12 @@ using DistDb.Node.Commands;
 namespace DistDb.Node.Api.Hrana;
 
 /// <summary>A client's statement.</summary>
-/// <param name="Statement">The statement.</param>
 /// <param name="WantRows">Whether to return its rows.</param>
 /// <param name="Fault">What is wrong with its arguments, or null.</param>
 internal sealed record HranaStatement(Statement Statement, bool WantRows, HranaFailure? Fault = null);
 
 /// <summary>A step of a batch.</summary>
 /// <param name="Condition">The condition for executing it; null for always.</param>
-/// <param name="Statement">The statement.</param>
 internal sealed record HranaStep(HranaCondition? Condition, HranaStatement Statement);
 
 /// <summary>The result of a step; both are null if it was skipped.</summary>

@@ -17,9 +17,7 @@ namespace DistDb.Node.Api.Hrana;
 /// A client's stream, which corresponds to a SQLite connection. It belongs to one node, and has a transaction, stored texts, settings and
 /// counters. Batons ensure that only one request uses it at a time.
 /// </summary>
-/// <param name="node">The node.</param>
 /// <param name="store">Limits the stored texts of all streams.</param>
-/// <param name="database">The database.</param>
 /// <param name="token">The client's token, or null.</param>
 internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseName database, StoredToken? token) : IDisposable
 {
@@ -133,8 +131,6 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
     }
 
     /// <summary>Executes the steps of a batch whose conditions are true.</summary>
-    /// <param name="steps">The batch.</param>
-    /// <param name="request">The request.</param>
     /// <param name="done">Called after each executed step.</param>
     /// <exception cref="HranaException">The transaction was lost, and the stream with it.</exception>
     public async Task<IReadOnlyList<HranaOutcome>> ExecuteAsync(

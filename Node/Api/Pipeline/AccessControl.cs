@@ -9,7 +9,6 @@ namespace DistDb.Node.Api.Pipeline;
 /// Authorizes every client request before anything else processes it. Compares the client's token with the cluster's tokens, as of the last
 /// entry that this node applied, and the token's role with the one that the route requires.
 /// </summary>
-/// <param name="node">Provides the tokens.</param>
 /// <param name="browsers">Checks requests from web pages.</param>
 /// <param name="connections">Counts the connections of authorized clients.</param>
 /// <param name="getSecrets">Returns the accepted cluster secrets, which give full access.</param>
@@ -48,10 +47,7 @@ internal sealed class AccessControl(
 
     /// <summary>Authorizes a client.</summary>
     /// <param name="mode">Whether clients need tokens.</param>
-    /// <param name="tokens">The cluster's tokens.</param>
     /// <param name="shown">The client's token, or null.</param>
-    /// <param name="needed">The required role.</param>
-    /// <param name="now">The current time.</param>
     /// <returns>The client's access, or why it is rejected.</returns>
     public static (ClientAccess? Access, Failure? Refusal) Authorize(
         AccessMode mode,
@@ -118,7 +114,6 @@ internal sealed class AccessControl(
     /// Chooses the error for a write that this node accepted, because it knew no tokens, and the leader rejected for its missing token. If
     /// the client did send a token, it may be valid.
     /// </summary>
-    /// <param name="verdict">The leader's error.</param>
     /// <param name="shown">The client's token, or null.</param>
     /// <param name="now">This node's own error by now; null if it accepts the client.</param>
     public static Failure Explain(Failure verdict, string? shown, Failure? now) =>
@@ -191,8 +186,6 @@ internal sealed class AccessControl(
     }
 
     /// <summary>Authorizes a client with the current tokens.</summary>
-    /// <param name="request">The request.</param>
-    /// <param name="needed">The required role.</param>
     /// <returns>The client's access, or why it is rejected.</returns>
     public (ClientAccess? Access, Failure? Refusal) Authorize(HttpRequest request, TokenRole needed)
     {

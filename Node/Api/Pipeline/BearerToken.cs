@@ -24,7 +24,6 @@ internal static class BearerToken
     /// <summary>
     /// Derives the token that proves knowledge of the cluster secret without revealing it. Only <c>POST /tokens/init</c> accepts it.
     /// </summary>
-    /// <param name="clusterSecret">The cluster's secret.</param>
     public static string OfSecret(ReadOnlySpan<byte> clusterSecret)
     {
         Span<byte> key = stackalloc byte[RandomBytes];
@@ -42,7 +41,6 @@ internal static class BearerToken
         : null;
 
     /// <summary>Reads a token from a file or an environment variable. Ignores surrounding white space.</summary>
-    /// <param name="text">The content.</param>
     /// <param name="source">Its source, for the error message.</param>
     /// <exception cref="InvalidDataException">It cannot be a token.</exception>
     public static string Parse(string text, string source) =>

@@ -13,7 +13,6 @@ namespace DistDb.Node.Api.Pipeline;
 internal sealed class BrowserGuard(ClusterOrigins origins)
 {
     /// <summary>Why a request is rejected, or null.</summary>
-    /// <param name="request">The request.</param>
     /// <param name="isOpen">Whether the node requires no token. If it does, that already protects against foreign pages, whatever the host
     /// name is.</param>
     public Failure? Refuse(HttpRequest request, bool isOpen)

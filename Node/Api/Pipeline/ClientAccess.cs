@@ -43,7 +43,6 @@ internal sealed record ClientAccess(StoredToken? Token)
     public static ClientAccess Of(HttpContext context) => context.Features.GetRequiredFeature<ClientAccess>();
 
     /// <summary>Rejects the request if the client's role is lower.</summary>
-    /// <param name="needed">The required role.</param>
     /// <param name="what">What requires it, as the beginning of a sentence: "To change rows".</param>
     /// <exception cref="RequestRejectedException">The client has a lower role.</exception>
     public void Require(TokenRole needed, string what)

@@ -74,7 +74,6 @@ internal sealed partial class ConnectionLimit(int clientsMax, int clientsPerAddr
     }
 
     /// <summary>Counts a request's connection as a client's. Returns the error if there are too many.</summary>
-    /// <param name="context">An authorized request.</param>
     /// <param name="share">The client's share, to which the connection belongs until it is closed.</param>
     public Failure? AddClient(HttpContext context, string? share = null)
     {

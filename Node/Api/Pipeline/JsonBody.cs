@@ -13,8 +13,6 @@ internal static class JsonBody
     /// <summary>Enough for the longest saved query with all characters escaped. Bodies are not part of the memory budget.</summary>
     private const int BytesMax = 128 * 1024;
 
-    /// <param name="context">The request.</param>
-    /// <param name="type">The expected type.</param>
     /// <param name="example">An example of a valid body, for the error message.</param>
     /// <param name="ifEmpty">The value for an empty body; null if that is an error.</param>
     /// <exception cref="RequestRejectedException">The body is invalid.</exception>

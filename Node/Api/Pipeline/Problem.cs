@@ -44,7 +44,6 @@ internal static class Problem
     /// <summary>Writes an error response.</summary>
     public static Task AnswerAsync(HttpContext context, Failure failure) => ToResult(failure).ExecuteAsync(context);
 
-    /// <param name="failure">The error.</param>
     /// <param name="extensions">Further members, such as the master's address.</param>
     public static IResult ToResult(Failure failure, params IEnumerable<KeyValuePair<string, object?>> extensions)
     {
@@ -77,7 +76,6 @@ internal static class Problem
             : [new(SessionCountersJson.Name, JsonSerializer.SerializeToElement(counters, ApiJsonContext.Default.SessionCounters))];
 
     /// <summary>The error if a request's body could not be read.</summary>
-    /// <param name="exception">ASP.NET Core's exception.</param>
     /// <param name="limit">The name of the limit, for bodies that are too large.</param>
     public static Failure BodyUnreadable(BadHttpRequestException exception, string limit) =>
         exception.StatusCode switch

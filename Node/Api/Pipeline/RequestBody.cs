@@ -10,10 +10,7 @@ namespace DistDb.Node.Api.Pipeline;
 internal static class RequestBody
 {
     /// <summary>Reads a whole body.</summary>
-    /// <param name="context">The request.</param>
-    /// <param name="limit">The timeout.</param>
     /// <param name="memory">The request's memory reservation.</param>
-    /// <param name="parse">Parses the body.</param>
     /// <exception cref="RequestRejectedException">The timeout is reached, or there is not enough memory.</exception>
     public static async Task<T> ReadAsync<T>(HttpContext context, TimeSpan limit, MemoryReservation memory, Parser<T> parse)
     {

@@ -68,8 +68,6 @@ internal static class StrictJson
         };
 
     /// <summary>Reads a non-negative integer or null.</summary>
-    /// <param name="reader">At the value.</param>
-    /// <param name="where">The field.</param>
     /// <param name="what">The meaning of the number, for the error message.</param>
     /// <exception cref="RequestRejectedException">The value is something else.</exception>
     public static long? ReadCount(ref Utf8JsonReader reader, string where, string what)

@@ -19,9 +19,7 @@ internal enum CommandKind
 }
 
 /// <summary>A command and its fields, in addition to the <see cref="Common"/> ones.</summary>
-/// <param name="Kind">The command.</param>
 /// <param name="Name">Its name in requests; not case sensitive.</param>
-/// <param name="Fields">Its own fields.</param>
 internal sealed record CommandSchema(CommandKind Kind, string Name, params IReadOnlyList<string> Fields)
 {
     private static readonly Dictionary<string, CommandSchema> _byName = (

@@ -8,7 +8,6 @@ namespace DistDb.Node.Api.Query;
 /// The writes whose clients do not wait for the result (<c>"wait": false</c>). Keeps the results for a few minutes, without rows. Each
 /// database has its own ids. Thread safe.
 /// </summary>
-/// <param name="time">The clock.</param>
 /// <param name="resultsMax">Maximum number of results, about 500 bytes each. Then the database with the most loses its oldest.</param>
 internal sealed class QueuedWrites(TimeProvider time, int resultsMax = 50_000)
 {
@@ -23,8 +22,6 @@ internal sealed class QueuedWrites(TimeProvider time, int resultsMax = 50_000)
 
     /// <summary>Adds a write that has begun.</summary>
     /// <param name="id">The id to find it with. It replaces an earlier write to the same database with this id.</param>
-    /// <param name="request">The client's request.</param>
-    /// <param name="result">Its result.</param>
     public QueuedRequest Add(string id, QueryRequest request, Task<WriteResult> result)
     {
         // The statements are not needed for the response.
@@ -97,9 +94,7 @@ internal sealed class QueuedWrites(TimeProvider time, int resultsMax = 50_000)
 }
 
 /// <summary>A write whose client does not wait.</summary>
-/// <param name="Id">Its id.</param>
 /// <param name="Request">The request, without its statements.</param>
-/// <param name="Result">Its result.</param>
 internal sealed record QueuedRequest(string Id, QueryRequest Request, Task<WriteResult> Result)
 {
     /// <summary>The database that the id belongs to. Databases are created and dropped in <c>main</c>.</summary>
@@ -107,6 +102,5 @@ internal sealed record QueuedRequest(string Id, QueryRequest Request, Task<Write
 }
 
 /// <summary>The response to a write with <c>"wait": false</c>, and of <c>GET /writes/{id}</c> while it is not committed.</summary>
-/// <param name="Id">The write's id.</param>
 /// <param name="Node">The node that responds. Only this node knows the write's result.</param>
 internal sealed record QueuedWriteAnswer(string Id, int Node);

@@ -7,7 +7,6 @@ namespace DistDb.Node.Api.Sessions;
 /// An interactive transaction of the native API. It is kept for a while after its end, so that a client that did not receive the response
 /// can ask again.
 /// </summary>
-/// <param name="transaction">The transaction.</param>
 internal sealed class HttpTransaction(ClientTransaction transaction)
 {
     public Guid Id { get; } = Guid.NewGuid();

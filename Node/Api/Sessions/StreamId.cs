@@ -7,8 +7,6 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Api.Sessions;
 
 /// <summary>Identifies a stream or transaction that one node keeps between requests, so that any node can find its owner.</summary>
-/// <param name="Node">The owner.</param>
-/// <param name="Id">A random id.</param>
 /// <param name="Sequence">For a stream, the number of responses, so that each baton is valid once. 0 for a transaction.</param>
 internal readonly record struct StreamId(NodeId Node, Guid Id, int Sequence);
 

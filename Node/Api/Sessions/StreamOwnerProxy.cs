@@ -23,8 +23,6 @@ internal sealed class StreamOwnerProxy(ClusterNode node, TlsStore tls) : IDispos
 
     /// <summary>Forwards the request if another node owns the stream. Returns whether it did.</summary>
     /// <param name="context">The request; its body was already read.</param>
-    /// <param name="owner">The owner.</param>
-    /// <param name="body">The request's body.</param>
     /// <param name="lost">Writes the error response if the owner cannot be reached.</param>
     public async Task<bool> TryForwardAsync(HttpContext context, NodeId owner, ReadOnlyMemory<byte> body, Func<string, Task> lost)
     {

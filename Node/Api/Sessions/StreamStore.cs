@@ -10,7 +10,6 @@ namespace DistDb.Node.Api.Sessions;
 /// The streams and transactions that this node keeps between requests. Thread safe. Idle streams are kept for long, because clients have
 /// one for each of their connections and depend on it. Idle transactions are not (<see cref="ClientTransaction"/>).
 /// </summary>
-/// <param name="node">The node.</param>
 /// <param name="streamsMax">
 /// Maximum number of streams. Each needs a few hundred bytes in addition to its stored texts. If there are more, the token with the most
 /// loses the one that was idle for the longest time. Streams with a live transaction are exempt, because transactions have their own limit.

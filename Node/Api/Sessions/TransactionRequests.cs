@@ -19,9 +19,6 @@ internal sealed record BeginTransactionRequest(
 
 /// <summary>The response of <c>POST /transactions</c>.</summary>
 /// <param name="Id">The id for <c>POST /transactions/{id}</c>, on any node.</param>
-/// <param name="Database">The database.</param>
-/// <param name="Mode">The transaction's mode.</param>
 /// <param name="Node">The node that owns it.</param>
 /// <param name="IdleMs">It is rolled back if the client sends nothing for this long.</param>
-/// <param name="TimeoutMs">Its maximum duration.</param>
 internal sealed record BeginTransactionAnswer(string Id, string Database, string Mode, int Node, long IdleMs, long TimeoutMs);

@@ -9,7 +9,6 @@ namespace DistDb.Node.Api.Status;
 /// <param name="backups">Scheduled backups; null for none.</param>
 /// <param name="certificateExpiresAt">Returns when the current certificate expires; null without TLS.</param>
 /// <param name="instruments">The durations of disk syncs.</param>
-/// <param name="time">The node's clock.</param>
 internal sealed class MachineMonitor(
     string folder,
     BackupScheduleOptions? backups,

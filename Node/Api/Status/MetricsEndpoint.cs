@@ -11,8 +11,6 @@ internal static class MetricsEndpoint
 
     public static void Map(IEndpointRouteBuilder routes) => routes.MapGet("/metrics", Write).Needs(TokenRole.Read);
 
-    /// <param name="context">The request.</param>
-    /// <param name="store">The metrics.</param>
     /// <param name="_">Created at the first request; from then on it provides the gauges.</param>
     private static IResult Write(HttpContext context, MetricStore store, NodeGauges _)
     {

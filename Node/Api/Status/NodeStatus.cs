@@ -101,8 +101,6 @@ internal sealed record NodeStatus
 }
 
 /// <summary>A peer's state as this node sees it.</summary>
-/// <param name="Id">Its node id.</param>
-/// <param name="Address">Its URL.</param>
 /// <param name="Role"><c>master</c> or <c>node</c>.</param>
 /// <param name="Suffrage"><c>voter</c>, <c>learner</c> or <c>read_replica</c>.</param>
 /// <param name="Reachable">Whether it is connected and has sent a message within the last second.</param>
@@ -126,7 +124,6 @@ internal sealed record PeerStatus(
 internal sealed record SnapshotStatus(long ArrivedBytes, long TotalBytes);
 
 /// <summary>A database.</summary>
-/// <param name="Name">Its name.</param>
 /// <param name="Bytes">Size of its file.</param>
 internal sealed record DatabaseStatus(string Name, long Bytes);
 
@@ -166,8 +163,6 @@ internal sealed record ClusterStatus(int Node, int Master, int? Leader, IReadOnl
 }
 
 /// <summary>A node of the cluster.</summary>
-/// <param name="Id">Its node id.</param>
-/// <param name="Address">Its URL.</param>
 /// <param name="Role"><c>master</c> or <c>node</c>.</param>
 /// <param name="Suffrage"><c>voter</c>; <c>learner</c>, which has no vote until it is up to date; or <c>read_replica</c>.</param>
 /// <param name="Reachable">Whether it has sent a message within the last second; true for the node that responds.</param>

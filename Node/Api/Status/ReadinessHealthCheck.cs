@@ -5,8 +5,6 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 namespace DistDb.Node.Api.Status;
 
 /// <summary>Checks one condition for this node to serve clients.</summary>
-/// <param name="node">The node.</param>
-/// <param name="aspect">The condition.</param>
 internal sealed class ReadinessHealthCheck(ClusterNode node, ReadinessAspect aspect) : IHealthCheck
 {
     public Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default) =>
@@ -14,7 +12,6 @@ internal sealed class ReadinessHealthCheck(ClusterNode node, ReadinessAspect asp
 }
 
 /// <summary>Checks that this node knows the cluster's tokens.</summary>
-/// <param name="door">Authorizes clients.</param>
 internal sealed class AccessHealthCheck(AccessControl door) : IHealthCheck
 {
     public Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default) =>

@@ -18,7 +18,6 @@ internal sealed record VerifyRequest
 /// <param name="DurationMs">Its duration in milliseconds.</param>
 /// <param name="Repair">Whether nodes that are not healthy replace their content.</param>
 /// <param name="Nodes">All members of the cluster.</param>
-/// <param name="Databases">Databases that differ.</param>
 internal sealed record VerificationStatus(
     string Outcome,
     long Index,
@@ -59,14 +58,12 @@ internal sealed record VerificationStatus(
 }
 
 /// <summary>The result of a verification for one node.</summary>
-/// <param name="Id">The node.</param>
 /// <param name="Health"><c>healthy</c>, <c>differs</c>, <c>damaged</c>, <c>silent</c> (it did not report) or <c>undecided</c> (there is no
 /// majority).</param>
 /// <param name="Damage">What SQLite found wrong with its files, or null.</param>
 internal sealed record NodeVerdictStatus(int Id, string Health, string? Damage);
 
 /// <summary>A database that differs between nodes.</summary>
-/// <param name="Name">The database.</param>
 /// <param name="Tables">Its tables that differ.</param>
 internal sealed record DatabaseDifferenceStatus(string Name, IReadOnlyList<TableDifferenceStatus> Tables);
 
@@ -74,12 +71,9 @@ internal sealed record DatabaseDifferenceStatus(string Name, IReadOnlyList<Table
 /// <param name="Table">Its name; <c>sqlite_schema</c> for the schema.</param>
 /// <param name="Nodes">Nodes that differ from the majority, or from the first node if there is no majority.</param>
 /// <param name="Keys">The first differing rows, such as <c>id = 7</c>.</param>
-/// <param name="Detail">How it differs.</param>
 internal sealed record TableDifferenceStatus(string Table, IReadOnlyList<int> Nodes, IReadOnlyList<string> Keys, string Detail);
 
 /// <summary>The replacement of a node's content.</summary>
-/// <param name="Reason">Why.</param>
 /// <param name="Since">When it began, in UTC.</param>
-/// <param name="Step">The current step.</param>
 /// <param name="QuarantineFolder">The folder of the damaged files; null while they have not been moved.</param>
 internal sealed record RepairStatus(string Reason, DateTimeOffset Since, string Step, string? QuarantineFolder);

@@ -29,7 +29,6 @@ internal sealed record ColumnDefinition
 }
 
 /// <summary>A foreign key.</summary>
-/// <param name="Table">The referenced table.</param>
 /// <param name="Column">The referenced column; null for the primary key.</param>
 /// <param name="OnDelete">The action when the referenced row is deleted, such as <c>CASCADE</c>; null if not specified.</param>
 /// <param name="OnUpdate">The action when the referenced key changes; null if not specified.</param>

@@ -57,7 +57,6 @@ internal sealed class ColumnDefinitionParser
     public static IReadOnlyList<string> Instants { get; } = ["CURRENT_TIME", "CURRENT_DATE", "CURRENT_TIMESTAMP"];
 
     /// <summary>Parses a type with constraints.</summary>
-    /// <param name="name">The column's name.</param>
     /// <param name="text">The type and constraints.</param>
     /// <param name="where">The request's field, for the error message.</param>
     /// <exception cref="RequestRejectedException">The text does not match the grammar.</exception>

@@ -8,7 +8,6 @@ namespace DistDb.Node.Api.Structured;
 /// <summary>Writes values as SQL for column defaults, where parameters are not possible.</summary>
 internal static class SqlLiteral
 {
-    /// <param name="value">Any value.</param>
     /// <param name="where">The request's field, for the error message.</param>
     /// <exception cref="RequestRejectedException">The value is a text with a NUL, at which SQLite would end the statement.</exception>
     public static string Of(SqlValue value, string where) =>

@@ -46,8 +46,6 @@ internal readonly record struct ColumnValue(string Column, SqlValue Value);
 internal readonly record struct Ordering(string Column, bool IsDescending);
 
 /// <summary>A condition for a column.</summary>
-/// <param name="Column">The column.</param>
-/// <param name="Operator">The operator.</param>
 /// <param name="Values">Any number of values for <see cref="ComparisonOperator.In"/>, two for <see cref="ComparisonOperator.Between"/>,
 /// otherwise one.</param>
 internal sealed record Comparison(string Column, ComparisonOperator Operator, IReadOnlyList<SqlValue> Values);

@@ -93,7 +93,6 @@ internal sealed unsafe class ChangeCapture(Connection connection)
 
     /// <summary>Removes the first changes, because they were stored.</summary>
     /// <param name="length">Their size in bytes.</param>
-    /// <param name="count">Their number.</param>
     public void DropFirst(int length, int count)
     {
         _buffer.DropFirst(length);
@@ -145,7 +144,6 @@ internal sealed unsafe class ChangeCapture(Connection connection)
     /// <summary>Adds a schema change.</summary>
     /// <param name="operation">Such as <c>ALTER TABLE</c>.</param>
     /// <param name="name">The changed object, or null.</param>
-    /// <param name="sql">The statement.</param>
     public void AddSchema(string operation, string? name, string sql)
     {
         if (!IsOn || _hasOverflowed)

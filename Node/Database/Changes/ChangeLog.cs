@@ -70,7 +70,6 @@ internal sealed class ChangeLog : IDisposable
     public bool HasChanges { get; set; }
 
     /// <summary>Begins an entry.</summary>
-    /// <param name="entry">The entry.</param>
     /// <param name="appliedIndex">The last entry that changed the file, or 0.</param>
     /// <param name="hasContent">Whether the database has user tables.</param>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>

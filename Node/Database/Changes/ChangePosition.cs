@@ -3,7 +3,6 @@ using System.Globalization;
 namespace DistDb.Node.Database.Changes;
 
 /// <summary>A position in a database's changes: after an entry, or after a piece of one.</summary>
-/// <param name="Index">The entry.</param>
 /// <param name="Piece">The last piece read, from 0; null for the whole entry.</param>
 internal readonly record struct ChangePosition(long Index, int? Piece = null)
 {

@@ -169,7 +169,6 @@ internal sealed class ChangedTable
         return new(name, hasRowid, rowidName, columns, key);
     }
 
-    /// <param name="Name">Its name.</param>
     /// <param name="IsReal">Whether SQLite stores whole numbers as integers and returns them as reals.</param>
     /// <param name="IsRowid">Whether it is an alias of the rowid, which changes contain separately.</param>
     public sealed record Column(string Name, bool IsReal, bool IsRowid)

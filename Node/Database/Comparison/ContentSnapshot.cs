@@ -4,7 +4,6 @@ using DistDb.Node.Database.Recomputing;
 namespace DistDb.Node.Database.Comparison;
 
 /// <summary>A read snapshot of all databases at one log entry, while the writer continues.</summary>
-/// <param name="index">The entry.</param>
 /// <param name="timeMs">Its time, in milliseconds since 1970 UTC.</param>
 /// <param name="databases">Sorted by name.</param>
 /// <param name="disposed">Called when the snapshot is disposed.</param>
@@ -39,7 +38,6 @@ internal sealed class ContentSnapshot(long index, long timeMs, IReadOnlyList<Dat
     }
 
     /// <summary>Finds rows that would violate a constraint with another SQLite.</summary>
-    /// <param name="library">The other SQLite.</param>
     /// <param name="extensions">The extensions that the databases may use.</param>
     /// <param name="folder">An existing folder for temporary copies of the databases.</param>
     /// <returns>A sentence for each constraint.</returns>

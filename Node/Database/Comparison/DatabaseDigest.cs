@@ -1,7 +1,6 @@
 namespace DistDb.Node.Database.Comparison;
 
 /// <summary>Digest of a database's content at one log entry, to compare replicas.</summary>
-/// <param name="Database">Its name.</param>
 /// <param name="Damage">The problems found by SQLite's integrity check, or null.</param>
 /// <param name="Tables">Sorted by name.</param>
 internal sealed record DatabaseDigest(string Database, string? Damage, IReadOnlyList<TableDigest> Tables)

@@ -41,8 +41,6 @@ internal sealed class DatabaseSnapshot : IDisposable
     public string Name { get; }
 
     /// <summary>Opens the file between two entries.</summary>
-    /// <param name="name">The database's name.</param>
-    /// <param name="path">Its file.</param>
     /// <param name="index">The last entry that the file must include; null if unknown.</param>
     /// <param name="options">The SQLite that has the file open, and the extensions that indexes may use; null for defaults.</param>
     /// <exception cref="DatabaseTamperedException">The file is at another entry, so it was replaced.</exception>
@@ -70,7 +68,6 @@ internal sealed class DatabaseSnapshot : IDisposable
     }
 
     /// <summary>Checks whether a file is damaged, on a new connection.</summary>
-    /// <param name="path">The file.</param>
     /// <param name="options">As in <see cref="Open"/>.</param>
     /// <param name="limit">The time for the check.</param>
     /// <returns>Null if the check could not be completed.</returns>

@@ -51,6 +51,5 @@ internal sealed record TableDigest(string Name, long RowCount, UInt128 Hash, IRe
 }
 
 /// <summary>The digest of one bucket.</summary>
-/// <param name="Number">Its number.</param>
 /// <param name="Sum">The sum of its rows' hashes, shortened to 64 bits.</param>
 internal readonly record struct DigestBucket(byte Number, ulong Sum);

@@ -6,7 +6,6 @@ using DistDb.Node.Database.Statements;
 namespace DistDb.Node.Database.Comparison;
 
 /// <summary>How to read all rows of a table for a comparison: in the order of its own b-tree, regardless of indexes.</summary>
-/// <param name="Name">The table.</param>
 /// <param name="Columns">The expressions to select: first the key, then all stored columns.</param>
 /// <param name="Source">The rest of the query, from <c>FROM</c> on.</param>
 /// <param name="KeyColumnCount">The number of key columns: the rowid, or the primary key of a WITHOUT ROWID table.</param>

@@ -98,10 +98,8 @@ internal static class BackupFile
 }
 
 /// <summary>Describes a backup.</summary>
-/// <param name="Database">The database's name.</param>
 /// <param name="Index">The last log entry that the copy includes.</param>
 /// <param name="TimeMs">That entry's time, in milliseconds since 1970 UTC.</param>
-/// <param name="ClusterId">The cluster's id.</param>
 /// <param name="ForeignKeys">Whether the database enforces foreign keys.</param>
 /// <param name="SqliteVersion">The version of SQLite that executed its writes; null if unknown.</param>
 internal sealed record BackupDescription(

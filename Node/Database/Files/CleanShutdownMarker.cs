@@ -20,7 +20,6 @@ internal static class CleanShutdownMarker
 
     /// <summary>Writes the marker after the databases were closed. Files and marker are on disk when this returns.</summary>
     /// <param name="folder">The folder of the databases.</param>
-    /// <param name="note">The marker file.</param>
     /// <returns>False if the folder contains more than databases, because another program has one open. Then no marker is
     /// written.</returns>
     /// <exception cref="IOException">The files cannot be synced, or the marker cannot be written.</exception>

@@ -148,7 +148,6 @@ internal static class DatabaseFile
     /// Copies what a connection's open transaction sees page by page, so that the copy returns the rows of every query in the same order.
     /// The copy is on disk when this returns.
     /// </summary>
-    /// <param name="source">The connection.</param>
     /// <param name="copy">The file to create.</param>
     /// <param name="cancellationToken">Cancels within a moment.</param>
     /// <returns>False if it was cancelled; then the copy cannot be used.</returns>

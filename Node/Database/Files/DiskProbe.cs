@@ -18,7 +18,6 @@ internal static class DiskProbe
     /// <summary>
     /// Checks whether the disk has enough space for an incoming file. Returns what is missing, as the end of a sentence, or null.
     /// </summary>
-    /// <param name="folder">An existing folder.</param>
     /// <param name="byteCount">The size of the file, or the bytes known so far.</param>
     /// <param name="arrivedCount">Bytes of it that are already on the disk.</param>
     public static string? DescribeMissingSpace(string folder, long byteCount, long arrivedCount = 0)

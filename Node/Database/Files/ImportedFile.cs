@@ -450,7 +450,6 @@ internal sealed class ImportedFile
     private static Failure Refuse(FailureCode code, string reason) => new(code, $"{reason} Nothing was changed.");
 
     /// <param name="Type"><c>table</c>, <c>index</c>, <c>view</c> or <c>trigger</c>.</param>
-    /// <param name="Name">Its name.</param>
     /// <param name="Sql">The statement that creates it.</param>
     /// <param name="IsVirtual">Whether it is a virtual table, which may create shadow tables.</param>
     private sealed record Definition(string Type, string Name, string Sql, bool IsVirtual);

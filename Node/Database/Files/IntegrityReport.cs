@@ -12,7 +12,6 @@ internal sealed record IntegrityReport(List<string> Damage, List<string> Invalid
     public const int LinesMax = 10_000;
 
     /// <summary>Checks a file. The connection cannot use virtual tables afterwards.</summary>
-    /// <param name="connection">The file.</param>
     /// <param name="checksIndexEntries">Whether to recompute all index entries and compare them.</param>
     /// <exception cref="SqliteException">The file cannot be read.</exception>
     public static IntegrityReport Of(SqliteConnection connection, bool checksIndexEntries)

@@ -12,7 +12,6 @@ namespace DistDb.Node.Database.Files;
 internal static class PlainSqlite
 {
     /// <summary>Opens a file, or creates it.</summary>
-    /// <param name="path">The file.</param>
     /// <param name="mode">Whether it may be changed and created.</param>
     /// <param name="extensions">The extensions to load, for their functions and collations in the schema; null for none.</param>
     public static SqliteConnection Open(
@@ -56,8 +55,6 @@ internal static class PlainSqlite
     }
 
     /// <summary>Runs a statement without a time limit.</summary>
-    /// <param name="connection">The connection.</param>
-    /// <param name="sql">The statement.</param>
     /// <param name="file">The value of its parameter <c>$file</c>, if it has one.</param>
     public static void Run(SqliteConnection connection, string sql, string? file = null)
     {

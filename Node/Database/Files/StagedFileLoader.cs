@@ -48,9 +48,6 @@ internal sealed class StagedFileLoader(DatabaseCache databases, DatabaseList lis
     }
 
     /// <summary>Replaces a database's content with the file that an entry names.</summary>
-    /// <param name="database">The database.</param>
-    /// <param name="load">The operation.</param>
-    /// <param name="entry">The entry.</param>
     /// <param name="commit">Writes the entry's other effects on this database, if any, to the draft, and commits it.</param>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public void Load(ReplicaDatabase database, LoadDatabaseOperation load, EntryContext entry, Action<DatabaseWriter> commit)

@@ -33,7 +33,6 @@ internal static unsafe class SqlFunction
     /// </summary>
     /// <param name="sqlite">The library that calls it.</param>
     /// <param name="context">Receives the result (sqlite3_context).</param>
-    /// <param name="count">Number of arguments.</param>
     /// <param name="arguments">The arguments (sqlite3_value).</param>
     public delegate void Implementation(Sqlite3 sqlite, nint context, int count, nint* arguments);
 
@@ -49,10 +48,7 @@ internal static unsafe class SqlFunction
     private delegate void NativeCompletion(nint context);
 
     /// <summary>Registers a function. Replaces a built-in function with the same name.</summary>
-    /// <param name="sqlite">The connection's library.</param>
-    /// <param name="database">The connection.</param>
     /// <param name="name">The function's name in UTF-8.</param>
-    /// <param name="arguments">Number of arguments.</param>
     /// <param name="flags">At least <see cref="Flags"/> or <see cref="OnlyInStatements"/>.</param>
     /// <param name="context">The result of <see cref="Sqlite3.sqlite3_user_data"/> in the function.</param>
     /// <param name="function">A static method, or a delegate that all connections share.</param>
@@ -67,8 +63,6 @@ internal static unsafe class SqlFunction
     ) => Create(sqlite, database, name, arguments, flags, context, PointerTo(sqlite, function), step: 0, finish: 0);
 
     /// <summary>Registers an aggregate function with one argument.</summary>
-    /// <param name="sqlite">The connection's library.</param>
-    /// <param name="database">The connection.</param>
     /// <param name="name">The function's name in UTF-8.</param>
     /// <param name="flags">As in <see cref="Register"/>.</param>
     /// <param name="step">Called for each row; a static method.</param>

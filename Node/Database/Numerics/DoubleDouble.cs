@@ -5,8 +5,6 @@ namespace DistDb.Node.Database.Numerics;
 /// it gives the same bits on every machine. Operands must be finite and below 2^995, and products must not underflow.
 /// Source: Joldes, Muller and Popescu, "Tight and rigorous error bounds for basic building blocks of double-word arithmetic" (2017).
 /// </summary>
-/// <param name="High">The nearest double.</param>
-/// <param name="Low">The rest.</param>
 internal readonly record struct DoubleDouble(double High, double Low)
 {
     public static implicit operator DoubleDouble(double value) => new(value, 0);

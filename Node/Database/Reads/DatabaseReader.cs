@@ -45,9 +45,6 @@ internal sealed class DatabaseReader : IDisposable
     /// Begins a query. If the result fits into the buffer, or the query fails, it also ends it. Only after
     /// <see cref="ReadOutcome.RowsBegun"/> is the connection still in use, until <see cref="End"/>.
     /// </summary>
-    /// <param name="statement">A single statement.</param>
-    /// <param name="limits">Its limits.</param>
-    /// <param name="left">The remaining time.</param>
     /// <param name="cancellationToken">Cancels the query like a timeout.</param>
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
     public ReadOutcome Begin(Statement statement, ReadLimits limits, TimeSpan left, CancellationToken cancellationToken)

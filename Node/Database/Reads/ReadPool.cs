@@ -28,7 +28,6 @@ internal sealed class ReadPool : IDisposable
     private bool _isClosed;
 
     /// <param name="path">A file that a <see cref="Writes.DatabaseWriter"/> has opened before.</param>
-    /// <param name="options">Settings.</param>
     /// <param name="foreignKeys">Whether the database enforces foreign keys.</param>
     public ReadPool(string path, DatabaseOptions options, bool foreignKeys = true)
     {
@@ -46,8 +45,6 @@ internal sealed class ReadPool : IDisposable
     /// Runs a query on the calling thread as soon as a connection is free, or finds that the statement is not a query. For results of more
     /// than a few hundred kilobytes, the connection stays in use until the caller has read the rest.
     /// </summary>
-    /// <param name="statement">A single statement.</param>
-    /// <param name="limits">Its limits.</param>
     /// <param name="cancellationToken">Cancels the wait and the query.</param>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
     /// <exception cref="ObjectDisposedException">The pool was closed, possibly while the query was waiting.</exception>
@@ -68,7 +65,6 @@ internal sealed class ReadPool : IDisposable
 
     /// <summary>Reads the next changes of the database as soon as a connection is free.</summary>
     /// <inheritdoc cref="DatabaseReader.ReadChanges" path="/param"/>
-    /// <param name="cancellationToken">Cancels the wait.</param>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
     /// <exception cref="ObjectDisposedException">The pool is closed.</exception>
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
@@ -207,8 +203,6 @@ internal sealed class ReadPool : IDisposable
         return left > TimeSpan.Zero ? left : TimeSpan.Zero;
     }
 
-    /// <param name="statement">A single statement.</param>
-    /// <param name="limits">Its limits.</param>
     /// <param name="stop">Cancelled when the client has disconnected or the database is dropped.</param>
     /// <param name="client">Cancelled when the client has disconnected.</param>
     private async Task<ReadOutcome> QueryAsync(Statement statement, ReadLimits limits, CancellationToken stop, CancellationToken client)

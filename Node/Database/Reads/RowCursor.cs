@@ -60,7 +60,6 @@ internal sealed class RowCursor : IDisposable
     }
 
     /// <summary>Receives the connection from the pool until the cursor is disposed.</summary>
-    /// <param name="left">The remaining time.</param>
     /// <param name="giveBack">Returns the connection to the pool.</param>
     /// <param name="closingFailure">Returns why the pool is closing.</param>
     /// <param name="client">Cancelled when the client has disconnected.</param>

@@ -8,7 +8,6 @@ namespace DistDb.Node.Database.Recomputing;
 /// generated columns, and full-text indexes. Another version can compute other values, for example more digits of a number as text. An
 /// index would then miss rows.
 /// </summary>
-/// <param name="connection">The database.</param>
 internal sealed class ComputedContent(Connection connection)
 {
     // "temp." selects SQLite's pragma_ functions even if a user's table or view has the same name.

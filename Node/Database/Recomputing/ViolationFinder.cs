@@ -5,7 +5,6 @@ namespace DistDb.Node.Database.Recomputing;
 
 /// <summary>Finds the rows of a table that violate a constraint. SQLite's errors name only the constraint.</summary>
 /// <param name="connection">A writer with an open transaction.</param>
-/// <param name="table">An ordinary table.</param>
 internal sealed class ViolationFinder(Connection connection, SchemaObject table)
 {
     private const int RowsMax = 5;
@@ -62,9 +61,7 @@ internal sealed class ViolationFinder(Connection connection, SchemaObject table)
     }
 
     /// <summary>Describes a failed REINDEX, with the rows that have the same entry.</summary>
-    /// <param name="index">The index.</param>
     /// <param name="sql">The statement that created it; null if it belongs to a constraint.</param>
-    /// <param name="error">SQLite's message.</param>
     public string DescribeIndexFailure(string index, string? sql, string error)
     {
         var tokens = new SqlTokens(sql ?? "");
@@ -94,7 +91,6 @@ internal sealed class ViolationFinder(Connection connection, SchemaObject table)
 
     /// <summary>Describes a failed update of all rows. Repeats it row by row to find those for which it fails, and undoes that.</summary>
     /// <param name="update">The statement, without WHERE.</param>
-    /// <param name="error">SQLite's message.</param>
     public string DescribeUpdateFailure(string update, string error)
     {
         List<string> rows = [];

@@ -29,7 +29,6 @@ internal sealed class AlterTableCheck
     private readonly HashSet<long> _withTextsBefore;
     private bool _isIncomplete;
 
-    /// <param name="connection">The writer's.</param>
     /// <param name="sql">A valid <c>ALTER TABLE</c> statement.</param>
     /// <exception cref="StorageFailedException">The schema cannot be read.</exception>
     public AlterTableCheck(Connection connection, string sql)
@@ -47,7 +46,6 @@ internal sealed class AlterTableCheck
     /// Rejects a column's new name if an index or a constraint of its table uses that name for something else. SQLite would then interpret
     /// it as the column, and the index would no longer match its table.
     /// </summary>
-    /// <param name="connection">The writer's.</param>
     /// <param name="sql">A valid <c>ALTER TABLE</c> statement, not yet executed.</param>
     /// <returns>Why it is rejected, or null.</returns>
     /// <exception cref="StorageFailedException">The schema cannot be read.</exception>

@@ -62,7 +62,6 @@ internal sealed unsafe class CounterFunctions(Connection connection) : IDisposab
     }
 
     /// <summary>Must be called after each statement. Updates <see cref="Values"/> if it has written.</summary>
-    /// <param name="kind">The statement's kind.</param>
     /// <param name="hasFailed">Whether it will be rolled back.</param>
     public void EndWrite(StatementKind kind, bool hasFailed)
     {

@@ -17,8 +17,6 @@ internal static class PortableSchema
     private static readonly string[] _hints = ["ef_", "regexp"];
 
     /// <summary>Checks what a schema statement has created or changed.</summary>
-    /// <param name="connection">The writer's.</param>
-    /// <param name="sql">The statement.</param>
     /// <param name="name">The name of the table, index, view or trigger; null if there is none.</param>
     /// <returns>Why the statement must be undone, or null.</returns>
     /// <exception cref="StorageFailedException">The schema cannot be read.</exception>

@@ -4,7 +4,6 @@ namespace DistDb.Node.Database.Statements;
 
 /// <summary>A parsed <c>PRAGMA</c> statement.</summary>
 /// <param name="Schema">Such as <c>main</c>, or null.</param>
-/// <param name="Name">In lower case.</param>
 /// <param name="Argument">The value to set, or the object to describe; null if there is none.</param>
 internal sealed record Pragma(string? Schema, string Name, string? Argument)
 {

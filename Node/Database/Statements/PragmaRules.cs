@@ -129,7 +129,6 @@ internal static class PragmaRules
         );
 
     /// <summary>Decides what SQLite executes for a client's PRAGMA, except for settings of a transaction.</summary>
-    /// <param name="pragma">The statement.</param>
     /// <param name="connection">The connection that will compile it.</param>
     /// <param name="sql">Its text; replaced if SQLite must execute another statement.</param>
     /// <param name="setsSameValue">Whether it sets a value that is already in effect.</param>

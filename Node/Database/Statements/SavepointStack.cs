@@ -14,7 +14,6 @@ internal sealed class SavepointStack
     public int Count => _names.Count;
 
     /// <summary>Executes a savepoint statement.</summary>
-    /// <param name="control">The statement.</param>
     /// <param name="depth">The position of the savepoint, from 0.</param>
     /// <returns>Why it failed, or null.</returns>
     public Failure? Apply(TransactionControl control, out int depth)

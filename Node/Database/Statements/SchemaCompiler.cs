@@ -6,7 +6,6 @@ namespace DistDb.Node.Database.Statements;
 /// Compiles statements that use tables, views and triggers, to find out whether their definitions work. Nothing is executed. The
 /// connection's limits apply; if a statement exceeds them, <see cref="StatementLimits.Exceeded"/> says so afterwards.
 /// </summary>
-/// <param name="connection">The writer's.</param>
 internal sealed class SchemaCompiler(Connection connection)
 {
     /// <summary>Compiles a query of a table or view. Returns the error, or null.</summary>

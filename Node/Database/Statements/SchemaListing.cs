@@ -59,7 +59,6 @@ internal static class SchemaListing
         $"substr({column}, 1, {InternalSchema.Prefix.Length}) <> '{InternalSchema.Prefix}' COLLATE NOCASE";
 
     /// <summary>Returns the statement that SQLite executes instead of the client's.</summary>
-    /// <param name="sql">The client's statement.</param>
     /// <param name="replacements">The replaced parts, in order. SQLite names a column without an alias by its text, in which the
     /// replacement must not be visible.</param>
     public static string Hide(string sql, out IReadOnlyList<Replacement> replacements)
@@ -184,7 +183,5 @@ internal static class SchemaListing
 
     /// <summary>A replaced table name.</summary>
     /// <param name="Start">Its position in the client's text.</param>
-    /// <param name="Original">The original text.</param>
-    /// <param name="Text">The replacement.</param>
     public sealed record Replacement(int Start, string Original, string Text);
 }

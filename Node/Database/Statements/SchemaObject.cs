@@ -1,9 +1,7 @@
 namespace DistDb.Node.Database.Statements;
 
 /// <summary>A row of <c>sqlite_master</c>.</summary>
-/// <param name="Rowid">Its rowid.</param>
 /// <param name="Type"><c>table</c>, <c>index</c>, <c>view</c> or <c>trigger</c>.</param>
-/// <param name="Name">The object's name.</param>
 /// <param name="Table">The table or view that it belongs to.</param>
 /// <param name="Sql">The statement that creates it.</param>
 internal sealed record SchemaObject(long Rowid, string Type, string Name, string Table, string Sql)

@@ -13,9 +13,7 @@ internal static partial class SqlAdvice
     private static readonly string[] _otherStatements = ["INSERT", "REPLACE", "SELECT", "CREATE"];
 
     /// <summary>Adds advice to an error if there is some.</summary>
-    /// <param name="failure">SQLite's error.</param>
     /// <param name="connection">The connection that compiled the statement.</param>
-    /// <param name="sql">The statement.</param>
     public static Failure Complete(Failure failure, Connection connection, string sql) =>
         failure.Detail switch
         {

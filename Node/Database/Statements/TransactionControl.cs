@@ -34,7 +34,6 @@ internal enum TransactionMode
 /// </summary>
 /// <param name="Verb">The kind of statement.</param>
 /// <param name="Mode">For <c>BEGIN</c>; includes libSQL's <c>BEGIN READONLY</c>.</param>
-/// <param name="Name">The savepoint's name.</param>
 internal sealed record TransactionControl(TransactionVerb Verb, TransactionMode Mode = TransactionMode.Deferred, string Name = "")
 {
     private static readonly string[] _firstWords = ["BEGIN", "COMMIT", "END", "ROLLBACK", "SAVEPOINT", "RELEASE"];

@@ -6,8 +6,6 @@ namespace DistDb.Node.Database.Statements;
 /// The settings that a client can change with <c>PRAGMA</c> for the rest of a transaction. The statements are part of the log entry, so
 /// that all replicas do the same. When the transaction ends, all settings are reset.
 /// </summary>
-/// <param name="connection">The writer's connection.</param>
-/// <param name="cache">Its compiled statements.</param>
 /// <param name="foreignKeys">Whether the database enforces foreign keys.</param>
 internal sealed class TransactionSettings(Connection connection, StatementCache cache, bool foreignKeys)
 {
@@ -26,7 +24,6 @@ internal sealed class TransactionSettings(Connection connection, StatementCache 
         pragma is { Argument: not null } && PragmaRules.UseOf(pragma.Name) == PragmaUse.Transaction;
 
     /// <summary>Finds a changed setting that no later statement of the transaction can be affected by.</summary>
-    /// <param name="statements">The transaction's statements.</param>
     public static (int Position, Pragma Change)? FindUnused(IReadOnlyList<Statement> statements)
     {
         for (var i = statements.Count - 1; i >= 0 && Pragma.Parse(statements[i].Sql) is { } pragma && IsChange(pragma); i--)

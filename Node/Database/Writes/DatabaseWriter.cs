@@ -146,8 +146,6 @@ internal sealed class DatabaseWriter : IDisposable
 
     /// <summary>Opens a database file, and creates it if necessary. The file is a normal SQLite database.</summary>
     /// <exception cref="StorageFailedException">The file cannot be opened, or is not a database.</exception>
-    /// <param name="path">The file.</param>
-    /// <param name="options">Settings.</param>
     /// <param name="keepsHistory">Whether it is the query history.</param>
     /// <param name="foreignKeys">Whether foreign keys are enforced. This affects the results of writes, so it never changes and is the same
     /// on all replicas.</param>
@@ -211,10 +209,8 @@ internal sealed class DatabaseWriter : IDisposable
     }
 
     /// <summary>On the leader, executes a client's write, completely or not at all.</summary>
-    /// <param name="command">The write.</param>
     /// <param name="ordinal">Its position in the entry if it succeeds: the number of writes of this entry that have succeeded
     /// before.</param>
-    /// <param name="rights">The client's permissions.</param>
     /// <param name="limit">The time limit for all statements together, or <see cref="Timeout.InfiniteTimeSpan"/>.</param>
     /// <exception cref="InvalidOperationException">No entry is open, or SQLite has rolled it back.</exception>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
@@ -261,7 +257,6 @@ internal sealed class DatabaseWriter : IDisposable
     /// rolled back. If SQLite rolls back the whole entry with it (<see cref="TransactionLost"/>), the caller begins the entry again without
     /// this write.
     /// </summary>
-    /// <param name="write">The write.</param>
     /// <param name="ordinal">Its position in the entry, from 0.</param>
     /// <param name="collectRows">Whether to return its rows; false if no client waits for them.</param>
     /// <returns>Succeeded or failed.</returns>

@@ -70,7 +70,6 @@ internal sealed class IdempotencyStore(
 
     /// <summary>Stores a write's result. Deletes the oldest keys beyond the limits, and some expired ones.</summary>
     /// <param name="command">A write that succeeded.</param>
-    /// <param name="entry">Its entry.</param>
     /// <param name="results">The result of <see cref="ResultCodec.Encode"/>.</param>
     public void Store(WriteCommand command, EntryContext entry, ReadOnlySpan<byte> results)
     {

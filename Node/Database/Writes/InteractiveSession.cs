@@ -8,12 +8,7 @@ namespace DistDb.Node.Database.Writes;
 /// in a savepoint, and are rolled back whenever the writer is needed for an entry, a checkpoint or anything else. The caller ensures that
 /// no entry is open.
 /// </summary>
-/// <param name="connection">The writer's connection.</param>
-/// <param name="writerTransaction">Its SQLite transaction.</param>
-/// <param name="savepoint">Contains the effects.</param>
-/// <param name="statements">Executes single statements.</param>
 /// <param name="interactive">Executes the transaction's statements.</param>
-/// <param name="schema">The writer's schema.</param>
 internal sealed class InteractiveSession(
     Connection connection,
     WriterTransaction writerTransaction,

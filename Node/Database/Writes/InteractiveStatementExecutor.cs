@@ -8,11 +8,6 @@ namespace DistDb.Node.Database.Writes;
 /// Executes the statements of an interactive transaction, for its client or from the log, within the write's savepoint. Each statement that
 /// can change something has its own savepoint, and so has each of the client's savepoints, which are tracked here.
 /// </summary>
-/// <param name="connection">The writer's connection.</param>
-/// <param name="cache">Its compiled statements.</param>
-/// <param name="statements">Executes single statements.</param>
-/// <param name="schema">The writer's schema.</param>
-/// <param name="changes">Captures changed rows.</param>
 internal sealed class InteractiveStatementExecutor(
     Connection connection,
     StatementCache cache,
@@ -43,7 +38,6 @@ internal sealed class InteractiveStatementExecutor(
     /// <param name="rights">The client's permissions, and its limit of result bytes.</param>
     /// <param name="isLogged">Whether it is repeated for or from the log. Then its rows are not returned.</param>
     /// <param name="result">Its result if it succeeded.</param>
-    /// <param name="kind">What it did.</param>
     /// <returns>Why it failed, or null.</returns>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public Failure? Run(

@@ -7,7 +7,6 @@ namespace DistDb.Node.Database.Writes;
 /// Limits the size of a database. Only the leader checks it: pages are used differently on each replica, but a write that the leader has
 /// rejected is not in the log, and one that it has accepted is applied everywhere.
 /// </summary>
-/// <param name="connection">The writer's connection.</param>
 /// <param name="bytesMax">The limit; 0 for none.</param>
 internal sealed class SizeLimit(Connection connection, long bytesMax) : IDisposable
 {

@@ -9,12 +9,7 @@ namespace DistDb.Node.Database.Writes;
 /// Executes the statements of a write one by one: checks the client's permissions, applies the transaction's settings, and captures schema
 /// changes. If a statement fails, the caller rolls it back.
 /// </summary>
-/// <param name="connection">The writer's connection.</param>
-/// <param name="cache">Its compiled statements.</param>
 /// <param name="settings">The settings that clients' transactions change; used only here.</param>
-/// <param name="schema">The writer's schema.</param>
-/// <param name="changes">Captures changed rows.</param>
-/// <param name="compactor">Executes VACUUM.</param>
 /// <param name="options">The limits of clients' statements.</param>
 internal sealed class StatementExecutor(
     Connection connection,
@@ -97,9 +92,7 @@ internal sealed class StatementExecutor(
     }
 
     /// <summary>Executes a statement.</summary>
-    /// <param name="statement">The statement.</param>
     /// <param name="isTransaction">Whether it is part of a transaction, in which reads and changes of settings are allowed.</param>
-    /// <param name="rights">The client's permissions.</param>
     /// <param name="collectRows">Whether to return its rows.</param>
     /// <param name="result">Its result if it succeeded.</param>
     /// <returns>Why it failed, or null.</returns>
@@ -331,8 +324,6 @@ internal sealed class StatementExecutor(
 
     /// <summary>Adds a schema statement to the captured changes if it had an effect.</summary>
     /// <param name="before">The schema version before it; null if changes are not captured.</param>
-    /// <param name="summary">Its summary.</param>
-    /// <param name="sql">Its text.</param>
     private void CaptureSchemaChange(long? before, StatementSummary summary, string sql)
     {
         if (before is null || before == schema.ReadVersion() || (summary.Table is { } name && ChangedTable.IsInternal(name)))

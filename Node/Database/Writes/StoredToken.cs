@@ -3,8 +3,6 @@ using DistDb.Node.Commands;
 namespace DistDb.Node.Database.Writes;
 
 /// <summary>What the cluster stores about a token. The token itself is not stored.</summary>
-/// <param name="Name">Its name.</param>
-/// <param name="Role">Its permissions.</param>
 /// <param name="Databases">The databases that it gives access to; empty for all.</param>
 /// <param name="CreatedMs">The time of the log entry that created it, in milliseconds since 1970 UTC.</param>
 /// <param name="ExpiresMs">When it expires, by the clock of the node that checks it; null for never.</param>

@@ -40,7 +40,6 @@ internal sealed class TokenSet
 
     /// <summary>Whether a client that was accepted earlier is still accepted.</summary>
     /// <param name="token">Its token, or null.</param>
-    /// <param name="now">The current time.</param>
     public bool StillAccepts(StoredToken? token, DateTimeOffset now) =>
         token is null ? All.Count == 0 : !token.HasExpired(now) && StoredToken.AreSame(token, Find(token.Hash.Span));
 

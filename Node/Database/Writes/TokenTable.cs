@@ -79,7 +79,6 @@ internal sealed class TokenTable(Connection connection) : IDisposable
     }
 
     /// <summary>Adds a token.</summary>
-    /// <param name="token">The token.</param>
     /// <param name="timeMs">The entry's time, in milliseconds since 1970 UTC.</param>
     /// <returns>Why it was not added, or null.</returns>
     /// <exception cref="StorageFailedException">The file cannot be written.</exception>

@@ -7,11 +7,7 @@ namespace DistDb.Node.Database.Writes;
 /// Executes writes in the open log entry, each completely or not at all: clients' writes on the leader, and those from the log. It also
 /// stores the results of writes with an idempotency key. The caller ensures that an entry is open.
 /// </summary>
-/// <param name="connection">The writer's connection.</param>
-/// <param name="transaction">Its SQLite transaction.</param>
 /// <param name="savepoint">Contains the current write.</param>
-/// <param name="operations">Executes operations.</param>
-/// <param name="statements">Executes single statements.</param>
 /// <param name="interactive">Executes statements of interactive transactions.</param>
 /// <param name="resultBytesMax">Maximum result bytes of a client's write.</param>
 /// <param name="databaseBytesMax">Maximum size of the database; 0 for no limit.</param>
@@ -30,7 +26,6 @@ internal sealed class WriteExecutor(
     private readonly SizeLimit _size = new(connection, databaseBytesMax);
 
     /// <inheritdoc cref="DatabaseWriter.Execute"/>
-    /// <param name="entry">The open entry.</param>
     public WriteOutcome Execute(EntryContext entry, WriteCommand command, int ordinal, WriteRights rights, TimeSpan limit)
     {
         if (command.Operation is { } operation)
@@ -73,7 +68,6 @@ internal sealed class WriteExecutor(
     }
 
     /// <inheritdoc cref="DatabaseWriter.Apply"/>
-    /// <param name="entry">The open entry.</param>
     public WriteOutcome Replay(EntryContext entry, LoggedWrite write, int ordinal, bool collectRows)
     {
         var command = write.Command;

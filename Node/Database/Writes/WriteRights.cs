@@ -4,7 +4,6 @@ namespace DistDb.Node.Database.Writes;
 
 /// <summary>The permissions and limits of a write.</summary>
 /// <param name="MayChangeSchema">Whether it may change the schema, because it comes from the master.</param>
-/// <param name="Role">The client's role.</param>
 /// <param name="ResultBytesMax">Bytes of memory reserved for its result rows.</param>
 internal readonly record struct WriteRights(bool MayChangeSchema, TokenRole Role = TokenRole.Admin, long ResultBytesMax = long.MaxValue)
 {

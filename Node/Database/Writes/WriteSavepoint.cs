@@ -24,7 +24,6 @@ internal sealed class WriteSavepoint(
     private ChangeCapture.Position _mark;
 
     /// <summary>Begins a write.</summary>
-    /// <param name="entry">Its entry.</param>
     /// <param name="ordinal">Its position in the entry, from 0.</param>
     /// <param name="key">Its idempotency key for the change feed, or null.</param>
     public void Begin(EntryContext entry, int ordinal, string? key = null)

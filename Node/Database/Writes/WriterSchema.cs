@@ -8,8 +8,6 @@ namespace DistDb.Node.Database.Writes;
 /// Follows the schema while writes change it or are rolled back: discards what was derived from the previous schema, and rejects
 /// definitions with which later writes could fail inside SQLite.
 /// </summary>
-/// <param name="connection">The writer's connection.</param>
-/// <param name="cache">Its compiled statements.</param>
 /// <param name="changes">Has the definitions of the changed tables.</param>
 /// <param name="foreignKeys">Whether the database enforces foreign keys.</param>
 internal sealed class WriterSchema(Connection connection, StatementCache cache, ChangeCapture changes, bool foreignKeys) : IDisposable

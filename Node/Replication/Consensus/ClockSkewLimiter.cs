@@ -31,7 +31,6 @@ internal sealed class ClockSkewLimiter
     public bool Knows(NodeId peer) => _readings.ContainsKey(peer);
 
     /// <summary>Stores a peer's clock reading.</summary>
-    /// <param name="peer">The peer.</param>
     /// <param name="clockMs">Its clock, in milliseconds since 1970 UTC.</param>
     /// <param name="nowMs">When the report arrived, on this node's monotonic clock.</param>
     public void Receive(NodeId peer, long clockMs, long nowMs)
@@ -45,7 +44,6 @@ internal sealed class ClockSkewLimiter
 
     /// <summary>The time for the next entry, in milliseconds since 1970 UTC.</summary>
     /// <param name="logMs">The last entry's time.</param>
-    /// <param name="ownMs">This node's clock.</param>
     /// <param name="otherVoters">All voters except this node.</param>
     /// <param name="nowMs">This node's monotonic clock.</param>
     public long Next(long logMs, long ownMs, IReadOnlyCollection<NodeId> otherVoters, long nowMs)

@@ -30,8 +30,6 @@ internal sealed class HeartbeatRepeater : IDisposable
     private bool _isTicking;
 
     /// <param name="send">Sends a message; may be called on any thread.</param>
-    /// <param name="interval">The heartbeat interval.</param>
-    /// <param name="time">The clock.</param>
     public HeartbeatRepeater(Action<NodeId, Message> send, TimeSpan interval, TimeProvider time)
     {
         _send = send;

@@ -3,9 +3,7 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Replication.Consensus;
 
 /// <summary>Immutable view of who leads, as far as this node knows. The Raft loop replaces it when it changes.</summary>
-/// <param name="Term">This node's term.</param>
 /// <param name="Leader">The leader of that term; null if unknown.</param>
-/// <param name="Role">This node's role.</param>
 /// <param name="TermStart">At the leader, the index of its first entry in the term: it may execute writes once that is applied. Zero at
 /// other nodes.</param>
 /// <param name="IsTransferring">Whether the leader rejects proposals because it is transferring leadership.</param>

@@ -68,10 +68,7 @@ internal sealed class RaftLoop : IDisposable
     private long _tickedAt;
     private int _dueTicks = 1;
 
-    /// <param name="core">The Raft algorithm.</param>
-    /// <param name="storage">The log.</param>
     /// <param name="transport">Sends messages to the peers.</param>
-    /// <param name="options">Settings.</param>
     /// <param name="preference">Which voters should lead.</param>
     /// <param name="events">Receives the loop's events while it runs.</param>
     public RaftLoop(

@@ -12,7 +12,6 @@ internal sealed class StartupCommitPoint
     private (Term Term, LogIndex Index)? _point;
 
     /// <summary>Sets the boundary at the first call; later calls are ignored.</summary>
-    /// <param name="term">The leader's term.</param>
     /// <param name="index">The leader's commit index, or the end of the log if this node is the leader.</param>
     public void Receive(Term term, LogIndex index) => _point ??= (term, index);
 

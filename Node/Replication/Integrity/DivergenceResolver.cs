@@ -173,7 +173,6 @@ internal sealed class DivergenceResolver(
 }
 
 /// <summary>An entry that nodes disagree about, or that a majority has decided on.</summary>
-/// <param name="Index">The entry.</param>
 /// <param name="Own">Its effect on this node, executed or not.</param>
 /// <param name="Majority">The effect that a majority of the voters saw; null if unknown.</param>
 /// <param name="Votes">The votes so far.</param>

@@ -123,7 +123,6 @@ internal sealed partial class RepairCoordinator(
     }
 
     /// <summary>A verification has finished.</summary>
-    /// <param name="result">Its result.</param>
     /// <param name="repairReason">Why this node's content must be replaced; null if it is fine.</param>
     public void OnVerified(VerificationResult result, string? repairReason)
     {

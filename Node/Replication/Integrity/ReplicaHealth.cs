@@ -62,7 +62,6 @@ internal sealed record ReplicaHealth
 
     /// <summary>The content is bad and must be replaced.</summary>
     /// <param name="reason">Why, as a sentence.</param>
-    /// <param name="now">The time.</param>
     public ReplicaHealth MustBeReplaced(string reason, DateTimeOffset now) =>
         State == ContentState.BeingReplaced ? this : this with { State = ContentState.BeingReplaced, Reason = reason, Since = now };
 

@@ -3,11 +3,9 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>The result of a verification: whether all replicas had the same content at one log entry.</summary>
-/// <param name="Index">The entry.</param>
 /// <param name="At">When it finished on this node.</param>
 /// <param name="Duration">Time from applying the entry to the result, on this node.</param>
 /// <param name="Repairs">Whether nodes that are not healthy replace their content.</param>
-/// <param name="Outcome">The overall result.</param>
 /// <param name="Nodes">All members of the cluster, by id.</param>
 /// <param name="Differences">Tables that differ; at most <see cref="DifferencesMax"/>.</param>
 internal sealed record VerificationResult(
@@ -54,8 +52,6 @@ internal enum VerificationOutcome
 }
 
 /// <summary>The result for one node.</summary>
-/// <param name="Node">The node.</param>
-/// <param name="Health">Its state.</param>
 /// <param name="Damage">What SQLite found wrong with its files, or null.</param>
 internal sealed record NodeVerdict(NodeId Node, NodeHealth Health, string? Damage);
 
@@ -79,7 +75,6 @@ internal enum NodeHealth
 }
 
 /// <summary>A table that differs between nodes.</summary>
-/// <param name="Database">Its database.</param>
 /// <param name="Table">The table; <c>sqlite_schema</c> for the schema.</param>
 /// <param name="Nodes">Nodes that differ from the majority, or from the first node if there is no majority.</param>
 /// <param name="Keys">The first differing rows, such as <c>id = 7</c>; empty if they were not determined.</param>

@@ -10,7 +10,6 @@ namespace DistDb.Node.Replication.Members;
 /// line as soon as it is in the log, because committing it may require the new address. Also updates the transport's connections. Written
 /// by the Raft loop; thread safe to read.
 /// </summary>
-/// <param name="self">This node.</param>
 /// <param name="settings">The settings from the command line.</param>
 /// <param name="transport">Receives the members with the first <see cref="Update"/>.</param>
 /// <param name="known">The membership in the log at the start.</param>

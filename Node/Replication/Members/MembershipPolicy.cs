@@ -212,11 +212,8 @@ internal static class MembershipPolicy
 }
 
 /// <summary>What the leader knows when it checks the membership.</summary>
-/// <param name="Self">The leader.</param>
 /// <param name="LogId">The id of its log.</param>
-/// <param name="Address">Its URL.</param>
 /// <param name="Master">The node that accepts schema changes.</param>
-/// <param name="CommitIndex">The commit index.</param>
 /// <param name="IsNewLeader">Whether it was elected only a moment ago.</param>
 /// <param name="Met">The connected nodes, and what the process at each address reported about itself. A process that connects with a
 /// member's id may be another one.</param>

@@ -8,7 +8,6 @@ internal abstract record QueryResult
 {
     /// <summary>The complete result.</summary>
     /// <param name="Index">The rows include the effects of this entry, and may include later ones.</param>
-    /// <param name="Rows">All rows.</param>
     public sealed record Done(LogIndex Index, RowSet Rows) : QueryResult;
 
     /// <summary>The beginning of a result that is larger than the buffer.</summary>

@@ -15,7 +15,6 @@ internal sealed class QueryRows : IDisposable
     private readonly Func<DatabaseLease, Func<RowBatch>, RowBatch?> _read;
     private readonly Func<Failure> _closed;
 
-    /// <param name="rows">The rows.</param>
     /// <param name="lease">The database that is read.</param>
     /// <param name="read">Reads a batch; returns null if the content was found to be bad.</param>
     /// <param name="closed">The error for clients in that case.</param>

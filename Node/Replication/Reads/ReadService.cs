@@ -39,8 +39,6 @@ internal sealed class ReadService(
     private static readonly TimeSpan _logEndTimeout = TimeSpan.FromSeconds(1);
 
     /// <summary>Queries one of this node's databases.</summary>
-    /// <param name="database">Its name.</param>
-    /// <param name="statement">The query.</param>
     /// <param name="consistency">How current the data must be.</param>
     /// <param name="limits">The query's limits. The time limit includes waiting, reading and sending the rows.</param>
     /// <param name="cancellationToken">Cancels the query, even while its rows are sent.</param>
@@ -163,9 +161,7 @@ internal sealed class ReadService(
     }
 
     /// <summary>Reads the next changes after a position, up to the size of a batch.</summary>
-    /// <param name="database">The database.</param>
     /// <param name="after">The position; not higher than the last applied entry.</param>
-    /// <param name="cancellationToken">Cancels the wait.</param>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
     public async Task<ChangesResult> ReadChangesAsync(string database, ChangePosition after, CancellationToken cancellationToken)
     {
@@ -311,8 +307,6 @@ internal sealed class ReadService(
 
     /// <summary>Waits until this node's files have all writes that it has answered. Returns null, or why that is not possible.</summary>
     /// <param name="isStrong">Whether they must also have the writes that other nodes have answered, and be verified.</param>
-    /// <param name="deadline">Limits the wait.</param>
-    /// <param name="cancellationToken">Cancels the wait.</param>
     public async Task<Failure?> CatchUpAsync(bool isStrong, Deadline deadline, CancellationToken cancellationToken)
     {
         await writes.Pacer.CatchUpAsync().ConfigureAwait(false);
@@ -430,8 +424,6 @@ internal sealed class ReadService(
     /// <summary>
     /// Reads from a database. If the database is dropped or replaced at this moment, reads once more from the new content.
     /// </summary>
-    /// <param name="database">The database.</param>
-    /// <param name="read">Reads.</param>
     /// <param name="refuse">Creates the result if the database cannot be read.</param>
     /// <param name="goesOn">Whether the result needs the database for longer.</param>
     /// <param name="deadline">Limits the wait for the query history.</param>

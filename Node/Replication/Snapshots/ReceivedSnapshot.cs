@@ -7,7 +7,6 @@ namespace DistDb.Node.Replication.Snapshots;
 /// <summary>A snapshot that was received completely and checked.</summary>
 /// <param name="Folder">The folder with the database files.</param>
 /// <param name="Index">The last entry that it includes.</param>
-/// <param name="Term">That entry's term.</param>
 internal sealed record ReceivedSnapshot(string Folder, LogIndex Index, Term Term)
 {
     /// <summary>The file of <c>main</c>.</summary>

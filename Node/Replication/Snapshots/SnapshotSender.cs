@@ -15,7 +15,6 @@ namespace DistDb.Node.Replication.Snapshots;
 /// forces this node to keep too much of its log. Thread safe.
 /// </summary>
 /// <param name="folder">The folder for the copies.</param>
-/// <param name="databases">The databases.</param>
 /// <param name="termAt">Returns the term of an entry.</param>
 /// <param name="currentTerm">Returns this node's term.</param>
 /// <param name="send">Sends a message to a peer.</param>

@@ -58,7 +58,6 @@ internal sealed class ClientTransaction : IDisposable
     /// Begins the transaction: waits for its turn or takes a snapshot. A deferred transaction takes it at its first statement.
     /// </summary>
     /// <param name="limit">Maximum time to wait.</param>
-    /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>Null, or why the transaction could not begin and has ended.</returns>
     public async Task<Failure?> BeginAsync(TimeSpan limit, CancellationToken cancellationToken)
     {
@@ -85,7 +84,6 @@ internal sealed class ClientTransaction : IDisposable
     }
 
     /// <summary>Executes a statement other than BEGIN, COMMIT and ROLLBACK.</summary>
-    /// <param name="statement">The statement.</param>
     /// <param name="limit">Maximum time, including all waiting.</param>
     /// <param name="cancellationToken">Cancels the statement, and with it the transaction.</param>
     public async Task<StepOutcome> RunAsync(Statement statement, TimeSpan limit, CancellationToken cancellationToken)
@@ -180,7 +178,6 @@ internal sealed class ClientTransaction : IDisposable
 
     /// <summary>Commits the transaction as one log entry, or not at all.</summary>
     /// <param name="key">Idempotency key, or null. The commit fails if another write has used it. Ignored if nothing was written.</param>
-    /// <param name="limit">Maximum time.</param>
     /// <param name="cancellationToken">Cancels the wait, not the commit.</param>
     /// <returns>If <see cref="IsOver"/> is false, the transaction was not committed and stays open, because it violates a deferred foreign
     /// key.</returns>

@@ -23,7 +23,6 @@ internal sealed class LeaderConnection(TimeSpan resendInterval, Action<NodeId, T
 
     /// <summary>Returns the leader; waits until it is known.</summary>
     /// <param name="deadline">The end of the wait.</param>
-    /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>Null if there is no leader by the deadline.</returns>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
     public async Task<(NodeId Leader, Term Term)?> LeaderAsync(Deadline deadline, CancellationToken cancellationToken)

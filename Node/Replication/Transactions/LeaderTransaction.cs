@@ -5,9 +5,6 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication.Transactions;
 
 /// <summary>An interactive transaction at the leader. Used on the write loop's thread only.</summary>
-/// <param name="id">Its id.</param>
-/// <param name="origin">The client's node.</param>
-/// <param name="start">Its options.</param>
 internal sealed class LeaderTransaction(Guid id, NodeId origin, TransactionStart start)
 {
     public Guid Id { get; } = id;

@@ -17,9 +17,6 @@ namespace DistDb.Node.Replication.Transactions;
 /// long. A commit is queued like any other write and receives the statements here. Transactions end with the leader's term. Used on the
 /// write loop's thread, except for <see cref="Receive"/> and <see cref="Clear"/>.
 /// </summary>
-/// <param name="databases">The databases.</param>
-/// <param name="queue">The write queue.</param>
-/// <param name="limits">Settings.</param>
 /// <param name="send">Sends a response to a node.</param>
 internal sealed class TransactionManager(
     DatabaseSet databases,
@@ -112,7 +109,6 @@ internal sealed class TransactionManager(
 
     /// <summary>Finds the transaction to commit as part of the current batch.</summary>
     /// <param name="commit">The commit from the client's node.</param>
-    /// <param name="content">The executed statements.</param>
     /// <returns>Why it cannot be committed, or null.</returns>
     public Failure? Find(WriteCommand commit, out InteractiveTransaction? content)
     {

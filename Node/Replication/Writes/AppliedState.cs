@@ -63,7 +63,6 @@ internal sealed class AppliedState(
 
     /// <summary>Reads the state of databases that were just opened.</summary>
     /// <param name="index">The last entry that they include.</param>
-    /// <param name="clusterId">The cluster's id.</param>
     public void Load(LogIndex index, Guid? clusterId)
     {
         SetClusterId(clusterId);
@@ -71,7 +70,6 @@ internal sealed class AppliedState(
     }
 
     /// <summary>The databases include one more entry. Reads that wait for it continue.</summary>
-    /// <param name="index">The entry.</param>
     /// <param name="writeCount">The number of clients' writes in it.</param>
     public void Advance(LogIndex index, int writeCount)
     {

@@ -9,7 +9,6 @@ namespace DistDb.Node.Replication.Writes;
 /// </summary>
 /// <param name="applied">The last applied entry, and the requests that wait for a later one.</param>
 /// <param name="hasOwnWrites">Whether clients of this node wait for writes.</param>
-/// <param name="time">The clock.</param>
 internal sealed class ApplyPacer(AppliedIndexWaiter applied, Func<bool> hasOwnWrites, TimeProvider time)
 {
     /// <summary>Long enough for a dozen entries of a single client.</summary>
@@ -43,7 +42,6 @@ internal sealed class ApplyPacer(AppliedIndexWaiter applied, Func<bool> hasOwnWr
     }
 
     /// <summary>Notes that entries were applied from the log.</summary>
-    /// <param name="count">Their number.</param>
     /// <param name="isBehind">Whether more entries were due, but did not fit.</param>
     public void Applied(long count, bool isBehind)
     {

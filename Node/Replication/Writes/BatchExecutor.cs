@@ -16,21 +16,12 @@ namespace DistDb.Node.Replication.Writes;
 /// Proposes them as one log entry, and commits or rolls back when the log has decided. Used on the write loop's thread, unless stated
 /// otherwise.
 /// </summary>
-/// <param name="self">This node.</param>
-/// <param name="databases">The databases.</param>
-/// <param name="raft">Receives the proposals.</param>
-/// <param name="queue">The waiting writes.</param>
-/// <param name="transactions">The interactive transactions.</param>
 /// <param name="pending">The writes of this node's clients.</param>
 /// <param name="applied">The state as of the last applied entry.</param>
-/// <param name="responder">Sends answers.</param>
 /// <param name="early">Answers clients before the commit to the databases.</param>
 /// <param name="health">Decides which writes may be executed.</param>
-/// <param name="directory">The members' addresses.</param>
 /// <param name="clock">The time of new entries.</param>
 /// <param name="damage">What happens to damaged databases.</param>
-/// <param name="options">Settings.</param>
-/// <param name="instruments">Metrics.</param>
 /// <param name="logger">Logs failures of background work.</param>
 /// <param name="wake">Wakes the write loop. Thread safe.</param>
 /// <param name="stopped">Cancelled when the node stops.</param>

@@ -5,7 +5,6 @@ namespace DistDb.Node.Replication.Writes;
 /// entry, and all others would wait for that (ADR 34). This helps only if the clients write again at once, so the pacer pauses if they do
 /// not. It does not wait after a batch of a single client. Thread safe.
 /// </summary>
-/// <param name="time">The clock.</param>
 internal sealed class BatchPacer(TimeProvider time)
 {
     /// <summary>The pacer pauses after this many batches in a row that did not contain nearly all clients.</summary>

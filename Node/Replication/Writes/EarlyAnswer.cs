@@ -21,8 +21,6 @@ internal sealed class EarlyAnswer(DatabaseSet databases, RaftStorage log, Applie
     /// <summary>
     /// Stores the answers for the open entry, unless its commit to the databases could change the results. Called by the write loop.
     /// </summary>
-    /// <param name="index">The entry's index.</param>
-    /// <param name="term">Its term.</param>
     /// <param name="writes">Its writes. Operations and transactions change more than the databases, so their clients must wait.</param>
     /// <param name="answer">Answers the clients. Called at most once, on any thread; must not block.</param>
     public void Prepare(LogIndex index, Term term, IEnumerable<WriteCommand> writes, Action answer)
@@ -54,7 +52,6 @@ internal sealed class EarlyAnswer(DatabaseSet databases, RaftStorage log, Applie
     }
 
     /// <summary>Sends the answers if their entry is committed. If another thread is sending them, waits for it. Thread safe.</summary>
-    /// <param name="committed">A committed index.</param>
     public void SendIfCommitted(LogIndex committed)
     {
         lock (_lock)

@@ -124,7 +124,6 @@ internal sealed class EntryApplier(
     private static EntryContext ContextOf(Entry entry, WriteBatch batch) =>
         new(entry.Index.Value, batch.TimeMs, batch.Seed, batch.ChangesBytesMax);
 
-    /// <param name="entries">The next entries.</param>
     /// <param name="open">An empty list. After an exception, it contains the entries that were executed but not committed.</param>
     /// <param name="mayShareCommits">False to commit each entry separately.</param>
     private void Apply(IEnumerable<Entry> entries, List<ReplayedEntry> open, bool mayShareCommits)
@@ -197,7 +196,6 @@ internal sealed class EntryApplier(
     }
 
     /// <summary>Reports an entry that is committed to the databases.</summary>
-    /// <param name="done">The entry.</param>
     /// <param name="ended">When the work on it ended, as a <see cref="Stopwatch"/> timestamp.</param>
     private void Finish(ReplayedEntry done, long ended)
     {
@@ -233,8 +231,6 @@ internal sealed class EntryApplier(
     }
 
     /// <summary>Executes an entry as recorded, and leaves it open.</summary>
-    /// <param name="entry">The entry.</param>
-    /// <param name="batch">Its writes.</param>
     /// <param name="previous">The writes of the entry before it, if that is still open.</param>
     private ReplayedEntry Replay(Entry entry, WriteBatch batch, WriteBatch? previous)
     {
@@ -328,8 +324,6 @@ internal sealed class EntryApplier(
     }
 
     /// <summary>An entry whose writes were executed.</summary>
-    /// <param name="Entry">The entry.</param>
-    /// <param name="Batch">Its writes.</param>
     /// <param name="Own">The outcomes of writes that clients of this node still wait for.</param>
     /// <param name="Started">When its execution began, as a <see cref="Stopwatch"/> timestamp.</param>
     private sealed record ReplayedEntry(Entry Entry, WriteBatch Batch, List<(WriteId Id, WriteOutcome Outcome)> Own, long Started)

@@ -86,7 +86,6 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
 
     /// <summary>Adds a client's write. Completes with its result, or at its deadline.</summary>
     /// <param name="write">The write; its id is assigned here.</param>
-    /// <param name="deadline">The client's deadline.</param>
     /// <param name="resultBytesMax">Bytes of memory reserved for result rows. A write that returns more is rolled back and fails with
     /// <see cref="Failure.ResultBytes"/>.</param>
     /// <param name="isQueued">Whether the client does not wait for the result.</param>

@@ -5,9 +5,6 @@ using DistDb.Node.Replication.Transactions;
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>A write that waits at the leader to be executed.</summary>
-/// <param name="Command">The write.</param>
-/// <param name="Bytes">Its approximate size.</param>
-/// <param name="Deadline">The client's deadline.</param>
 /// <param name="ResultBytesMax">Bytes of memory that its node has reserved for result rows.</param>
 /// <param name="Trace">Its trace; default if there is none.</param>
 internal sealed record QueuedWrite(

@@ -6,7 +6,6 @@ namespace DistDb.Node.Replication.Writes;
 /// Limits the number and the size of waiting writes, with a share for each token (<see cref="SharedLimit"/>). Operations are not counted:
 /// they are small, and all writes may depend on one of them. Not thread safe.
 /// </summary>
-/// <param name="countMax">Maximum number.</param>
 /// <param name="bytesMax">Maximum bytes. A single write may be larger.</param>
 internal sealed class WaitingWrites(long countMax, long bytesMax)
 {

@@ -228,8 +228,6 @@ internal sealed class WriteLoop : IDisposable
     }
 
     /// <summary>Queues a request of an interactive transaction if this node is the leader.</summary>
-    /// <param name="from">The client's node.</param>
-    /// <param name="request">The request.</param>
     public void Enqueue(NodeId from, TransactionRequest request)
     {
         lock (_lock)

@@ -7,7 +7,6 @@ namespace DistDb.Node.Replication.Writes;
 internal abstract record WriteResult
 {
     /// <summary>The write is committed, and applied on this node.</summary>
-    /// <param name="Index">Its log index.</param>
     /// <param name="Results">One for each statement.</param>
     public sealed record Done(LogIndex Index, IReadOnlyList<StatementResult> Results) : WriteResult;
 
