@@ -28,7 +28,8 @@ set(reader, 'rank', 'bm25(2.0)');
 const writer = new Database('second.db');
 writer.exec("INSERT INTO notes(notes) VALUES ('rebuild')");
 set(writer, 'rank', 'bm25(9.0)');
-console.log(`${first.get('SELECT sqlite_version() AS v').v}: version ${version}, ranks ${rank(reader) === rank(writer) ? 'equal' : 'differ'}`);
+const ranks = rank(reader) === rank(writer) ? 'equal' : 'differ';
+console.log(`${first.get('SELECT sqlite_version() AS v').v}: version ${version}, ranks ${ranks}`);
 JS
 )
 echo "$observed"

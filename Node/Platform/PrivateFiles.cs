@@ -1,6 +1,8 @@
 namespace DistDb.Node.Platform;
 
-/// <summary>Creates files and folders that only the current user can access. On Windows, they get the permissions of their parent.</summary>
+/// <summary>
+/// Creates files and folders that only the current user can access. On Windows, they get the permissions of their parent.
+/// </summary>
 internal static class PrivateFiles
 {
     private const UnixFileMode ReadWrite = UnixFileMode.UserRead | UnixFileMode.UserWrite;

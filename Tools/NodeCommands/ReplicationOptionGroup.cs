@@ -57,7 +57,9 @@ internal sealed class ReplicationOptionGroup
         "For tests: file with the clock offset in milliseconds."
     );
 
-    public ReplicationOptionGroup() => _clockOffsetFile.Hidden = true;
+    private readonly Option<string> _applyDelay = SettingOption.Create("--apply-delay", "off", "For tests: apply log entries this late.");
+
+    public ReplicationOptionGroup() => _clockOffsetFile.Hidden = _applyDelay.Hidden = true;
 
     public IEnumerable<Option> All =>
         [
@@ -69,6 +71,7 @@ internal sealed class ReplicationOptionGroup
             _analyzeEvery,
             _removeDeadAfter,
             _clockOffsetFile,
+            _applyDelay,
         ];
 
     /// <summary>Returns the options with the values from the command line.</summary>
@@ -83,6 +86,7 @@ internal sealed class ReplicationOptionGroup
 
         return options with
         {
+            Writes = options.Writes with { ApplyDelay = ReadInterval(parsed, _applyDelay, TimeSpan.FromMilliseconds(1)) },
             Log = options.Log with { TailEntriesMax = entries, TailBytesMax = bytes },
             Transactions = options.Transactions with
             {

@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using DistDb.Node.Database;
 using DistDb.Node.Telemetry;
-using DistDb.Tools.Bench;
 using Microsoft.Data.Sqlite;
 
 namespace DistDb.Bench.Compare;

@@ -10,6 +10,7 @@ using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Storage;
 using DistDb.Tests.Support;
+using DistDb.Tools.NodeCommands;
 using Microsoft.Data.Sqlite;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -45,7 +46,7 @@ internal sealed class InProcessCluster : IAsyncDisposable
             Raft = new() { ElectionTimeoutTicksMin = 600, ElectionTimeoutTicksMax = 1000 },
             Log = new() { Storage = FaultyFile.Options },
             RequestTimeout = TimeSpan.FromSeconds(60),
-            Writes = new() { ResendInterval = TimeSpan.FromMilliseconds(100) },
+            Writes = new() { ResendInterval = TimeSpan.FromMilliseconds(100), ApplyDelay = ReadApplyDelay() },
 
             // Prevents lost transactions on a busy machine.
             Transactions = new() { OriginSilenceMax = TimeSpan.FromMinutes(1) },
@@ -416,6 +417,12 @@ internal sealed class InProcessCluster : IAsyncDisposable
 
         return tokens;
     }
+
+    /// <summary>See docs/testing.md.</summary>
+    private static TimeSpan ReadApplyDelay() =>
+        Environment.GetEnvironmentVariable("DISTDB_APPLY_DELAY") is { } delay
+            ? Duration.Parse("DISTDB_APPLY_DELAY", delay, TimeSpan.Zero, TimeSpan.FromSeconds(1))
+            : TimeSpan.Zero;
 
     /// <summary>A single node must start its own election, so it uses the normal timeouts.</summary>
     private ReplicationOptions OptionsOf(int node) => Size > 1 ? _options(node) : _options(node) with { Raft = new() };

@@ -13,9 +13,9 @@ internal sealed record Letter(int From, int To, PeerMessage Message)
 }
 
 /// <summary>
-/// The network between the nodes of a <see cref="InProcessCluster"/>. Delivers messages immediately and in order, unless a rule or a partition
-/// applies. Every message is encoded and decoded, so nodes share no objects. Messages held by a rule are also delivered if the receiver has
-/// been restarted since.
+/// The network between the nodes of an <see cref="InProcessCluster"/>. Delivers messages immediately and in order, unless a rule or a
+/// partition applies. Every message is encoded and decoded, so nodes share no objects. Messages held by a rule are also delivered if the
+/// receiver has been restarted since.
 /// </summary>
 internal sealed class TestNetwork : IDisposable
 {

@@ -12,6 +12,9 @@ internal sealed class DistDbProcess : IDisposable
 {
     private static readonly ConcurrentDictionary<int, Process> _running = [];
 
+    /// <summary>The only setting that nodes inherit from the test run (docs/testing.md).</summary>
+    private const string ApplyDelayVariable = "DISTDB_APPLY_DELAY";
+
     private readonly Process _process;
     private readonly StringBuilder _output = new();
     private readonly StringBuilder _errors = new();
@@ -111,7 +114,11 @@ internal sealed class DistDbProcess : IDisposable
             RedirectStandardOutput = true,
             RedirectStandardError = true,
         };
-        foreach (var name in start.Environment.Keys.Where(k => k.StartsWith("DISTDB_", StringComparison.Ordinal)).ToList())
+        foreach (
+            var name in start
+                .Environment.Keys.Where(k => k.StartsWith("DISTDB_", StringComparison.Ordinal) && k != ApplyDelayVariable)
+                .ToList()
+        )
         {
             start.Environment.Remove(name);
         }

@@ -28,7 +28,8 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     /// <summary>
     /// Whether the open transaction has written to a virtual table. Such tables keep settings and counters in memory, which affect what
     /// they store later, and which a rollback does not restore (findings/sqlite-fts5-state-in-connection.sh). So they are opened again
-    /// after a rollback. A rollback that replicas do not repeat must include the whole transaction, because extensions may write at its commit.
+    /// after a rollback. A rollback that replicas do not repeat must include the whole transaction, because extensions may write at its
+    /// commit.
     /// </summary>
     public bool HasWrittenVirtualTables { get; private set; }
 
@@ -129,7 +130,9 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
         }
     }
 
-    /// <summary>Ends an interactive transaction that was rolled back. If that included SQLite's transaction, the write is still open.</summary>
+    /// <summary>
+    /// Ends an interactive transaction that was rolled back. If that included SQLite's transaction, the write is still open.
+    /// </summary>
     public void EndInteractive()
     {
         if (IsChangedByWrite || HasWrittenVirtualTables)

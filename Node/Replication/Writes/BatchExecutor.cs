@@ -512,8 +512,8 @@ internal sealed class BatchExecutor(
             : candidate != self && raft.SilenceOf(candidate) > _candidateSilenceMax
                 ? new(
                     FailureCode.Conflict,
-                    $"Node {candidate} cannot become the master because the leader cannot reach it. Nothing was done; start it first, or choose "
-                        + "another node."
+                    $"Node {candidate} cannot become the master because the leader cannot reach it. Nothing was done; start it first, or "
+                        + "choose another node."
                 )
             : membership.IsVoter(candidate) ? null
             : new(

@@ -13,6 +13,7 @@ namespace DistDb.Node.Replication.Writes;
 /// Applies committed entries in order, on every node: with the effect that was recorded, or that a majority sees. Used on the write loop's
 /// thread. Entries that are applied together share a SQLite commit if they can (ADR 34).
 /// </summary>
+/// <param name="delay">See <see cref="WriteOptions.ApplyDelay"/>.</param>
 internal sealed class EntryApplier(
     DatabaseSet databases,
     RaftStorage log,
@@ -22,7 +23,8 @@ internal sealed class EntryApplier(
     LocalReplayResults replayed,
     HealthMonitor health,
     NodeInstruments instruments,
-    IWriteEvents events
+    IWriteEvents events,
+    TimeSpan delay
 )
 {
     private const int BytesAtOnce = 1 << 20;
@@ -71,7 +73,8 @@ internal sealed class EntryApplier(
 
     /// <summary>Applies the next entries. If there are many, not all of them.</summary>
     /// <param name="committed">The last committed entry.</param>
-    /// <exception cref="ReplayMismatchException">An entry has a different effect here than recorded; see <see cref="OnDivergence"/>.</exception>
+    /// <exception cref="ReplayMismatchException">An entry has a different effect here than recorded; see
+    /// <see cref="OnDivergence"/>.</exception>
     public void ApplyUpTo(LogIndex committed)
     {
         if (_prepared is { Entry: var next } prepared && log.TermAt(next.Index) == next.Term)
@@ -186,6 +189,11 @@ internal sealed class EntryApplier(
         }
 
         early.SendIfCommitted(last.Entry.Index);
+        if (delay > TimeSpan.Zero)
+        {
+            Thread.Sleep(delay);
+        }
+
         databases.Commit(last.Batch);
         for (var i = 0; i < open.Count; i++)
         {
