@@ -317,7 +317,7 @@ internal sealed class ClusterNode : BackgroundService
     ) => _reads.DescribeAsync(database, sql, Deadline.After(RequestTimeout), cancellationToken);
 
     /// <inheritdoc cref="TransactionRegistry.Open"/>
-    public ClientTransaction? OpenTransaction(TransactionOptions options, out Failure? failure) => _transactions.Open(options, out failure);
+    public Transaction? OpenTransaction(TransactionOptions options, out Failure? failure) => _transactions.Open(options, out failure);
 
     /// <inheritdoc cref="TokenDirectory.ChangeAsync"/>
     public Task<WriteResult> ChangeTokensAsync(Operation operation, CancellationToken cancellationToken) =>

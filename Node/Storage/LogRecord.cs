@@ -6,7 +6,7 @@ namespace DistDb.Node.Storage;
 /// One atomic change of the Raft log. Numbers are little endian; the sizes are in bytes. A field after a false "has" is omitted.
 /// <code>
 /// record: clears entries (1), has state (1), state, entries up to the end
-/// state:  node (4), log id (8), has cluster (1), cluster id (16), held back (1), term (8), has vote (1), vote (4),
+/// state:  node (4), log id (8), has cluster (1), cluster id (16), suspended (1), term (8), has vote (1), vote (4),
 ///         base index (8), base term (8), length of the membership (4), membership
 /// entry:  index (8), term (8), kind (1), length (4), data
 /// </code>

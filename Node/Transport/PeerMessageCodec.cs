@@ -25,8 +25,8 @@ namespace DistDb.Node.Transport;
 /// 20 ForwardedWrite         term oldest-pending remaining-ms result-bytes-max command
 ///                           trace:bytes (empty, or trace-id:16 span-id:8 flags:1) is-queued:bool predecessor
 /// 21 WriteRefused           write-id term failure
-/// 22 WriteDuplicate        write-id term index results
-/// 23 NodeReport             clock-ms is-trusted:bool status:bytes
+/// 22 WriteDuplicate         write-id term index results
+/// 23 NodeReport             clock-ms is-verified:bool status:bytes
 /// 24 SnapshotRequest        min-index
 /// 25 SnapshotOffer          id:8 bytes index term made-in count count x (name:text byte-count) sha256:bytes
 /// 26 SnapshotChunkRequest   id:8 bytes offset
@@ -39,7 +39,7 @@ namespace DistDb.Node.Transport;
 /// 31 VerifyKeysRequest      index database table buckets:bytes
 /// 32 VerifyKeys             index database table keys:bytes
 /// 33 VerifyFindings         index differences:bytes
-/// 34 ReplayVote             index observation:8 bytes is-question:bool
+/// 34 ReplayVote             index effect:8 bytes is-question:bool
 /// 40 MembershipRequest      number kind:byte (1 join, 2 remove, 3 address) node [log-id:8 bytes address | address]
 /// 41 MembershipRefused      number failure
 ///    failure                code:byte detail flags:byte (1 SQLite code, 2 statement, 4 result bytes, 8 counters)

@@ -26,7 +26,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
     private const int StoredTextLengthMax = 5000;
 
     private readonly Dictionary<int, string> _stored = [];
-    private ClientTransaction? _transaction;
+    private Transaction? _transaction;
     private SavepointStack? _outerSavepoints;
     private Failure? _aborted;
     private SessionCounters _counters = SessionCounters.Initial;

@@ -7,11 +7,11 @@ namespace DistDb.Node.Api.Sessions;
 /// An interactive transaction of the native API. It is kept for a while after its end, so that a client that did not receive the response
 /// can ask again.
 /// </summary>
-internal sealed class HttpTransaction(ClientTransaction transaction)
+internal sealed class HttpTransaction(Transaction transaction)
 {
     public Guid Id { get; } = Guid.NewGuid();
 
-    public ClientTransaction Transaction { get; } = transaction;
+    public Transaction Transaction { get; } = transaction;
 
     /// <summary>Held by the request that uses it.</summary>
     public SemaphoreSlim Gate { get; } = new(1);

@@ -8,7 +8,7 @@ namespace DistDb.Node.Api.Sessions;
 
 /// <summary>
 /// The streams and transactions that this node keeps between requests. Thread safe. Idle streams are kept for long, because clients have
-/// one for each of their connections and depend on it. Idle transactions are not (<see cref="ClientTransaction"/>).
+/// one for each of their connections and depend on it. Idle transactions are not (<see cref="Transaction"/>).
 /// </summary>
 /// <param name="streamsMax">
 /// Maximum number of streams. Each needs a few hundred bytes in addition to its stored texts. If there are more, the token with the most

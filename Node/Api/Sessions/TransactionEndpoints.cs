@@ -36,7 +36,7 @@ internal static class TransactionEndpoints
     )
     {
         using var slot = gates.Requests.Enter(context);
-        ClientTransaction? transaction = null;
+        Transaction? transaction = null;
         try
         {
             var request = await JsonBody

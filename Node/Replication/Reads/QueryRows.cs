@@ -5,7 +5,7 @@ using DistDb.Node.Database.Reads;
 namespace DistDb.Node.Replication.Reads;
 
 /// <summary>
-/// The remaining rows of a query, while this node's content is trusted. Dispose it soon, and immediately when <see cref="Stopped"/> is
+/// The remaining rows of a query, while this node's content is verified. Dispose it soon, and immediately when <see cref="Stopped"/> is
 /// cancelled.
 /// </summary>
 internal sealed class QueryRows : IDisposable

@@ -264,7 +264,7 @@ internal sealed class ReadService(
     }
 
     public async Task<ReadOutcome> ReadAsync(
-        ClientTransaction transaction,
+        Transaction transaction,
         ReadSnapshot snapshot,
         DatabaseLease lease,
         Statement statement,

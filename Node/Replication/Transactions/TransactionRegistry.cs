@@ -20,7 +20,7 @@ internal sealed class TransactionRegistry(
     NodeAvailability availability
 )
 {
-    private readonly ConcurrentDictionary<ClientTransaction, byte> _transactions = [];
+    private readonly ConcurrentDictionary<Transaction, byte> _transactions = [];
     private readonly SharedLimit _limit = new(limits.CountMax);
 
     /// <summary>Settings.</summary>
@@ -33,10 +33,10 @@ internal sealed class TransactionRegistry(
     public LogIndex AppliedIndex => applied.Index;
 
     /// <summary>
-    /// Creates a transaction, which uses nothing until <see cref="ClientTransaction.BeginAsync"/>. The caller must dispose it.
+    /// Creates a transaction, which uses nothing until <see cref="Transaction.BeginAsync"/>. The caller must dispose it.
     /// </summary>
     /// <returns>Null and the reason if this node accepts no more transactions.</returns>
-    public ClientTransaction? Open(TransactionOptions transaction, out Failure? failure)
+    public Transaction? Open(TransactionOptions transaction, out Failure? failure)
     {
         // Immediate transactions begin at the leader, which knows new databases before this node does.
         failure = availability.Refusal()
@@ -59,7 +59,7 @@ internal sealed class TransactionRegistry(
             return null;
         }
 
-        var opened = new ClientTransaction(this, leaderCalls, transaction);
+        var opened = new Transaction(this, leaderCalls, transaction);
         _transactions.TryAdd(opened, 0);
         return opened;
     }
@@ -69,7 +69,7 @@ internal sealed class TransactionRegistry(
         writer.WriteAsync(commit, timeout, memory: null, cancellationToken);
 
     /// <summary>Removes a transaction that has ended.</summary>
-    public void Forget(ClientTransaction transaction)
+    public void Forget(Transaction transaction)
     {
         if (_transactions.TryRemove(transaction, out _))
         {

@@ -165,14 +165,14 @@ public sealed class TokenTests
 
     private static readonly TimeSpan _lifetime = TimeSpan.FromHours(1);
 
-    private static async Task<ClientTransaction> BeginAsync(ClusterNode node, string token, TransactionMode mode, string database = "main")
+    private static async Task<Transaction> BeginAsync(ClusterNode node, string token, TransactionMode mode, string database = "main")
     {
         var transaction = Open(node, token, mode, database);
         (await transaction.BeginAsync(InProcessCluster.Options.RequestTimeout, CancellationToken.None)).Should().BeNull();
         return transaction;
     }
 
-    private static ClientTransaction Open(ClusterNode node, string token, TransactionMode mode, string database)
+    private static Transaction Open(ClusterNode node, string token, TransactionMode mode, string database)
     {
         var options = new TransactionOptions
         {

@@ -541,7 +541,7 @@ public sealed class TransactionTests
             },
         };
 
-    private static async Task<ClientTransaction> BeginAsync(ClusterNode node, TransactionMode mode, string database = "main")
+    private static async Task<Transaction> BeginAsync(ClusterNode node, TransactionMode mode, string database = "main")
     {
         var transaction = node.OpenTransaction(
             new()
@@ -557,14 +557,14 @@ public sealed class TransactionTests
         return transaction;
     }
 
-    private static async Task<StatementResult> RunAsync(ClientTransaction transaction, string sql)
+    private static async Task<StatementResult> RunAsync(Transaction transaction, string sql)
     {
         var outcome = await transaction.RunAsync(new(sql, StatementParameters.None), _limit, default);
         outcome.Failure.Should().BeNull();
         return outcome.Result!;
     }
 
-    private static async Task<Failure> FailAsync(ClientTransaction transaction, string sql) =>
+    private static async Task<Failure> FailAsync(Transaction transaction, string sql) =>
         (await transaction.RunAsync(new(sql, StatementParameters.None), _limit, default)).Failure!;
 
     private static Task<WriteResult> ExecAsync(InProcessCluster cluster, int node, string sql) =>

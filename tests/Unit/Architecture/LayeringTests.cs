@@ -160,7 +160,7 @@ public sealed partial class LayeringTests
         [("Node/Replication/Writes", "Reads")] =
             "writes wait for the applied index (AppliedIndexWaiter), and a node catches up before it names the master",
         [("Node/Replication/Writes", "Transactions")] = "the write loop executes interactive transactions between entries",
-        [("Node/Replication/Reads", "Transactions")] = "ReadService also reads for a ClientTransaction",
+        [("Node/Replication/Reads", "Transactions")] = "ReadService also reads for a Transaction",
     };
 
     private static readonly string[] Tops = ["Node", "Master", "Tools"];

@@ -14,7 +14,7 @@ namespace DistDb.Node.Replication.Transactions;
 /// leader (<see cref="TransactionManager"/>), and this class forwards the statements. Not thread safe, except for <see cref="Lose"/>,
 /// <see cref="Dispose"/> and the deadlines.
 /// </summary>
-internal sealed class ClientTransaction : IDisposable
+internal sealed class Transaction : IDisposable
 {
     private readonly TransactionRegistry _owner;
     private readonly LeaderConnection _desk;
@@ -29,7 +29,7 @@ internal sealed class ClientTransaction : IDisposable
     private int _isEnded;
     private volatile Failure? _loss;
 
-    internal ClientTransaction(TransactionRegistry owner, LeaderConnection desk, TransactionOptions options)
+    internal Transaction(TransactionRegistry owner, LeaderConnection desk, TransactionOptions options)
     {
         _owner = owner;
         _desk = desk;
