@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using System.Text;
+using DistDb.Node.Commands;
 using DistDb.Node.Database.Changes;
 using DistDb.Node.Database.Native;
 using DistDb.Node.Database.Statements;
@@ -159,6 +160,9 @@ internal sealed unsafe class Connection : IDisposable
     /// </summary>
     public bool ReservedRowidUsed { get; set; }
 
+    /// <summary>Set when a row was written in which FTS3 and FTS4 store their setting <c>automerge</c>.</summary>
+    public bool AutomergeWasSet { get; set; }
+
     /// <summary>On a writer: the pages in the write-ahead log after the last commit. SQLite does no checkpoints by itself.</summary>
     public int WalPageCount { get; set; }
 
@@ -315,6 +319,22 @@ internal sealed unsafe class Connection : IDisposable
     {
         using var statement = CreateInternal(sql);
         statement.Run();
+    }
+
+    /// <summary>Runs an internal statement as a part of the client's current one, with its limits. Keeps the last rowid.</summary>
+    /// <returns>Why the client's statement fails, or null.</returns>
+    /// <exception cref="StorageFailedException">The storage failed.</exception>
+    public Failure? RunForClient(string sql)
+    {
+        var lastInsertId = LastInsertId;
+        using var statement = CreateInternal(sql);
+        var handle = statement.Handle;
+        Limit.Arm();
+        var code = Sqlite.Step(handle);
+        Limit.Disarm();
+        var failure = code == Sqlite3.Done ? Limit.Exceeded : SqliteErrors.ToFailure(this, code);
+        LastInsertId = lastInsertId;
+        return failure;
     }
 
     /// <summary>Runs an internal query once, and returns its first column.</summary>

@@ -171,7 +171,8 @@ internal sealed class SqlTokens
     {
         while (_position < _sql.Length)
         {
-            if (_sql[_position] is ' ' or '\t' or '\n' or '\r' or '\f')
+            // SQLite also skips a byte order mark between tokens.
+            if (_sql[_position] is ' ' or '\t' or '\n' or '\r' or '\f' or '\ufeff')
             {
                 _position++;
             }

@@ -9,6 +9,7 @@ internal static unsafe class ConnectionCallbacks
     private const int InstructionsBetweenLooks = 1000;
 
     private const long ReservedRowid = long.MaxValue;
+    private const long AutomergeRowid = 2;
     private const int ActionDelete = 9;
 
     /// <summary>
@@ -69,6 +70,14 @@ internal static unsafe class ConnectionCallbacks
         if (rowid == ReservedRowid && action != ActionDelete)
         {
             Target(context).ReservedRowidUsed = true;
+        }
+        else if (
+            rowid == AutomergeRowid
+            && action != ActionDelete
+            && MemoryMarshal.CreateReadOnlySpanFromNullTerminated(table).EndsWith("_stat"u8)
+        )
+        {
+            Target(context).AutomergeWasSet = true;
         }
     }
 

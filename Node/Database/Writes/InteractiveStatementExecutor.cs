@@ -54,7 +54,7 @@ internal sealed class InteractiveStatementExecutor(
         result = new(0, connection.LastInsertId, null);
         if (statement.Sql.Length == 0)
         {
-            Run(_pinNothing);
+            _pinNothing.Run();
             return null;
         }
 
@@ -79,7 +79,7 @@ internal sealed class InteractiveStatementExecutor(
 
         if (!cache.TryGet(statement.Sql, out var prepared, out var failure))
         {
-            Run(_pinNothing);
+            _pinNothing.Run();
             return failure;
         }
 
@@ -101,14 +101,6 @@ internal sealed class InteractiveStatementExecutor(
         _rollbackTo.Dispose();
     }
 
-    /// <summary>Runs a statement that makes FTS3 and FTS4 write their cached data, which would change the last rowid.</summary>
-    private void Run(InternalStatement statement)
-    {
-        var lastInsertId = connection.LastInsertId;
-        statement.Run();
-        connection.LastInsertId = lastInsertId;
-    }
-
     private Failure? RunInSavepoint(
         Statement statement,
         bool isSchemaChange,
@@ -119,7 +111,7 @@ internal sealed class InteractiveStatementExecutor(
     {
         var lastInsertId = connection.LastInsertId;
         var mark = changes.Mark();
-        Run(_savepoint);
+        _savepoint.Run();
         var failure = RunLimited(statement, rights, collectRows, out result);
         if (!connection.InTransaction)
         {
@@ -141,7 +133,7 @@ internal sealed class InteractiveStatementExecutor(
         if (failure is not null)
         {
             connection.LastInsertId = lastInsertId;
-            Run(_pinNothing);
+            _pinNothing.Run();
         }
 
         return failure;
@@ -164,13 +156,13 @@ internal sealed class InteractiveStatementExecutor(
     {
         if (control.Verb is TransactionVerb.Begin or TransactionVerb.Commit or TransactionVerb.Rollback)
         {
-            Run(_pinNothing);
+            _pinNothing.Run();
             return new(FailureCode.SqlError, "cannot start a transaction within a transaction", SqliteErrors.Error);
         }
 
         if (_savepoints.Apply(control, out var depth) is { } failure)
         {
-            Run(_pinNothing);
+            _pinNothing.Run();
             return failure;
         }
 

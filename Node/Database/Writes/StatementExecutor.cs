@@ -161,9 +161,9 @@ internal sealed class StatementExecutor(
                 return failure;
             }
 
-            foreach (var name in written)
+            if (written.Length > 0 && virtualTables.EndWrite(written) is { } unwritten)
             {
-                virtualTables.EndWrite(name);
+                return unwritten;
             }
 
             changes.Check();

@@ -13,8 +13,8 @@ internal sealed class VirtualTables
     /// <summary>Selects a client's table or view that FTS3 would take for its own.</summary>
     private const string FindForeignStatistics = """
         SELECT name FROM sqlite_schema WHERE type IN ('table', 'view') AND name = ?1 || '_stat' COLLATE NOCASE AND sql NOT IN (
-            'CREATE TABLE ' || quote(name) || '(id INTEGER PRIMARY KEY, value BLOB)',
-            printf('CREATE TABLE "%w"(id INTEGER PRIMARY KEY, value BLOB)', name))
+            printf('CREATE TABLE %Q(id INTEGER PRIMARY KEY, value BLOB)', ?1 || '_stat'),
+            printf('CREATE TABLE "%w"(id INTEGER PRIMARY KEY, value BLOB)', ?1 || '_stat'))
         """;
 
     private readonly Connection _connection;
@@ -48,6 +48,7 @@ internal sealed class VirtualTables
     /// <returns>Why it is rejected, or null.</returns>
     public Failure? BeginWrite(string table)
     {
+        _connection.AutomergeWasSet = false;
         switch (_prepared.Contains(table) ? null : _modules[table])
         {
             case "fts5":
@@ -60,6 +61,8 @@ internal sealed class VirtualTables
                     $"FTS3 would store its statistics in \"{foreign}\". Nothing was changed; create the table \"{table}\" again with "
                         + "another name, or with fts5."
                 );
+            case "fts3" or "fts4" when HasStoredAutomerge(table) && TurnAutomergeOff(table) is { } failure:
+                return failure;
         }
 
         _prepared.Add(table);
@@ -67,26 +70,32 @@ internal sealed class VirtualTables
     }
 
     /// <summary>
-    /// Must be called after a statement has written to a virtual table. Turns off <c>automerge</c> of FTS3 and FTS4, which would run in the
-    /// commit, when the entry is already in the log. They still merge when a level of the index is full.
+    /// Must be called after a statement has written to virtual tables. Has them write their cached data now, so that savepoints and the
+    /// commit have nothing left to do.
     /// </summary>
-    public void EndWrite(string table)
+    /// <returns>Why the statement fails, or null.</returns>
+    public Failure? EndWrite(string[] tables)
     {
-        if (_modules[table] is not ("fts3" or "fts4"))
+        foreach (var table in _connection.AutomergeWasSet ? tables : [])
         {
-            return;
+            if (_modules[table] is "fts3" or "fts4" && TurnAutomergeOff(table) is { } failure)
+            {
+                return failure;
+            }
         }
 
-        // FTS3 creates its statistics only when it needs them.
-        var (name, findSetting) = (
-            SqlName.Quote(table),
-            $"SELECT 1 FROM main.{SqlName.Quote(table + "_stat")} WHERE id = 2 AND value <> 0"
-        );
-        if (_connection.FindCompileError(findSetting) is null && _connection.ReadTexts(findSetting).Count > 0)
-        {
-            var lastInsertId = _connection.LastInsertId;
-            _connection.RunInternal($"INSERT INTO main.{name}({name}) VALUES ('automerge=0')");
-            _connection.LastInsertId = lastInsertId;
-        }
+        return _connection.RunForClient("SAVEPOINT flush") ?? _connection.RunForClient("RELEASE flush");
     }
+
+    /// <summary>Only an imported file can have it. FTS3 creates its statistics only when it needs them.</summary>
+    private bool HasStoredAutomerge(string table) =>
+        $"SELECT 1 FROM main.{SqlName.Quote(table + "_stat")} WHERE id = 2 AND value <> 0" is var find
+        && _connection.FindCompileError(find) is null
+        && _connection.ReadTexts(find).Count > 0;
+
+    /// <summary>
+    /// FTS3 and FTS4 would merge in the commit, when the entry is already in the log. They still do when a level of the index is full.
+    /// </summary>
+    private Failure? TurnAutomergeOff(string table) =>
+        _connection.RunForClient($"INSERT INTO main.{SqlName.Quote(table)}({SqlName.Quote(table)}) VALUES ('automerge=0')");
 }

@@ -28,7 +28,7 @@ public sealed class InnerTableTests : IDisposable
         using var database = await CreateWithModuleAsync();
         database.Do("CREATE VIRTUAL TABLE v USING tally", "CREATE TABLE t(a)", "INSERT INTO t VALUES ('text')");
 
-        database.Fail("INSERT INTO v VALUES (-2)").Detail.Should().Contain("Nothing was changed");
+        database.Fail("INSERT INTO v VALUES (-2)").Code.Should().Be(FailureCode.SqlError);
         database.Do("INSERT INTO v VALUES (1)");
         InteractiveTransaction transaction = new(new(Guid.Empty), withoutForeignKeys: false);
         database

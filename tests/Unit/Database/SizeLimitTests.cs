@@ -59,5 +59,14 @@ public sealed class SizeLimitTests : IDisposable
         database.Fail(Write("INSERT INTO t VALUES (zeroblob(1200000))")).Code.Should().Be(FailureCode.TooLarge);
     }
 
+    [Fact]
+    public void Data_that_a_full_text_index_writes_after_the_statement_counts()
+    {
+        using var database = new TestDatabase(new() { DatabaseBytesMax = 300_000 });
+        database.Do("CREATE VIRTUAL TABLE f USING fts5(a, content='')");
+        var words = $"SELECT group_concat(hex(randomblob(50)), ' ') FROM json_each('[{string.Join(',', new int[4000])}]')";
+        database.Fail(Write($"INSERT INTO f VALUES (({words}))")).Code.Should().Be(FailureCode.TooLarge);
+    }
+
     private static WriteCommand Write(string sql) => new() { Statements = [new(sql, StatementParameters.None)], Client = "127.0.0.1" };
 }

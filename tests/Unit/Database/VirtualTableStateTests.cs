@@ -1,3 +1,4 @@
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
 using DistDb.Tests.Support;
@@ -122,6 +123,31 @@ public sealed class VirtualTableStateTests : IDisposable
         _leader.Do($"INSERT INTO {table}({table}) VALUES ('automerge=2')");
         _leader.Value($"SELECT value FROM {table}_stat WHERE id = 2").Integer.Should().Be(0);
     }
+
+    [Fact]
+    public void Automatic_merges_stay_off_if_their_row_is_deleted_by_the_same_statement()
+    {
+        _leader.Do("INSERT INTO f4(f4) VALUES ('automerge=2'), ('rebuild')");
+        _leader.Value("SELECT value FROM f4_stat WHERE id = 2").Integer.Should().Be(0);
+    }
+
+    [Fact]
+    public void Full_text_index_with_too_many_segments_fails_only_the_statement()
+    {
+        _leader.Do("INSERT INTO f5(f5, rank) VALUES ('automerge', 0), ('crisismerge', 1999)");
+
+        // Each lower rowid begins a segment. The last one is written after the last row.
+        const string Insert = "INSERT INTO f5(rowid, a) SELECT -key - 1 - (SELECT count(*) FROM f5), 'w' FROM json_each(?)";
+        var rows = SqlValue.From($"[{string.Join(',', new int[1999])}]");
+        _leader.Execute(Insert, rows).Should().BeOfType<WriteOutcome.Succeeded>();
+        _leader.Fail(Insert, rows).Code.Should().Be(FailureCode.SqlError);
+        _leader.Do("INSERT INTO t VALUES (1)");
+    }
+
+    [Theory]
+    [InlineData("CREATE VIRTUAL TABLE f USING \ufefffts3(a)")]
+    [InlineData("CREATE VIRTUAL TABLE f \ufeffUSING fts3(a)")]
+    public void Byte_order_mark_is_white_space_as_in_SQLite(string sql) => VirtualTableDefinition.Parse(sql).Module.Should().Be("fts3");
 
     [Theory]
     [InlineData("TABLE F_STAT(id INTEGER PRIMARY KEY, value BLOB CHECK (id > 0))", "DROP TABLE f")]
