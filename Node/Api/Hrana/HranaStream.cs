@@ -417,7 +417,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
                 }
 
                 return request.Access.Recheck?.Invoke() is { } refusal ? (null, refusal) : (new(0, 0, rows), null);
-            case QueryResult.NotDone { Failure: { Code: not FailureCode.SqlError } failure }:
+            case QueryResult.NotDone { Failure: { Code: not (FailureCode.SqlError or FailureCode.NoSuchDatabase) } failure }:
                 return (null, failure);
             case QueryResult.NotDone { Failure: var failure } when BatchTransaction.LooksLikeRead(statement.Sql):
                 return (null, failure);

@@ -9,6 +9,23 @@ public sealed class HranaTests(ApiCluster api) : IClassFixture<ApiCluster>
     private static readonly HttpClient _http = new();
 
     [Fact]
+    public async Task Write_through_a_node_that_does_not_know_the_database_yet_succeeds()
+    {
+        await using var cluster = await ProcessCluster.StartAsync(2, "--apply-delay", "500ms");
+        var leader = await cluster.FindLeaderAsync();
+        (await leader.PostAsync("/cluster/promote", $$"""{"id":{{leader.Id}}}""")).IsOk.Should().BeTrue();
+        await cluster.ConvergeAsync();
+        (await leader.PostAsync("""{"command":"create_db","database":"shop"}""")).IsOk.Should().BeTrue();
+        (await leader.PostAsync("""{"command":"exec","database":"shop","query":"CREATE TABLE t(a)"}""")).IsOk.Should().BeTrue();
+
+        var answer = await cluster
+            .Nodes.Last(node => node != leader)
+            .PostAsync("/db/shop/v2/pipeline", """{"requests":[{"type":"execute","stmt":{"sql":"INSERT INTO t VALUES (1)"}}]}""");
+
+        answer.Text.Should().Contain("\"affected_row_count\":1");
+    }
+
+    [Fact]
     public async Task Values_and_errors_follow_the_Hrana_specification()
     {
         var answer = await PipelineAsync(
