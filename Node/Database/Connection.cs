@@ -332,7 +332,12 @@ internal sealed unsafe class Connection : IDisposable
         Limit.Arm();
         var code = Sqlite.Step(handle);
         Limit.Disarm();
-        var failure = code == Sqlite3.Done ? Limit.Exceeded : SqliteErrors.ToFailure(this, code);
+        var failure = code switch
+        {
+            Sqlite3.Done => Limit.Exceeded,
+            SqliteErrors.CorruptVirtualTable => SqliteErrors.DamagedFullText(ErrorMessage),
+            _ => SqliteErrors.ToFailure(this, code),
+        };
         LastInsertId = lastInsertId;
         return failure;
     }

@@ -74,6 +74,15 @@ internal static class SqliteErrors
     public static Failure Interrupted { get; } =
         new(FailureCode.Timeout, "The statement exceeded its time limit and was stopped; narrow it, or create an index for it.", Interrupt);
 
+    /// <summary>The error for a write whose cached data a full-text index cannot store.</summary>
+    /// <param name="message">SQLite's message.</param>
+    public static Failure DamagedFullText(string message) =>
+        new(
+            FailureCode.SqlError,
+            $"A full-text index is damaged ({message}). Nothing was changed. Rebuild it: INSERT INTO t(t) VALUES ('rebuild').",
+            CorruptVirtualTable
+        );
+
     /// <summary>Whether an error is about the statement or the file's content, not about the disk or the memory.</summary>
     public static bool BlamesStatement(int code) =>
         code == CorruptVirtualTable || (code & 0xff) is Error or Internal or TooBig or Constraint or Mismatch;

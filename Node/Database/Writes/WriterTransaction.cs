@@ -96,14 +96,12 @@ internal sealed class WriterTransaction(Connection connection) : IDisposable
     public Failure Reject(StorageFailedException e)
     {
         Rollback();
-        return e.IsDamage
-            ? DatabaseWriter.Damaged(e)
+        return e.IsDamage ? DatabaseWriter.Damaged(e)
+            : e.SqliteCode == SqliteErrors.CorruptVirtualTable ? SqliteErrors.DamagedFullText(e.Reason)
             : new(
                 FailureCode.SqlError,
-                e.SqliteCode == SqliteErrors.CorruptVirtualTable
-                    ? $"A full-text index is damaged ({e.Reason}). Nothing was changed. Rebuild it: INSERT INTO t(t) VALUES ('rebuild')."
-                    : $"DistDb cannot record this write: {e.Reason}. Nothing was changed. This is a bug in DistDb; "
-                        + "please report it with the table's definition.",
+                $"DistDb cannot record this write: {e.Reason}. Nothing was changed. This is a bug in DistDb; "
+                    + "please report it with the table's definition.",
                 e.SqliteCode
             );
     }
