@@ -164,7 +164,7 @@ dotnet csharpier check . || {
 
 # Print the failures again at the end.
 sed -nE '/^  Failed /,/^(  (Passed|Skipped) |\[xUnit|Test Run )/{/^(  (Passed|Skipped) |\[xUnit|Test Run )/d;p}' "$log" |
-  cut -c 1-400 | head -n 300
+  cut -c 1-400 | sed -n 1,300p
 
 # The test runner prints the reason in the line after a skipped test.
 sed -nE '/^\[xUnit.* \[SKIP\]$/{n;s/^\[[^]]*\] *//p}' "$log" | sort | uniq -c |

@@ -20,7 +20,7 @@ internal sealed record WriteOptions
     /// </summary>
     public long ForwardedBytesMax { get; init; } = 4 << 20;
 
-    /// <summary>For tests: how long a node waits before it commits entries from the log to its databases, like a slow machine.</summary>
+    /// <summary>For tests: how long a node waits before it applies committed entries, like a slow machine.</summary>
     public TimeSpan ApplyDelay { get; init; }
 
     /// <summary>Maximum number of writes in a log entry. Default 1024.</summary>

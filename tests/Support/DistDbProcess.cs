@@ -111,6 +111,7 @@ internal sealed class DistDbProcess : IDisposable
         var start = new ProcessStartInfo(program, arguments)
         {
             WorkingDirectory = workingFolder,
+            RedirectStandardInput = true,
             RedirectStandardOutput = true,
             RedirectStandardError = true,
         };
@@ -128,7 +129,10 @@ internal sealed class DistDbProcess : IDisposable
             start.Environment[name] = value;
         }
 
-        return new(Process.Start(start)!);
+        // Otherwise it would inherit the input of the test runner, which never ends.
+        var process = Process.Start(start)!;
+        process.StandardInput.Close();
+        return new(process);
     }
 
     /// <summary>Waits for the exit.</summary>

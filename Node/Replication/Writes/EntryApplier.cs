@@ -77,6 +77,11 @@ internal sealed class EntryApplier(
     /// <see cref="OnDivergence"/>.</exception>
     public void ApplyUpTo(LogIndex committed)
     {
+        if (delay > TimeSpan.Zero)
+        {
+            Thread.Sleep(delay);
+        }
+
         if (_prepared is { Entry: var next } prepared && log.TermAt(next.Index) == next.Term)
         {
             _prepared = null;
@@ -189,11 +194,6 @@ internal sealed class EntryApplier(
         }
 
         early.SendIfCommitted(last.Entry.Index);
-        if (delay > TimeSpan.Zero)
-        {
-            Thread.Sleep(delay);
-        }
-
         databases.Commit(last.Batch);
         for (var i = 0; i < open.Count; i++)
         {

@@ -641,6 +641,7 @@ public sealed class VerificationTests
         await cluster.CrashAsync(2);
         await InsertAsync(cluster, 0, "x", 60);
         await cluster.SettleAsync();
+        await cluster.UntilAsync(() => cluster[1].FirstLogIndex > cluster[0].FirstLogIndex, "node 1 has trimmed its log");
         await cluster.CrashAsync(1);
         cluster.Tamper(1, "UPDATE w SET token = 'wrong' WHERE token = 'x1'");
         await cluster.StartAsync(1);

@@ -26,6 +26,7 @@ public sealed class ChangesToolTests : IAsyncLifetime
         (await _cluster.Master.PostAsync("""{"command":"create_db","database":"x"}""")).IsOk.Should().BeTrue();
         await ExecAsync("CREATE TABLE a (id INTEGER PRIMARY KEY, v TEXT)");
         await ExecAsync("CREATE TABLE b (id INTEGER PRIMARY KEY)");
+        await _cluster.ConvergeAsync();
         using var tool = Start("--url", $"{_cluster[2].Address}", "--database", "x", "--table", "a");
         await _cluster.WaitUntilAsync("it follows", () =>
             Task.FromResult(tool.Errors.Contains("showing changes after entry", StringComparison.Ordinal))

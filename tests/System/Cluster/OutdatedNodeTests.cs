@@ -40,6 +40,7 @@ public sealed class OutdatedNodeTests
         await complete.StopAsync();
         Directory.Delete(outdated.Folder, recursive: true);
         FileSystem.CopyDirectory(copy, outdated.Folder);
+        cluster.Seen.Reset();
         outdated.Start();
         absent.Start();
         await cluster.WaitUntilAsync("the two serve", async () => await outdated.IsReadyAsync() && await absent.IsReadyAsync());

@@ -62,6 +62,7 @@ public sealed class RecoveryTests
             cluster[0].Current().Contains("another cluster", StringComparison.Ordinal)
         );
         (await cluster[0].ExecAsync("INSERT INTO t VALUES ('old')")).Status.Should().Be(200);
+        cluster.Seen.Reset();
         (await cluster[2].QueryAsync("SELECT a FROM t ORDER BY a")).Rows.Should().Be("""[["kept"],["new"]]""");
 
         cluster[0].Kill();
