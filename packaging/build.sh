@@ -40,9 +40,10 @@ debian_package() {
   install -d "$root/DEBIAN"
   install -m 0755 packaging/debian/postinst packaging/debian/prerm packaging/debian/postrm "$root/DEBIAN/"
   echo /etc/distdb/distdb.env >"$root/DEBIAN/conffiles"
+  # For dpkg, a tilde marks a version before a release.
   cat >"$root/DEBIAN/control" <<CONTROL
 Package: distdb
-Version: $version
+Version: ${version/-/\~}
 Architecture: $architecture
 Maintainer: The DistDb maintainers <maintainers@distdb.invalid>
 Installed-Size: $(du -sk --exclude=DEBIAN "$root" | cut -f1)

@@ -293,8 +293,8 @@ internal sealed class EntryTransaction(EntryContext context, DatabaseCache datab
     }
 
     /// <summary>
-    /// Commits one database. A virtual table can reject the commit on all replicas, although the entry is already in
-    /// the log. Then the nodes agree to apply the entry without its writes to this database.
+    /// Commits one database. A virtual table can reject the commit on all replicas, although the entry is already in the log. Then the
+    /// nodes agree to apply the entry without its writes to this database.
     /// </summary>
     private void Commit(string name, Action commit, WriteBatch? batch)
     {

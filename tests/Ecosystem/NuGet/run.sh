@@ -19,10 +19,11 @@ cat >"$work/nuget.config" <<XML
 XML
 dotnet new web -o "$work/App"
 cd "$work/App"
-packages=(DistDb.{EntityFrameworkCore,Hosting} Microsoft.{EntityFrameworkCore.Design,AspNetCore.Identity.EntityFrameworkCore}@"$version")
-for package in "${packages[@]}"; do
-  dotnet add package "$package" >"$work/add.log" || { cat "$work/add.log" >&2; exit 1; }
-done
+add() { dotnet add package "$@" >"$work/add.log" || { cat "$work/add.log" >&2; exit 1; }; }
+add DistDb.EntityFrameworkCore --prerelease
+add DistDb.Hosting --prerelease
+add "Microsoft.EntityFrameworkCore.Design@$version"
+add "Microsoft.AspNetCore.Identity.EntityFrameworkCore@$version"
 dotnet tool install dotnet-ef --version "$version" --tool-path "$work/tools"
 PATH=$work/tools:$PATH
 cp "$root/tests/Ecosystem/NuGet/Program.cs" .
