@@ -38,6 +38,19 @@ export function follow(href: string, isReplacing = false): void {
   }
 }
 
+/** Typing does not change the URL for each character, because browsers limit how often a page may do that. */
+const typingDelayMs = 300
+
+/**
+ * Updates the URL after a short delay, unless it has changed by then: a page learns of a followed link only a moment later.
+ * @returns A function that cancels the update.
+ */
+export function updateUrlSoon(update: () => void): () => void {
+  const { hash } = window.location
+  const timer = setTimeout(() => window.location.hash === hash && update(), typingDelayMs)
+  return () => clearTimeout(timer)
+}
+
 // In sessionStorage, which belongs to this tab and survives a reload.
 const placesKey = 'distdb.places'
 

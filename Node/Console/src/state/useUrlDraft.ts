@@ -1,8 +1,5 @@
 import { useEffect, useState } from 'react'
-import { follow, useParams } from './route'
-
-/** Typing does not change the URL for each character, because browsers limit how often a page may do that. */
-const delayMs = 300
+import { follow, updateUrlSoon, useParams } from './route'
 
 /**
  * Input of the user that becomes part of the URL after a short delay. Null if the URL is up to date.
@@ -17,8 +14,7 @@ export function useUrlDraft<T>(hrefWith: (draft: T) => string): [T | null, (draf
       return undefined
     }
 
-    const timer = setTimeout(() => follow(hrefWith(draft), true), delayMs)
-    return () => clearTimeout(timer)
+    return updateUrlSoon(() => follow(hrefWith(draft), true))
   }, [draft])
   return [draft, setDraft]
 }

@@ -219,6 +219,25 @@ test('a saved query is available on every node, and can be replaced and deleted'
   await expect(page.getByText('No saved queries')).toBeVisible()
 })
 
+test('a link opens its query even if the page is about to update its URL', async ({ page, cluster }) => {
+  await open(page, cluster.url(0), 'sql')
+  await write(page, 'SELECT 1')
+  await expect(page).toHaveURL(/query=SELECT\+1/)
+
+  // Follows the link just before the next delayed update, so that the page has not noticed it yet.
+  await page.evaluate(() => {
+    const schedule = window.setTimeout.bind(window)
+    const followFirst = (run: () => void) => () => {
+      Object.assign(window, { setTimeout: schedule })
+      window.location.hash = '#/sql?query=SELECT+3'
+      run()
+    }
+    Object.assign(window, { setTimeout: (run: () => void, delay?: number) => schedule(delay === 300 ? followFirst(run) : run, delay) })
+  })
+  await page.keyboard.type('2')
+  await expect(page.getByRole('textbox', { name: 'SQL' })).toContainText('SELECT 3')
+})
+
 test('moves queries that an earlier version saved in the browser to the cluster', async ({ page, cluster }) => {
   await open(page, cluster.url(1), 'sql')
   await page.evaluate(() => {

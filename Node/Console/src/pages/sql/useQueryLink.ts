@@ -1,10 +1,7 @@
 import { useEffect, useRef } from 'react'
 import { linkedQueryOf, sqlHrefOf, type LinkedQuery } from '../../components/sqlLink'
-import { follow, useParams } from '../../state/route'
+import { follow, updateUrlSoon, useParams } from '../../state/route'
 import type { Tabs } from './useTabs'
-
-/** Browsers limit how often a page may change its URL. */
-const delayMs = 300
 
 /** Longer queries are not in the URL: they would slow down the browser, and messengers would cut the link. */
 const charsMax = 8000
@@ -51,8 +48,7 @@ export function useQueryLink({ tabs, current, choose, open }: Tabs): void {
       return undefined
     }
 
-    const timer = setTimeout(() => write(true), delayMs)
-    return () => clearTimeout(timer)
+    return updateUrlSoon(() => write(true))
     // The other values only change together with these.
   }, [params, id, text, database])
 }
