@@ -92,7 +92,7 @@ test_clients() {
   run_suite aspire "" || result=1
   run_suite openapi "Node.js curl promtool" || result=1
   run_suite libsql Node.js || result=1
-  run_suite s3 "Node.js curl" || result=1
+  run_suite s3 "Node.js curl jq" || result=1
   run_suite todo "Node.js $(find_chromium)" || result=1
   return "$result"
 }

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Tests backups and the log archive with real object stores and a cluster of two nodes: s3rver, which has neither conditional writes nor
-# checksums, and moto, if it is installed (pip install 'moto[server]'). Requires npm with Node.js 20.19 or newer.
+# checksums, and moto, if it is installed (pip install 'moto[server]'). Requires jq, and npm with Node.js 20.19 or newer.
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 . tests/Support/free-port.sh
@@ -24,11 +24,6 @@ execute() { # SQL
   curl -sS --fail-with-body "$DISTDB_URL/query" -d "{\"command\":\"exec\",\"query\":\"$1\"}"
 }
 
-# Prints a number or text from the status of the master, or nothing if it is null.
-status() { # name
-  curl -sS --fail-with-body "$DISTDB_URL/status" | sed -nE "s/.*\"$1\":\"?([^\",]+).*/\1/p" | grep -v null || true
-}
-
 require_store() { kill -0 "$STORE_PID" 2>/dev/null || fail "the object store has exited"; }
 
 wait_for() { # description command...
@@ -40,10 +35,15 @@ wait_for() { # description command...
   done
 }
 
-# One of the nodes makes it, and the other may only notice that later.
+# Either node may make it.
 has_backup() { curl -sS --fail-with-body "$DISTDB_URL/cluster" | grep -q '"newest_backup_at":"'; }
 
-is_archived() { (($(status archived_index) >= $1)); } # index
+# On both nodes, because s3rver lists objects before they are complete.
+is_archived() { # index
+  local least
+  least=$(curl -sS --fail-with-body "$DISTDB_URL/cluster" | jq '[.nodes[].status.archived_index // 0] | min')
+  ((least >= $1))
+}
 
 # Runs while the cluster does: makes a mistake, and restores the state before it.
 test_cluster() {
@@ -57,8 +57,8 @@ test_cluster() {
   curl -sS "$DISTDB_URL/query" -d '{"command":"query","query":"SELECT a FROM t"}' | grep -q '"rows":\[\[7\]\]' || fail "the row is missing"
 }
 
-# Creates a bucket or an empty object.
-put() { curl -sS --fail -X PUT -o "$folder/answer" "$AWS_ENDPOINT_URL_S3/$1"; } # path
+# Creates a bucket or an object.
+put() { curl -sS --fail -X PUT -H Content-Type:text/plain -d "${2:-}" -o "$folder/answer" "$AWS_ENDPOINT_URL_S3/$1"; } # path [content]
 
 test_store() { # name command...
   local name=$1 logs
@@ -71,6 +71,8 @@ test_store() { # name command...
     # s3rver 3.7.1 can exit with an unhandled exception. These objects prevent that; do not remove them.
     put distdb/backups/keep
     put distdb/log/keep
+    # Otherwise both nodes claim the folder at once, and s3rver can return an object that is half written.
+    put distdb/backups/.distdb-backup.owner node-0
   fi
   ./run-cluster.sh 1 --base-port "$(free_port)" --data "$folder/$name-cluster" -- tests/Ecosystem/s3/run.sh --cluster
   require_store
