@@ -56,4 +56,13 @@ internal sealed record WriteOptions
     /// Whether this node records its clients' queries in the query history. Each one is an additional small write. Default false.
     /// </summary>
     public bool RecordsReads { get; init; }
+
+    /// <summary>Waits for <see cref="ApplyDelay"/>.</summary>
+    public void DelayApplying()
+    {
+        if (ApplyDelay > TimeSpan.Zero)
+        {
+            Thread.Sleep(ApplyDelay);
+        }
+    }
 }

@@ -144,6 +144,7 @@ internal sealed class BatchExecutor(
         EndSpans("replicate", batch, batch.ProposedAt);
         var started = Stopwatch.GetTimestamp();
         early.SendIfCommitted(batch.Index);
+        options.Writes.DelayApplying();
         try
         {
             databases.Commit(batch.Content);

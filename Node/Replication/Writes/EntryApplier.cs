@@ -13,7 +13,6 @@ namespace DistDb.Node.Replication.Writes;
 /// Applies committed entries in order, on every node: with the effect that was recorded, or that a majority sees. Used on the write loop's
 /// thread. Entries that are applied together share a SQLite commit if they can (ADR 34).
 /// </summary>
-/// <param name="delay">See <see cref="WriteOptions.ApplyDelay"/>.</param>
 internal sealed class EntryApplier(
     DatabaseSet databases,
     RaftStorage log,
@@ -24,7 +23,7 @@ internal sealed class EntryApplier(
     HealthMonitor health,
     NodeInstruments instruments,
     IWriteEvents events,
-    TimeSpan delay
+    WriteOptions options
 )
 {
     private const int BytesAtOnce = 1 << 20;
@@ -77,11 +76,7 @@ internal sealed class EntryApplier(
     /// <see cref="OnDivergence"/>.</exception>
     public void ApplyUpTo(LogIndex committed)
     {
-        if (delay > TimeSpan.Zero)
-        {
-            Thread.Sleep(delay);
-        }
-
+        options.DelayApplying();
         if (_prepared is { Entry: var next } prepared && log.TermAt(next.Index) == next.Term)
         {
             _prepared = null;

@@ -127,7 +127,7 @@ internal sealed class WriteLoop : IDisposable
             Wake,
             _stopped.Token
         );
-        _entries = new(databases, log, pending, Applied, _early, replayed, health, instruments, events, options.Writes.ApplyDelay);
+        _entries = new(databases, log, pending, Applied, _early, replayed, health, instruments, events, options.Writes);
         _replacer = new(folder, databases, log, raft, _batches, pending, Applied, replayed, health, events, repair, _stopped.Token);
         _health.Changed += Wake;
         _waiter.Waiting += Wake;

@@ -281,6 +281,9 @@ public sealed class DiskFaultTests
         await cluster.SettleAsync();
         await cluster.ElectAsync(0);
         await InsertAsync(cluster, 1, "first", 1);
+
+        // The leader commits after the answer, and must not meet the test's fault there.
+        await cluster.SettleAsync();
         return cluster;
     }
 
