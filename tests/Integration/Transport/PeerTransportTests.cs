@@ -533,7 +533,7 @@ public sealed class PeerTransportTests : IAsyncDisposable
         one.Knocks.Should().Be(knocks, "it speaks");
 
         await one.FallSilentAsync();
-        await Wait.UntilAsync("it is dialled anew", () => one.Knocks > knocks && zero.IsLinkedTo(one));
+        await Wait.UntilAsync("it connects again", () => one.Knocks > knocks && zero.IsLinkedTo(one));
         await Wait.ForAsync(() => zero.Log.Should().Contain(l => l.Contains("stopped responding")));
 
         // The peer has sent nothing over the new link yet, but this must not count as silence.

@@ -82,7 +82,7 @@ public sealed class LimitTests(ITestOutputHelper output) : IAsyncLifetime
         others.Should().OnlyContain(n => write.Detail.Contains($"node {n.Id}"), "the missing nodes are named");
         var strong = await survivor.PostAsync("""{"command":"query","query":"SELECT count(*) FROM t","consistency":"strong"}""");
         ShouldBe(strong, 503, "no_quorum");
-        (await survivor.QueryAsync("SELECT count(*) FROM t")).Scalar.GetInt32().Should().Be(1);
+        (await survivor.LocalQueryAsync("SELECT count(*) FROM t")).Scalar.GetInt32().Should().Be(1);
         (await survivor.GetAsync("/health/live")).Status.Should().Be(200);
 
         others.ForEach(n => n.Start());

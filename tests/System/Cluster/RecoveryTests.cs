@@ -20,7 +20,7 @@ public sealed class RecoveryTests
             (await cluster[2].ExecAsync("INSERT INTO t VALUES (1)")).Code == "no_quorum"
         );
         (await cluster[2].ExecAsync("INSERT INTO t VALUES (1)")).Detail.Should().Contain("node 0 and node 1");
-        (await cluster[2].QueryAsync("SELECT count(*) FROM t")).Rows.Should().Be("[[0]]");
+        (await cluster[2].LocalQueryAsync("SELECT count(*) FROM t")).Rows.Should().Be("[[0]]");
     }
 
     [Fact]
