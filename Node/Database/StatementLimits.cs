@@ -116,7 +116,10 @@ internal sealed unsafe class StatementLimits(string? share)
     public void Set(TimeSpan limit, CancellationToken cancellation, DatabaseOptions? bounds = null)
     {
         (_cancellation, _bounds, _exhausted, _passedAt) = (cancellation, bounds, Resource.None, 0);
-        _deadline = DeadlineAfter(limit);
+        _deadline =
+            limit == Timeout.InfiniteTimeSpan
+                ? long.MaxValue
+                : Stopwatch.GetTimestamp() + (long)(Math.Max(0, limit.TotalSeconds) * Stopwatch.Frequency);
     }
 
     /// <summary>Removes the limits, and releases the token. Call it when the statements are reset.</summary>
@@ -178,11 +181,6 @@ internal sealed unsafe class StatementLimits(string? share)
 
     /// <summary>Counts memory that SQLite has released. That of earlier statements gives no credit.</summary>
     public void Release(long bytes) => _usedBytes = Math.Max(0, _usedBytes - bytes);
-
-    private static long DeadlineAfter(TimeSpan limit) =>
-        limit == Timeout.InfiniteTimeSpan
-            ? long.MaxValue
-            : Stopwatch.GetTimestamp() + (long)(Math.Max(0, limit.TotalSeconds) * Stopwatch.Frequency);
 
     /// <summary>Takes the shared memory that a query of this size still lacks.</summary>
     private bool TryShare(long bytes)

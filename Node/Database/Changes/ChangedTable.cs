@@ -62,7 +62,7 @@ internal sealed class ChangedTable
 
         var virtualTables = connection.ReadTexts("SELECT name || '_' FROM main.sqlite_master WHERE type = 'table' AND rootpage = 0");
         names.RemoveAll(t =>
-            virtualTables.Exists(v => t.Name.StartsWith(v, StringComparison.OrdinalIgnoreCase)) && IsShadow(connection, t.Name)
+            virtualTables.Exists(v => t.Name.StartsWith(v, StringComparison.OrdinalIgnoreCase)) && StoredTables.IsShadow(connection, t.Name)
         );
         using var columns = connection.CreateInternal("SELECT name, type, pk, hidden FROM temp.pragma_table_xinfo(?1)");
 
@@ -70,10 +70,6 @@ internal sealed class ChangedTable
         using var keyIndex = connection.CreateInternal("SELECT 1 FROM temp.pragma_index_list(?1) WHERE origin = 'pk'");
         return names.ConvertAll(t => Load(t.Name, t.HasRowid, columns, keyIndex));
     }
-
-    /// <summary>Whether a module declares an existing table as its own, so that SQLite reserves its name.</summary>
-    private static bool IsShadow(Connection connection, string table) =>
-        connection.FindCompileError($"CREATE TABLE IF NOT EXISTS main.{SqlName.Quote(table)} (a)") is not null;
 
     private static ChangedTable Load(string name, bool hasRowid, InternalStatement list, InternalStatement keyIndex)
     {

@@ -1,3 +1,5 @@
+using DistDb.Data.Core;
+
 namespace DistDb.Node.Database.Statements;
 
 /// <summary>
@@ -39,4 +41,11 @@ internal static class StoredTables
         JOIN sqlite_master AS v ON v.type = 'table' AND v.rootpage = 0 AND v.sql LIKE '%' || m.column1 || '%',
             temp.json_each(m.column2) AS s
         """;
+
+    /// <summary>
+    /// Whether a module declares a table as its own, so that SQLite reserves its name. Does not use <c>pragma_table_list</c>, which compiles
+    /// all views.
+    /// </summary>
+    public static bool IsShadow(Connection connection, string table) =>
+        connection.FindCompileError($"CREATE TABLE IF NOT EXISTS main.{SqlName.Quote(table)} (a)") is not null;
 }

@@ -280,7 +280,11 @@ internal sealed class StatementExecutor(
             var parent = keys.Text(0);
             if (
                 options.Extensions.HasModule(VirtualTableDefinition.Parse(keys.Text(2)).Module)
-                && (parent.Length == keys.Text(1).Length || connection.Authorizer.IsUndeclaredShadow(parent) || IsShadow(parent))
+                && (
+                    parent.Length == keys.Text(1).Length
+                    || connection.Authorizer.IsUndeclaredShadow(parent)
+                    || StoredTables.IsShadow(connection, parent)
+                )
             )
             {
                 return true;
@@ -289,11 +293,6 @@ internal sealed class StatementExecutor(
 
         return false;
     }
-
-    /// <summary>Asks SQLite without <c>pragma_table_list</c>, which compiles all views.</summary>
-    private bool IsShadow(string table) =>
-        connection.FindCompileError($"DELETE FROM main.{SqlName.Quote(table)}") is { } error
-        && error.Equals($"table {table} may not be modified", StringComparison.OrdinalIgnoreCase);
 
     /// <summary>The summary is not enough, because SQLite compiles inserts when a statement first uses an R-Tree.</summary>
     private static bool FreesSpace(StatementSummary summary, string sql) =>

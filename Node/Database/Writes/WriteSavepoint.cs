@@ -79,8 +79,8 @@ internal sealed class WriteSavepoint(
 
     private void End()
     {
-        // If a full-text index is damaged, this write fails, not the commit of the entry. It must also happen before the tables are
-        // reopened with the new schema.
+        // Statements flush the virtual tables that they name, but functions of extensions can write to others. If that fails, it must be
+        // here, not in the commit. It must also happen before the tables are reopened with the new schema.
         if (schema.IsChangedByWrite || schema.HasVirtualTables)
         {
             schema.FlushVirtualTables();
