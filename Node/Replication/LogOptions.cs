@@ -30,4 +30,7 @@ internal sealed record LogOptions
     /// 1000, so that the cost per entry is small.
     /// </summary>
     public int CheckpointEntries { get; init; } = 1000;
+
+    /// <summary>Do that also when the log has grown by this many bytes. A thousand entries of an import would take gigabytes.</summary>
+    public const long CheckpointBytes = 32 << 20;
 }

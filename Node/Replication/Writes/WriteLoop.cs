@@ -69,6 +69,9 @@ internal sealed class WriteLoop : IDisposable
     private bool _isDelaying;
 
     private LogIndex _checkpointTried;
+
+    // The smallest size of the log since then.
+    private long _logBytesMin;
     private long _compactAtMs = Environment.TickCount64 + CompactionIntervalMs;
 
     public WriteLoop(
@@ -478,12 +481,17 @@ internal sealed class WriteLoop : IDisposable
     /// </summary>
     private void CheckpointIfDue()
     {
-        if (Applied.Index - _checkpointTried < Math.Min(_options.Log.CheckpointEntries, _options.Log.TailEntriesMax))
+        var logBytes = _log.EntryBytes;
+        _logBytesMin = Math.Min(_logBytesMin, logBytes);
+        if (
+            Applied.Index - _checkpointTried < Math.Min(_options.Log.CheckpointEntries, _options.Log.TailEntriesMax)
+            && logBytes - _logBytesMin < LogOptions.CheckpointBytes
+        )
         {
             return;
         }
 
-        _checkpointTried = Applied.Index;
+        (_checkpointTried, _logBytesMin) = (Applied.Index, logBytes);
         if (_databases.Checkpoint() is { } durable)
         {
             _raft.AllowTrim(_retention.KeepAfter() is { } kept ? LogIndex.Min(kept, new(durable)) : new(durable));
