@@ -6,6 +6,7 @@ using DistDb.Node.Backups;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Writes;
@@ -29,6 +30,9 @@ internal static class BackupEndpoints
 
     /// <summary>Bytes to read from a request before the disk space is checked again.</summary>
     private const int PieceBytes = 1 << 20;
+
+    /// <summary>An upload is synced in steps of this size. One sync of gigabytes would delay those of the log.</summary>
+    private const int SyncBytes = 16 * PieceBytes;
 
     public static void Map(IEndpointRouteBuilder routes)
     {
@@ -244,6 +248,10 @@ internal static class BackupEndpoints
                 .ConfigureAwait(false);
             await file.WriteAsync(piece.AsMemory(0, count), context.RequestAborted).ConfigureAwait(false);
             arrived += count;
+            if (arrived % SyncBytes == 0)
+            {
+                FileSync.Sync(file);
+            }
         } while (count == piece.Length);
 
         return null;

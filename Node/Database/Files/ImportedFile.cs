@@ -4,6 +4,7 @@ using DistDb.Node.Commands;
 using DistDb.Node.Database.Recomputing;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Platform;
 using Microsoft.Data.Sqlite;
 
 namespace DistDb.Node.Database.Files;
@@ -23,6 +24,7 @@ internal sealed class ImportedFile
     private const int HeaderBytes = 100;
     private const int ProblemsListedMax = 5;
     private const int Utf8 = 1;
+    private const int SyncIntervalMs = 50;
 
     /// <summary>Returns tables of the file whose columns or primary key differ from those in the scratch file.</summary>
     private const string FindOtherColumns = """
@@ -144,7 +146,7 @@ internal sealed class ImportedFile
                 PlainSqlite.Run(connection, $"PRAGMA page_size = {PageBytes}");
                 PlainSqlite.Run(connection, "PRAGMA auto_vacuum = INCREMENTAL");
                 DatabaseFile.Delete(rewritten);
-                PlainSqlite.Rewrite(connection, rewritten);
+                Rewrite(connection, rewritten);
 
                 // SQLite silently omits objects that it does not recognize.
                 using var copy = PlainSqlite.Open(rewritten, extensions: _extensions);
@@ -172,6 +174,25 @@ internal sealed class ImportedFile
         finally
         {
             DatabaseFile.Delete(rewritten);
+        }
+    }
+
+    /// <summary>Rewrites the file, and syncs the copy while it grows. One sync of gigabytes would delay those of the log.</summary>
+    private static void Rewrite(SqliteConnection connection, string path)
+    {
+        using var copy = File.OpenHandle(path, FileMode.CreateNew, FileAccess.Write, FileShare.ReadWrite);
+        var rewriting = Task.Run(() => PlainSqlite.Rewrite(connection, path));
+        try
+        {
+            while (Task.WaitAny([rewriting], SyncIntervalMs) < 0)
+            {
+                FileSync.Sync(copy, path, onlyData: true);
+            }
+        }
+        finally
+        {
+            // Wait also after an error, because the caller closes the connection.
+            rewriting.GetAwaiter().GetResult();
         }
     }
 
@@ -216,6 +237,9 @@ internal sealed class ImportedFile
     {
         using var connection = Connection.OpenWriter(_path, foreignKeys: false, extensions: _extensions);
         connection.OwnSchema = [];
+
+        // A rollback journal stores a changed page once. With a write-ahead log, each savepoint would store another copy.
+        connection.RunInternal("PRAGMA journal_mode = DELETE");
         connection.RunInternal("BEGIN");
 
         // An application may have filled a full-text index with other text than its content, so a rebuild needs a reason.
