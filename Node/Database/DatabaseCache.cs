@@ -32,6 +32,12 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     /// <summary>The folder of the files. Thread safe.</summary>
     public string Folder { get; } = folder;
 
+    /// <summary>
+    /// Held while a file is replaced. Other threads hold it from opening their own connection until its first read, or it could combine
+    /// the old file with the new write-ahead log.
+    /// </summary>
+    public Lock RenameLock { get; } = new();
+
     /// <summary>Settings, with the SQLite that the files are opened with. Thread safe.</summary>
     public DatabaseOptions Options { get; private set; } = options;
 
@@ -238,6 +244,51 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
             database.Dispose();
             DatabaseFile.Delete(PathOf(name));
         });
+    }
+
+    /// <summary>
+    /// Replaces a database's file, which may be closed, damaged or missing, and opens the new one. It is on disk when this returns; a crash
+    /// leaves the old or the new content. An open entry of the database is discarded, and its read transactions end. Running queries are
+    /// repeated, and open snapshots keep the old content. No snapshot may be opened meanwhile. After an error, all databases are closed.
+    /// </summary>
+    /// <param name="closedFile">The new file, without a write-ahead log. It is moved.</param>
+    /// <exception cref="StorageFailedException">The new file cannot be opened.</exception>
+    /// <exception cref="IOException">The storage failed: the node must stop.</exception>
+    public void Replace(string name, string closedFile)
+    {
+        try
+        {
+            FileReplacement.Commit(PathOf(name), closedFile);
+            ReplicaDatabase? old;
+            lock (_lock)
+            {
+                _reopened = new(TaskCreationOptions.RunContinuationsAsynchronously);
+                _open.Remove(name, out old);
+                _closed.Remove(name);
+            }
+
+            old?.CloseForReplacement();
+            lock (RenameLock)
+            {
+                FileReplacement.Complete(PathOf(name));
+            }
+
+            _ = name == DatabaseName.Main.Value ? OpenMain() : Get(name);
+        }
+        catch
+        {
+            // The old file may have lost its write-ahead log, so it must not be used again.
+            Close();
+            throw;
+        }
+        finally
+        {
+            lock (_lock)
+            {
+                _reopened?.SetResult();
+                _reopened = null;
+            }
+        }
     }
 
     /// <summary>Notes that a database is about to be changed, so that <see cref="Checkpoint"/> syncs it.</summary>

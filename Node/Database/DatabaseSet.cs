@@ -24,6 +24,7 @@ internal sealed class DatabaseSet : IDisposable
     private readonly DatabaseList _list = new();
     private readonly DatabaseCache _databases;
     private readonly OpenSnapshots _snapshots;
+    private readonly StagedDrafts _drafts;
     private readonly StagedFileLoader _loader;
     private readonly SqliteSelector _sqlite;
     private readonly HistoryBuffer _history;
@@ -44,7 +45,8 @@ internal sealed class DatabaseSet : IDisposable
     {
         _databases = new(folder, options, _list);
         _snapshots = new(_databases);
-        _loader = new(_databases, _list);
+        _drafts = new(_databases, _list);
+        _loader = new(_databases, _list, _drafts);
         _sqlite = new(_databases, _list);
         _history = new(_databases);
     }
@@ -60,6 +62,9 @@ internal sealed class DatabaseSet : IDisposable
 
     /// <summary>The settings, with the SQLite that has the files open.</summary>
     internal DatabaseOptions Options => _databases.Options;
+
+    /// <inheritdoc cref="DatabaseCache.RenameLock"/>
+    internal Lock RenameLock => _databases.RenameLock;
 
     /// <inheritdoc cref="DatabaseOptions.Extensions"/>
     public SqliteExtensions Extensions => _databases.Options.Extensions;
@@ -307,6 +312,8 @@ internal sealed class DatabaseSet : IDisposable
         }
 
         NotifyChanges(begun, batch);
+        _drafts.Note(begun);
+        _ = _drafts.Advance();
         _databases.CloseExcess();
         if (_sqlite.NeedsOtherLibrary)
         {
@@ -347,10 +354,10 @@ internal sealed class DatabaseSet : IDisposable
     /// <summary>Ends all waits for <see cref="FlushHistory"/>, because the writing thread ends.</summary>
     public void AbandonHistory() => _history.Abandon();
 
-    /// <summary>Compacts one of the open databases for a few milliseconds, if there is something to do. No entry is open.</summary>
+    /// <summary>Continues the drafts of staged files, or compacts an open database, for a few milliseconds. No entry is open.</summary>
     /// <returns>Whether there was something to do.</returns>
     /// <inheritdoc cref="DatabaseWriter.Compact" path="/exception"/>
-    public bool Compact() => _entry is null && _databases.Written.Any(d => d.Writer.Compact());
+    public bool Compact() => _entry is null && (_drafts.Advance() || _databases.Written.Any(d => d.Writer.Compact()));
 
     /// <summary>
     /// Keeps a database open for reading; null if it does not exist. Waits while the content is being replaced, and until the query
@@ -415,13 +422,14 @@ internal sealed class DatabaseSet : IDisposable
     {
         var isHistoryRenewed = false;
         Directory.CreateDirectory(Folder);
-        _loader.DeleteDrafts();
+        FileReplacement.Recover(Folder);
         _sqlite.Select();
         var main = _databases.OpenMain().Writer;
         try
         {
             var registered = main.Registry.Read();
             _list.Reset(registered);
+            _drafts.Note(Names);
             var applied = _mainContentIndex = main.AppliedIndex;
             foreach (var database in registered)
             {
@@ -591,5 +599,7 @@ internal sealed class DatabaseSet : IDisposable
             _databases.Close();
             _history.Clear();
         }
+
+        _drafts.Clear();
     }
 }

@@ -58,6 +58,14 @@ internal sealed class ReplicaDatabase : IDisposable
         }
     }
 
+    /// <summary>Cancels running queries, and closes the file when they have ended, so that it can be replaced.</summary>
+    public void CloseForReplacement()
+    {
+        // The cancelled queries check this.
+        Volatile.Write(ref _isDisposed, true);
+        Readers.RunReplace(Dispose);
+    }
+
     /// <summary>Closes the file without waiting for running queries, which can still finish.</summary>
     public void Dispose()
     {

@@ -32,7 +32,7 @@ internal sealed partial class DatabaseTransfers(
     /// <summary>A transfer is cancelled if no piece succeeds for this long.</summary>
     private static readonly TimeSpan _pieceLimit = TimeSpan.FromMinutes(1);
 
-    /// <summary>Loading gigabytes takes every node some time.</summary>
+    /// <summary>A node that was restarted during the transfer may have to assemble gigabytes first.</summary>
     private static readonly TimeSpan _loadLimit = TimeSpan.FromMinutes(30);
 
     /// <summary>The staging databases that are not abandoned.</summary>
@@ -92,7 +92,7 @@ internal sealed partial class DatabaseTransfers(
     /// Makes a SQLite file the content of a database on every node. The file is replicated in pieces first, while other requests continue;
     /// then all readers see the new content at once. Only the master can do this.
     /// </summary>
-    /// <param name="path">A file that <see cref="ImportedFile.Prepare"/> has accepted.</param>
+    /// <param name="path">A file that <see cref="ImportedFile.Prepare"/> has accepted. It is consumed as it is sent.</param>
     /// <param name="name">The database; created if it does not exist.</param>
     /// <param name="replaces">Whether existing content is replaced.</param>
     /// <param name="foreignKeys">Whether a new database enforces foreign keys.</param>
@@ -119,8 +119,8 @@ internal sealed partial class DatabaseTransfers(
     }
 
     /// <summary>
-    /// Makes files the only databases of a cluster that starts from a backup, and opens the cluster to clients. Can be repeated after a
-    /// failure. The leader rejects every step once the cluster is open. Only the master can do this.
+    /// Makes files the only databases of a cluster that starts from a backup, and opens the cluster to clients. The files are consumed;
+    /// after a failure, repeat it with new ones. The leader rejects every step once the cluster is open. Only the master can do this.
     /// </summary>
     /// <param name="backups">The databases, including <c>main</c>.</param>
     /// <param name="folder">The folder with their files, which <see cref="ImportedFile.Prepare"/> has accepted.</param>
@@ -294,7 +294,9 @@ internal sealed partial class DatabaseTransfers(
         return (made, null);
     }
 
-    /// <summary>Replicates a file into a staging database. Returns null when it is complete.</summary>
+    /// <summary>
+    /// Moves a file into a staging database, from its end, so that it shrinks while the copies grow. Returns null when it is complete.
+    /// </summary>
     private async Task<Failure?> StageAsync(string path, string staging, CancellationToken cancellationToken)
     {
         if (
@@ -310,35 +312,31 @@ internal sealed partial class DatabaseTransfers(
             return refusal;
         }
 
-        var file = new FileStream(path, new FileStreamOptions { Options = FileOptions.Asynchronous | FileOptions.SequentialScan });
+        // The file is deleted on every path, so that its remainder cannot be sent as a whole file.
+        var file = new FileStream(path, FileMode.Open, FileAccess.ReadWrite, FileShare.None, bufferSize: 0, FileOptions.DeleteOnClose);
         await using var _ = file.ConfigureAwait(false);
         Queue<Task<Failure?>> underWay = [];
         try
         {
-            for (var number = 0L; ; number++)
+            while (file.Length > 0 || underWay.Count > 0)
             {
-                var piece = new byte[(int)Math.Min(StagedFile.PieceBytes, file.Length - file.Position)];
-                if (piece.Length == 0 || underWay.Count == PiecesUnderWay)
+                if (file.Length > 0 && underWay.Count < PiecesUnderWay)
                 {
-                    if (underWay.Count == 0)
-                    {
-                        return null;
-                    }
-
-                    if (await underWay.Dequeue().ConfigureAwait(false) is { } failure)
-                    {
-                        return failure;
-                    }
-                }
-
-                if (piece.Length > 0)
-                {
+                    var position = file.Position = (file.Length - 1) / StagedFile.PieceBytes * StagedFile.PieceBytes;
+                    var piece = new byte[file.Length - position];
                     await file.ReadExactlyAsync(piece, cancellationToken).ConfigureAwait(false);
+                    file.SetLength(position);
                     underWay.Enqueue(
-                        PersistAsync(new() { Database = staging, Statements = [StagedFile.Insert(number, piece)] }, cancellationToken)
+                        PersistAsync(new() { Database = staging, Statements = [StagedFile.Insert(position, piece)] }, cancellationToken)
                     );
                 }
+                else if (await underWay.Dequeue().ConfigureAwait(false) is { } failure)
+                {
+                    return failure;
+                }
             }
+
+            return null;
         }
         finally
         {

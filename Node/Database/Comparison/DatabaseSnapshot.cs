@@ -70,18 +70,27 @@ internal sealed class DatabaseSnapshot : IDisposable
     /// <summary>Checks whether a file is damaged, on a new connection.</summary>
     /// <param name="options">As in <see cref="Open"/>.</param>
     /// <param name="limit">The time for the check.</param>
+    /// <param name="renameLock">See <see cref="DatabaseCache.RenameLock"/>.</param>
     /// <returns>Null if the check could not be completed.</returns>
-    internal static bool? IsDamaged(string path, DatabaseOptions options, TimeSpan limit)
+    internal static bool? IsDamaged(string path, DatabaseOptions options, TimeSpan limit, Lock renameLock)
     {
         try
         {
-            using var snapshot = Open(name: "", path, index: null, options);
+            using var snapshot = OpenLocked();
             using var timeout = new CancellationTokenSource(limit);
             return snapshot.Run(() => snapshot.Check(Timeout.InfiniteTimeSpan), timeout.Token).Damage is not null;
         }
         catch (Exception e) when (e is OperationCanceledException or StorageFailedException)
         {
             return e is StorageFailedException { IsDamage: true } ? true : null;
+        }
+
+        DatabaseSnapshot OpenLocked()
+        {
+            lock (renameLock)
+            {
+                return Open(name: "", path, index: null, options);
+            }
         }
     }
 

@@ -66,7 +66,7 @@ internal static class DatabaseFile
     {
         foreach (var suffix in _suffixes)
         {
-            File.Delete(path + suffix);
+            LargeFile.Delete(path + suffix);
         }
 
         FolderSync.Flush(Path.GetDirectoryName(path)!);
@@ -166,25 +166,16 @@ internal static class DatabaseFile
     }
 
     /// <summary>
-    /// Replaces the content of an open database with that of a file, in one transaction. The connection must not be in one.
+    /// Copies the cluster's internal tables, as of the last commit, from a database to a draft without them. The change feed stays empty,
+    /// because it describes the old content. The draft is not synced.
     /// </summary>
-    /// <exception cref="StorageFailedException">Reading or writing failed; nothing was changed.</exception>
-    internal static void Overwrite(Connection target, string path)
-    {
-        using var source = Connection.OpenReader(path, target.Library);
-        if (CopyPages(target.Sqlite, source.Handle, target.Handle) is var code && code != Sqlite3.Ok)
-        {
-            throw target.StorageFailed(code);
-        }
-    }
-
-    /// <summary>Copies the cluster's internal tables, as of the last commit, from a database to a file without them.</summary>
     /// <exception cref="StorageFailedException">Reading or writing failed.</exception>
     internal static void CopyInternals(string source, string path)
     {
         try
         {
             using var connection = PlainSqlite.Open(path);
+            PlainSqlite.Run(connection, "PRAGMA synchronous = OFF");
             foreach (var sql in InternalSchema.Create)
             {
                 PlainSqlite.Run(connection, sql);
@@ -192,7 +183,7 @@ internal static class DatabaseFile
 
             PlainSqlite.Attach(connection, source, "source");
             PlainSqlite.Run(connection, "BEGIN");
-            foreach (var table in InternalTables(connection, "source"))
+            foreach (var table in InternalTables(connection, "source").Where(table => table != "_distdb_changes"))
             {
                 PlainSqlite.Run(connection, $"DELETE FROM main.{table}");
                 PlainSqlite.Run(connection, $"INSERT INTO main.{table} SELECT * FROM source.{table}");
@@ -228,7 +219,7 @@ internal static class DatabaseFile
         }
     }
 
-    private static unsafe int CopyPages(Sqlite3 sqlite, nint source, nint target, CancellationToken cancellationToken = default)
+    private static unsafe int CopyPages(Sqlite3 sqlite, nint source, nint target, CancellationToken cancellationToken)
     {
         // 16 MiB.
         const int PagesAtOnce = 4096;

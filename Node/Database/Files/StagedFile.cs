@@ -1,31 +1,35 @@
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Statements;
+using DistDb.Node.Platform;
 
 namespace DistDb.Node.Database.Files;
 
 /// <summary>
 /// A file that is being replicated: a staging database with one row for each piece, written like any other database, so that all nodes have
-/// the same.
+/// the same. Pieces may arrive in any order, and are numbered from 1 as they arrive.
 /// </summary>
 internal static class StagedFile
 {
     /// <summary>Bytes of a piece: as large as a usual log entry, so that heartbeats are not delayed.</summary>
     public const int PieceBytes = 1 << 20;
 
+    /// <summary>The table of the pieces.</summary>
+    public const string Table = "pieces";
+
     /// <summary>Creates the table in a new database.</summary>
     public static readonly Statement Create = new(
-        "CREATE TABLE IF NOT EXISTS pieces(number INTEGER PRIMARY KEY, bytes BLOB NOT NULL)",
+        $"CREATE TABLE IF NOT EXISTS {Table}(number INTEGER PRIMARY KEY, position INTEGER NOT NULL UNIQUE, bytes BLOB NOT NULL)",
         StatementParameters.None
     );
 
     /// <summary>Adds a piece. Repeating it has no effect.</summary>
-    /// <param name="number">Its position, from 0.</param>
+    /// <param name="position">Its offset in the file.</param>
     /// <param name="bytes">At most <see cref="PieceBytes"/>.</param>
-    public static Statement Insert(long number, byte[] bytes) =>
+    public static Statement Insert(long position, byte[] bytes) =>
         new(
-            "INSERT OR IGNORE INTO pieces(number, bytes) VALUES (?, ?)",
-            StatementParameters.FromPositional([SqlValue.From(number), SqlValue.From(bytes)])
+            $"INSERT OR IGNORE INTO {Table}(position, bytes) VALUES (?, ?)",
+            StatementParameters.FromPositional([SqlValue.From(position), SqlValue.From(bytes)])
         );
 
     /// <summary>Bytes of all pieces.</summary>
@@ -35,26 +39,37 @@ internal static class StagedFile
     public static long Measure(string database, SqliteLibrary library)
     {
         using var connection = Connection.OpenReader(database, library);
-        using var sum = connection.CreateInternal("SELECT ifnull(sum(length(bytes)), 0) FROM pieces");
+        using var sum = connection.CreateInternal($"SELECT ifnull(sum(length(bytes)), 0) FROM {Table}");
         return sum.Step() ? sum.Integer(0) : 0;
     }
 
-    /// <summary>Writes all pieces to a file.</summary>
+    /// <summary>Writes pieces to their positions in a file. They are on disk when this returns.</summary>
     /// <param name="database">The staging database's file.</param>
-    /// <param name="path">The file to create.</param>
+    /// <param name="path">The file.</param>
     /// <param name="library">The SQLite that has the database open.</param>
+    /// <param name="after">The number of the last piece that the file already has; 0 to create the file.</param>
+    /// <param name="countMax">The maximum number of pieces to write.</param>
+    /// <returns>The number of the last piece that the file has now.</returns>
     /// <exception cref="StorageFailedException">A file cannot be read or written.</exception>
-    public static void Assemble(string database, string path, SqliteLibrary library)
+    public static long Assemble(string database, string path, SqliteLibrary library, long after = 0, long countMax = long.MaxValue)
     {
         using var connection = Connection.OpenReader(database, library);
-        using var pieces = connection.CreateInternal("SELECT bytes FROM pieces ORDER BY number");
+        using var pieces = connection.CreateInternal(
+            $"SELECT number, position, bytes FROM {Table} WHERE number > ?1 ORDER BY number LIMIT ?2"
+        );
+        pieces.Bind(1, after).Bind(2, countMax);
         try
         {
-            using var file = new FileStream(path, FileMode.Create, FileAccess.Write);
+            using var file = File.OpenHandle(path, after == 0 ? FileMode.Create : FileMode.Open, FileAccess.Write);
+            var last = after;
             while (pieces.Step())
             {
-                file.Write(pieces.Blob(0));
+                RandomAccess.Write(file, pieces.Blob(2), pieces.Integer(1));
+                last = pieces.Integer(0);
             }
+
+            FileSync.Sync(file, path, onlyData: true);
+            return last;
         }
         catch (IOException e)
         {

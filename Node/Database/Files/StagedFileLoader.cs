@@ -4,15 +4,11 @@ using DistDb.Node.Database.Writes;
 namespace DistDb.Node.Database.Files;
 
 /// <summary>
-/// Replaces a database's content with that of a staged file. A draft with the cluster's internal tables and the entry's index is created
-/// next to the database, and then copied over it in one SQLite transaction. So readers, and a start after a crash, see either the old or
-/// the new content. The log entry contains nothing else. Only the writing thread uses it.
+/// Replaces a database's content with that of a staged file. Its draft gets the cluster's internal tables and the entry's index, and then
+/// becomes the database's file (<see cref="DatabaseCache.Replace"/>). The log entry contains nothing else. Only the writing thread uses it.
 /// </summary>
-internal sealed class StagedFileLoader(DatabaseCache databases, DatabaseList list)
+internal sealed class StagedFileLoader(DatabaseCache databases, DatabaseList list, StagedDrafts drafts)
 {
-    /// <summary>The suffix of the draft's file name, after that of the staging database.</summary>
-    private const string DraftSuffix = ".load";
-
     /// <summary>Why the leader cannot load a file, or null.</summary>
     public Failure? FindRefusal(LoadDatabaseOperation load)
     {
@@ -42,34 +38,18 @@ internal sealed class StagedFileLoader(DatabaseCache databases, DatabaseList lis
             );
         }
 
-        return DiskProbe.DescribeMissingSpace(databases.Folder, load.ByteCount) is { } lacking
-            ? new(FailureCode.Overloaded, $"The leader's disk {lacking}")
-            : null;
+        return null;
     }
 
-    /// <summary>Replaces a database's content with the file that an entry names.</summary>
+    /// <summary>Replaces a database with the file that an entry names. The new content is on disk when this returns.</summary>
+    /// <param name="database">It is closed, and its open transaction is discarded.</param>
     /// <param name="commit">Writes the entry's other effects on this database, if any, to the draft, and commits it.</param>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public void Load(ReplicaDatabase database, LoadDatabaseOperation load, EntryContext entry, Action<DatabaseWriter> commit)
     {
-        var draft = databases.PathOf(load.Staging) + DraftSuffix;
-        DatabaseFile.Delete(draft);
-        StagedFile.Assemble(databases.PathOf(load.Staging), draft, databases.Options.Library);
+        var draft = drafts.Take(load.Staging);
         CompleteDraft(draft, database, entry, commit);
-        database.Writer.ReplaceContent(draft);
-
-        // This entry also drops the staging database, so the new content must be on disk first.
-        DatabaseFile.FlushLog(database.Writer.Path);
-        DatabaseFile.Delete(draft);
-    }
-
-    /// <summary>Deletes drafts left by a crash.</summary>
-    public void DeleteDrafts()
-    {
-        foreach (var draft in Directory.GetFiles(databases.Folder, "*.db" + DraftSuffix))
-        {
-            DatabaseFile.Delete(draft);
-        }
+        databases.Replace(database.Name, draft);
     }
 
     /// <summary>Copies the cluster's internal tables, as of the open entry, into the draft.</summary>
@@ -77,14 +57,19 @@ internal sealed class StagedFileLoader(DatabaseCache databases, DatabaseList lis
     {
         DatabaseFile.CopyInternals(database.Writer.Path, draft);
         using var writer = DatabaseWriter.Open(draft, databases.Options, keepsHistory: false, list.HasForeignKeys(database.Name));
-        if (writer.AppliedIndex == entry.Index)
+
+        // A database that this entry has created already includes it.
+        if (writer.AppliedIndex < entry.Index)
         {
-            // The database was created by this entry.
-            return;
+            writer.Begin(entry);
+            writer.ReplaceChanges();
+            commit(writer);
         }
 
-        writer.Begin(entry);
-        writer.ReplaceChanges();
-        commit(writer);
+        // Closing does a checkpoint too, but ignores errors.
+        if (writer.Checkpoint() is null)
+        {
+            throw new IOException($"Another program has opened {draft}. The database is unchanged; end it, then start the node again.");
+        }
     }
 }

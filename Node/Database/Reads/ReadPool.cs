@@ -22,6 +22,7 @@ internal sealed class ReadPool : IDisposable
     private Connection? _watch;
     private volatile CancellationTokenSource _closing = new();
     private volatile bool _disposed;
+    private volatile bool _isReplaced;
 
     // Also used as the lock.
     private readonly HashSet<ReadSnapshot> _snapshots = [];
@@ -47,7 +48,7 @@ internal sealed class ReadPool : IDisposable
     /// </summary>
     /// <param name="cancellationToken">Cancels the wait and the query.</param>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
-    /// <exception cref="ObjectDisposedException">The pool was closed, possibly while the query was waiting.</exception>
+    /// <exception cref="ObjectDisposedException">The pool was closed, possibly during the query.</exception>
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
     public async Task<ReadOutcome> QueryAsync(Statement statement, ReadLimits limits, CancellationToken cancellationToken)
     {
@@ -59,6 +60,7 @@ internal sealed class ReadPool : IDisposable
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
+            ObjectDisposedException.ThrowIf(_isReplaced, this);
             return new ReadOutcome.Failed(Dropped);
         }
     }
@@ -182,6 +184,16 @@ internal sealed class ReadPool : IDisposable
         RunWhileClosed(action);
     }
 
+    /// <summary>
+    /// Runs an action that closes the pool, because the file is replaced. Running and waiting queries throw an
+    /// <see cref="ObjectDisposedException"/>, so that their callers repeat them on the new file.
+    /// </summary>
+    internal void RunReplace(Action action)
+    {
+        _isReplaced = true;
+        RunDrop(action);
+    }
+
     /// <summary>Closes the connections. Those in use are closed when their query ends.</summary>
     public void Dispose()
     {
@@ -289,7 +301,7 @@ internal sealed class ReadPool : IDisposable
     }
 
     private Failure ClosingFailure() =>
-        _dropped.IsCancellationRequested
+        _dropped.IsCancellationRequested && !_isReplaced
             ? Dropped
             : new(FailureCode.Overloaded, "The database file was replaced by a newer copy during the query. Send the query again.");
 

@@ -1,6 +1,5 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Changes;
-using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Recomputing;
 using DistDb.Node.Database.Statements;
 
@@ -392,28 +391,6 @@ internal sealed class DatabaseWriter : IDisposable
         return find.Bind(1, name).Step();
     }
 
-    /// <summary>
-    /// Replaces the content with that of another file in one commit, including its position in the log. An open entry is rolled back.
-    /// Readers see the new content immediately.
-    /// </summary>
-    /// <param name="path">A closed file that a <see cref="DatabaseWriter"/> wrote.</param>
-    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    internal void ReplaceContent(string path)
-    {
-        Suspend();
-        _schema.ClearCaches();
-        _transaction.Rollback();
-        DatabaseFile.Overwrite(_connection, path);
-        _begun = false;
-        _changeLog.Ended(isCommitted: false);
-        _schema.OnContentReplaced();
-        _transaction.OnContentReplaced();
-        _transaction.Begin();
-        _state.Read();
-        _tokens.Read();
-        _queries.Read();
-    }
-
     /// <summary>Copies committed changes from SQLite's write-ahead log into the database file, and syncs it.</summary>
     /// <returns>The last entry that now survives a power failure. Null if readers prevented a complete checkpoint, or another program is
     /// doing one: try again later.</returns>
@@ -490,6 +467,7 @@ internal sealed class DatabaseWriter : IDisposable
     /// <summary>Closes the file, and rolls back an open entry.</summary>
     public void Dispose()
     {
+        _begun = false;
         _cache.Dispose();
         _writes.Dispose();
         Registry.Dispose();

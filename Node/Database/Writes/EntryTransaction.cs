@@ -172,7 +172,6 @@ internal sealed class EntryTransaction(EntryContext context, DatabaseCache datab
             _touched[load.Name] = Context.Index;
             if (databases.Get(load.Name) is var target && (Created is not null || target.Writer.AppliedIndex < Context.Index))
             {
-                databases.MarkUnconfirmed(load.Name);
                 loader.Load(target, load, Context, draft => draft.Commit());
             }
 

@@ -35,7 +35,7 @@ internal sealed class ReplicaState(Connection connection) : IDisposable
     /// <summary>Which nodes accept schema changes.</summary>
     public SchemaPolicy SchemaPolicy { get; private set; }
 
-    /// <summary>Reads the properties when the file was opened, or its content was replaced.</summary>
+    /// <summary>Reads the properties when the file was opened.</summary>
     public void Read()
     {
         _ = _read.Step();

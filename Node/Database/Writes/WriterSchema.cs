@@ -154,14 +154,6 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
         IsChangedByEntry = HasWrittenVirtualTables = false;
     }
 
-    /// <summary>Reads the schema of the content that has replaced the previous one. No entry is open.</summary>
-    public void OnContentReplaced()
-    {
-        IsChangedByEntry = IsChangedByWrite = HasWrittenVirtualTables = false;
-        Forget();
-        Check();
-    }
-
     public void Dispose()
     {
         _readVersion.Dispose();

@@ -77,13 +77,6 @@ internal sealed class WriterTransaction(Connection connection) : IDisposable
         }
     }
 
-    /// <summary>Skips the next check, because this node has replaced the content.</summary>
-    public void OnContentReplaced()
-    {
-        // SQLite may report this commit as one of another connection.
-        _dataVersion = null;
-    }
-
     /// <summary>Whether a storage error affects only the write that caused it.</summary>
     public static bool IsOfWriteAlone(StorageFailedException e, WriteRights rights) =>
         e.IsInternalError || (e.IsDamage && rights.KeepsDamaged?.Invoke(e) == true);

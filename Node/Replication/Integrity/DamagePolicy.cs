@@ -73,7 +73,7 @@ internal sealed class DamagePolicy(
                 return false;
             }
 
-            var isDamaged = DatabaseSnapshot.IsDamaged(path, databases.Options, _checkTime);
+            var isDamaged = DatabaseSnapshot.IsDamaged(path, databases.Options, _checkTime, databases.RenameLock);
             var now = Environment.TickCount64;
             _nextCheckAtMs = isDamaged == true ? now : now + (PauseFactor * (now - started));
             if (isDamaged is null && now >= _nextVerificationAtMs)

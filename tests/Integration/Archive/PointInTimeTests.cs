@@ -432,9 +432,9 @@ public sealed class PointInTimeTests : IDisposable
         var staging = DatabaseName.StagingOf(Guid.NewGuid());
         Operate(new CreateDatabaseOperation(staging, false));
         Write(new WriteCommand { Database = staging, Statements = [StagedFile.Create] });
-        foreach (var (number, piece) in content.Chunk(5000).Index())
+        foreach (var (number, piece) in content.Chunk(5000).Index().Reverse())
         {
-            Write(new WriteCommand { Database = staging, Statements = [StagedFile.Insert(number, piece)] });
+            Write(new WriteCommand { Database = staging, Statements = [StagedFile.Insert(number * 5000, piece)] });
         }
 
         return new(target, staging, content.Length, Replaces: true, ForeignKeys: true);

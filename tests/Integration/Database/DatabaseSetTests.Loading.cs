@@ -1,7 +1,10 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Database.Reads;
 using DistDb.Node.Database.Writes;
+using DistDb.Tests.Support;
+using DistDb.Tests.Support.Sql;
 using Microsoft.Data.Sqlite;
 
 namespace DistDb.Tests.Integration.Database;
@@ -9,6 +12,9 @@ namespace DistDb.Tests.Integration.Database;
 /// <summary>Replacing a database with the content of a file.</summary>
 public sealed partial class DatabaseSetTests
 {
+    /// <summary>Creates a file of many pieces, whose table has three rows.</summary>
+    private const string ThreeRows = "CREATE TABLE t(a); INSERT INTO t VALUES (randomblob(30000)), (randomblob(30000)), (3)";
+
     [Theory]
     [InlineData("main")]
     [InlineData("a")]
@@ -62,7 +68,7 @@ public sealed partial class DatabaseSetTests
 
         // The staging file still exists after a crash, because it is deleted only after main has been flushed to disk.
         Restore(saved, [.. behind, load.Staging]);
-        File.WriteAllText(PathOf(load.Staging) + ".load", "a part of it");
+        File.WriteAllText(DraftOf(load), "a part of it");
         _set = Open(saved.Index);
         _set.AppliedIndex.Should().Be(saved.Index);
 
@@ -70,6 +76,187 @@ public sealed partial class DatabaseSetTests
 
         Digests().Should().Equal(wanted);
         _folder.GetFiles("*staging*").Should().BeEmpty();
+    }
+
+    /// <summary>A crash has left the new file under some name, and perhaps the old file's write-ahead log.</summary>
+    [Theory]
+    [InlineData("main", ".draft", true, 1)]
+    [InlineData("main", ".new", true, 3)]
+    [InlineData("main", ".new", false, 3)]
+    [InlineData("a", ".draft", true, 1)]
+    [InlineData("a", ".new", true, 3)]
+    [InlineData("a", ".new", false, 3)]
+    public void Crash_during_the_replacement_leaves_the_old_or_the_new_content(string target, string suffix, bool hasLog, int rows)
+    {
+        Create("a");
+        Log(target, "CREATE TABLE t(a)");
+        var load = Stage(target, ThreeRows);
+        var saved = Save();
+        Log(target, "INSERT INTO t VALUES ('only in the write-ahead log')");
+        var logs = _folder.GetFiles("*-wal").ToDictionary(file => file.FullName, file => File.ReadAllBytes(file.FullName));
+        LogOperation(load);
+        var (wanted, loaded) = (Digests(), Save().Files[target]);
+        _set.Dispose();
+
+        Restore(saved, [.. saved.Files.Keys]);
+        foreach (var (path, content) in logs.Where(log => hasLog || log.Key != PathOf(target) + "-wal"))
+        {
+            File.WriteAllBytes(path, content);
+        }
+
+        File.WriteAllBytes(PathOf(target) + suffix, loaded);
+        _set = Open(saved.Index);
+
+        Rows(target).Should().Be(rows);
+        Replay();
+        Digests().Should().Equal(wanted);
+        _folder.GetFiles().Should().NotContain(file => file.Name.Contains("staging") || file.Name.EndsWith(suffix));
+    }
+
+    [Theory]
+    [InlineData("main")]
+    [InlineData("a")]
+    [InlineData("b")]
+    public void Load_that_fails_at_any_sync_of_the_draft_is_repeated(string target)
+    {
+        Create("a");
+        var failedCount = 0;
+        for (var passes = 0; ; passes++)
+        {
+            var load = Stage(target, "CREATE TABLE t(a); INSERT INTO t VALUES (1), (2), (3)");
+            using (var fault = DiskFault.Arm(DraftOf(load), FaultyCall.Sync, passes: passes))
+            {
+                var error = Record.Exception(() => LogOperation(load));
+                if (fault.Count == 0)
+                {
+                    error.Should().BeNull();
+                    break;
+                }
+
+                error.Should().BeOfType<StorageFailedException>();
+                failedCount++;
+            }
+
+            _set.Dispose();
+            _set = Open();
+            _set.Names.Should().Contain(load.Staging);
+            LogOperation(load);
+            Rows(target).Should().Be(3);
+            Log(target, "DELETE FROM t");
+        }
+
+        failedCount.Should().BePositive();
+    }
+
+    [Theory]
+    [InlineData("main")]
+    [InlineData("a")]
+    public void Failed_rename_closes_the_databases_and_keeps_the_old_content(string target)
+    {
+        Create("a");
+        Do(target, "CREATE TABLE t(a)", "INSERT INTO t VALUES (1)");
+        var load = Stage(target, ThreeRows);
+        var obstacle = Directory.CreateDirectory(PathOf(target) + ".new");
+
+        FluentActions.Invoking(() => LogOperation(load)).Should().Throw<IOException>();
+
+        _set.IsOpen.Should().BeFalse();
+        _set.Rollback();
+        obstacle.Delete();
+        _set.Dispose();
+        _set = Open();
+        Rows(target).Should().Be(1);
+        LogOperation(load);
+        Rows(target).Should().Be(3);
+    }
+
+    [Fact]
+    public void Draft_follows_the_pieces_and_is_assembled_again_in_steps_after_a_restart()
+    {
+        var load = Stage("main", ThreeRows);
+        var content = File.ReadAllBytes(Path.Combine(_folder.FullName, "outside", "file"));
+        File.ReadAllBytes(DraftOf(load)).Should().Equal(content);
+        _set.Dispose();
+        File.Exists(DraftOf(load)).Should().BeFalse();
+        File.WriteAllBytes(DraftOf(load), new byte[content.Length]);
+        _set = Open();
+
+        _set.Compact().Should().BeTrue();
+        File.ReadAllBytes(DraftOf(load)).Should().NotEqual(content);
+        while (_set.Compact()) { }
+
+        File.ReadAllBytes(DraftOf(load)).Should().Equal(content);
+        Drop(load.Staging);
+        _folder.GetFiles("*staging*").Should().BeEmpty();
+    }
+
+    [Fact]
+    public void Deleted_draft_is_assembled_again_by_the_load()
+    {
+        var load = Stage("main", ThreeRows);
+        File.Delete(DraftOf(load));
+        LogOperation(load);
+        Rows("main").Should().Be(3);
+    }
+
+    [Theory]
+    [InlineData("main")]
+    [InlineData("a")]
+    public void Open_snapshot_keeps_the_old_content_and_does_not_harm_the_new_one(string target)
+    {
+        Create("a");
+        Do(target, "CREATE TABLE t(a)", "INSERT INTO t VALUES (randomblob(50000))");
+        var load = Stage(target, ThreeRows);
+        var before = Digests();
+        using (var pin = _set.Pin()!)
+        {
+            LogOperation(load);
+            Do(target, "INSERT INTO t VALUES (4)");
+            pin.Digest(default).Select(Content).Should().Equal(before);
+        }
+
+        File.Exists(PathOf(target) + "-wal").Should().BeTrue();
+        Do(target, "INSERT INTO t VALUES (5)");
+        _set.Dispose();
+        _set = Open();
+        Rows(target).Should().Be(5);
+    }
+
+    [Fact]
+    public async Task Load_ends_running_queries_and_read_transactions_instead_of_waiting()
+    {
+        var load = Stage("main", ThreeRows);
+        using var lease = (await _set.LeaseAsync("main", default))!;
+        using var transaction = lease.Readers.BeginSnapshot(out _)!;
+        var endless = TestDatabase.Sql("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i FROM n) SELECT count(*) FROM n");
+        var query = Task.Run(() => lease.Readers.QueryAsync(endless, new(Timeout.InfiniteTimeSpan), default));
+
+        LogOperation(load);
+
+        await FluentActions.Awaiting(() => query).Should().ThrowAsync<ObjectDisposedException>("the caller then repeats it");
+        lease.IsOver.Should().BeTrue();
+        var ended = transaction.Query(TestDatabase.Sql("SELECT 1"), new(Timeout.InfiniteTimeSpan), default);
+        ended.Should().BeOfType<ReadOutcome.Failed>().Which.Failure.Code.Should().Be(FailureCode.TransactionLost);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Closed_database_can_be_replaced_if_it_is_damaged_or_missing(bool isMissing)
+    {
+        Create("a");
+        Do("a", "CREATE TABLE t(a)");
+        _set.Dispose();
+        var copy = Path.Combine(_folder.CreateSubdirectory("outside").FullName, "copy");
+        File.Move(PathOf("a"), copy);
+        File.WriteAllText(PathOf("a") + (isMissing ? "-wal" : ""), "damaged");
+        var cache = new DatabaseCache(_folder.FullName, new(), new());
+        cache.OpenMain();
+
+        cache.Replace("a", copy);
+
+        cache.Get("a").Writer.HasTable("t").Should().BeTrue();
+        cache.Close();
     }
 
     [Fact]
@@ -200,13 +387,15 @@ public sealed partial class DatabaseSetTests
         var staging = DatabaseName.StagingOf(Guid.NewGuid());
         Create(staging);
         Log(new() { Database = staging, Statements = [StagedFile.Create] });
-        foreach (var (number, piece) in content.Chunk(3000).Index())
+        foreach (var (number, piece) in content.Chunk(3000).Index().Reverse())
         {
-            Log(new() { Database = staging, Statements = [StagedFile.Insert(number, piece)] });
+            Log(new() { Database = staging, Statements = [StagedFile.Insert(number * 3000, piece)] });
         }
 
         return new(target, staging, content.Length, Replaces: true, ForeignKeys: true);
     }
+
+    private string DraftOf(LoadDatabaseOperation load) => FileReplacement.DraftOf(PathOf(load.Staging));
 
     private void Load(string target, string sql) => LogOperation(Stage(target, sql));
 }

@@ -77,7 +77,7 @@ public sealed class StatementLimitTests : IDisposable
         succeeded.Should().BeInRange(1, outcomes.Count - 1);
         outcomes.OfType<WriteOutcome.Failed>().Should().OnlyContain(o => o.Failure.Code == FailureCode.TooLarge);
         _db.Value("SELECT count(*) FROM f('y')").Integer.Should().Be(succeeded);
-        DatabaseSnapshot.IsDamaged(_db.Path, _small, Timeout.InfiniteTimeSpan).Should().BeFalse();
+        DatabaseSnapshot.IsDamaged(_db.Path, _small, Timeout.InfiniteTimeSpan, new()).Should().BeFalse();
     }
 
     [Fact]

@@ -15,7 +15,6 @@ public sealed class ClusterPhaseTests : IDisposable
     [Fact]
     public async Task Partial_restore_is_hidden_after_a_crash_and_a_complete_one_cannot_be_repeated()
     {
-        Array.ForEach(["main", "first", "second"], CreateFile);
         await using var cluster = await InProcessCluster.FormAsync(_ => InProcessCluster.Options with { StartsFromBackup = true });
         await FluentActions.Awaiting(() => LoadAsync(cluster, "main", "first", "missing")).Should().ThrowAsync<FileNotFoundException>();
         for (var node = 0; node < cluster.Size; node++)
@@ -49,7 +48,6 @@ public sealed class ClusterPhaseTests : IDisposable
     [Fact]
     public async Task Leader_rejects_the_restore_in_an_existing_cluster()
     {
-        CreateFile("main");
         await using var cluster = await InProcessCluster.StartAsync();
         await cluster.InsertAsync(0, "kept");
 
@@ -58,8 +56,13 @@ public sealed class ClusterPhaseTests : IDisposable
         (await cluster.TokensAsync(0)).Should().Equal("kept");
     }
 
-    private Task<Failure?> LoadAsync(InProcessCluster cluster, params string[] names) =>
-        cluster[0].Transfers.LoadClusterAsync([.. names.Select(n => new BackupDescription(n, 1, 0, null, true))], _files.FullName, default);
+    private Task<Failure?> LoadAsync(InProcessCluster cluster, params string[] names)
+    {
+        // Each attempt consumes its files.
+        Array.ForEach([.. names.Where(name => name != "missing")], CreateFile);
+        BackupDescription[] backups = [.. names.Select(name => new BackupDescription(name, 1, 0, null, true))];
+        return cluster[0].Transfers.LoadClusterAsync(backups, _files.FullName, default);
+    }
 
     private void CreateFile(string name)
     {
