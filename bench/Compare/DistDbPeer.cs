@@ -50,8 +50,22 @@ internal sealed class DistDbPeer(string folder, int nodeCount = Peer.ComparedNod
     public IReadOnlyDictionary<string, long> FilesOf(int id)
     {
         var own = new DirectoryInfo(Path.Combine(folder, "data", $"node-{id}"));
+
+        // Exists reads the size, so a file may be deleted at any time.
         return own.EnumerateFiles("*", SearchOption.AllDirectories)
+            .Where(file => file.Exists)
+            .DistinctBy(file => file.FullName)
             .ToDictionary(file => Path.GetRelativePath(own.FullName, file.FullName), file => file.Length);
+    }
+
+    /// <summary>The current process of a node.</summary>
+    public PeerProcess ProcessOf(int id) => Nodes[id]!;
+
+    /// <summary>Kills nodes with <c>kill -9</c>, and then starts them again without waiting for them.</summary>
+    public void Restart(int[] ids)
+    {
+        Array.ForEach(ids, id => Nodes[id]!.Dispose());
+        Array.ForEach(ids, Start);
     }
 
     /// <summary>Kills a follower with <c>kill -9</c> and restarts it.</summary>
@@ -59,10 +73,8 @@ internal sealed class DistDbPeer(string folder, int nodeCount = Peer.ComparedNod
     public async Task<TimeSpan> RestartFollowerAsync(CancellationToken cancellation)
     {
         var id = (await FindLeaderAsync(cancellation).ConfigureAwait(false) + 1) % NodeCount;
-        Nodes[id]!.Kill();
-        Nodes[id]!.Dispose();
+        Restart([id]);
         var started = Stopwatch.GetTimestamp();
-        Start(id);
         await HttpLoad
             .UntilTakenAsync([AddressOf(id)], LoadConnection.Request("GET", "/health/ready", []), cancellation)
             .ConfigureAwait(false);

@@ -45,6 +45,9 @@ internal abstract class HttpPeer(int portsPerNode, int nodeCount = Peer.Compared
         return elapsed;
     }
 
+    /// <summary>The address at which a node serves clients.</summary>
+    public Uri AddressOf(int id) => new(string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{BasePort + id}"));
+
     /// <summary>Runs a load of HTTP requests.</summary>
     protected async Task<Sample> RunAsync(
         Func<int, byte[][]> requestsOf,
@@ -59,8 +62,6 @@ internal abstract class HttpPeer(int portsPerNode, int nodeCount = Peer.Compared
             .RunAsync(AddressOf(throughFollower ? (leader + 1) % NodeCount : leader), clients, load, requestsOf, cancellation)
             .ConfigureAwait(false);
     }
-
-    protected Uri AddressOf(int id) => new(string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{BasePort + id}"));
 
     /// <summary>Starts a node; also restarts it with its existing files.</summary>
     protected abstract void Start(int id);

@@ -29,6 +29,31 @@ internal sealed class PeerProcess : IDisposable
     /// <summary>Memory use in bytes, including child processes. Shared pages are counted proportionally (PSS).</summary>
     public long MemoryBytes => ChildrenAndSelf(_process.Id).Sum(MemoryOf);
 
+    /// <summary>Memory use in bytes, with all shared pages (RSS). Cheaper to read than <see cref="MemoryBytes"/>.</summary>
+    public long ResidentBytes => Refreshed.WorkingSet64;
+
+    /// <summary>The processor time that it has used.</summary>
+    public TimeSpan ProcessorTime => Refreshed.TotalProcessorTime;
+
+    /// <summary>The number of its file handles, including sockets.</summary>
+    public long OpenFileCount => Handles.Count();
+
+    /// <summary>Bytes of the files that it has open although they are deleted, such as SQLite's temporary files.</summary>
+    public long DeletedFileBytes => Handles.Sum(DeletedBytesOf);
+
+    private IEnumerable<string> Handles => Directory.EnumerateFileSystemEntries($"/proc/{Refreshed.Id}/fd");
+
+    private Process Refreshed
+    {
+        get
+        {
+            _process.Refresh();
+            return HasExited
+                ? throw new ToolException($"A node has exited: {File.ReadLines(LogPath).LastOrDefault()}", ExitCode.Failure)
+                : _process;
+        }
+    }
+
     /// <summary>Starts a process.</summary>
     /// <param name="logPath">The file for its output.</param>
     /// <param name="user">The user for a program that refuses to run as root; applies only if this process runs as root. Null for the
@@ -122,6 +147,29 @@ internal sealed class PeerProcess : IDisposable
         catch (IOException)
         {
             // The process has exited.
+            return 0;
+        }
+    }
+
+    private static long DeletedBytesOf(string handle)
+    {
+        try
+        {
+            if (
+                new FileInfo(handle).LinkTarget is not { } target
+                || !target.EndsWith(" (deleted)", StringComparison.Ordinal)
+                || target.StartsWith("/memfd:", StringComparison.Ordinal)
+            )
+            {
+                return 0;
+            }
+
+            using var file = File.OpenHandle(handle, share: FileShare.ReadWrite);
+            return RandomAccess.GetLength(file);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or NotSupportedException)
+        {
+            // The handle was closed, and perhaps reused for something else.
             return 0;
         }
     }

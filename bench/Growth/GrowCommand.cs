@@ -6,7 +6,7 @@ namespace DistDb.Bench.Growth;
 /// <summary><c>distdb-bench grow</c>: measures how clusters perform as their data grows.</summary>
 internal static class GrowCommand
 {
-    private static readonly string[] _axes = ["rows", "nodes", "values", "databases", "log"];
+    private static readonly string[] _axes = ["rows", "nodes", "values", "databases", "log", "megabytes", "tenants"];
 
     public static Command Create()
     {
@@ -15,6 +15,15 @@ internal static class GrowCommand
         var values = Sizes("--values", "Sizes of a value, in bytes", "100,1000,10000,100000,1048576");
         var databases = Sizes("--databases", "Numbers of databases", "1,10,100,1000");
         var log = Sizes("--log-seconds", "Durations of continuous inserts with 100 rows per request, in seconds", "30,120,300");
+        var megabytes = Sizes("--megabytes", "Sizes of an imported database for the cases, in MB", "200,2000");
+        var tenants = Sizes("--tenants", "Numbers of databases with five filled tables for the cases", "1000,20000");
+        var cases = OptionLists.Create<AvailabilityCase>(
+            "--cases",
+            "Cases in which availability is measured; megabytes are always imported",
+            string.Join(',', Enum.GetNames<AvailabilityCase>()).ToLowerInvariant(),
+            text => Enum.TryParse<AvailabilityCase>(text, ignoreCase: true, out var chosen) && Enum.IsDefined(chosen) ? chosen : null
+        );
+        var limit = new Option<int>("--case-limit") { Description = "Time limit of each case, in seconds", DefaultValueFactory = _ => 600 };
         var only = OptionLists.Create<int>("--only", "Quantities to grow", string.Join(',', _axes), text =>
             Array.IndexOf(_axes, text) is var i and >= 0 ? i : null
         );
@@ -27,7 +36,7 @@ internal static class GrowCommand
         };
         var command = new Command(
             "grow",
-            "Start clusters on this machine, grow one quantity at a time, and measure speed, memory, files and startup time"
+            "Start clusters on this machine, grow one quantity at a time, and measure speed, memory, files, startup time and pauses"
         )
         {
             rows,
@@ -35,6 +44,10 @@ internal static class GrowCommand
             values,
             databases,
             log,
+            megabytes,
+            tenants,
+            cases,
+            limit,
             only,
             seconds,
             warmUp,
@@ -53,6 +66,10 @@ internal static class GrowCommand
                         Values = Chosen(values, 2),
                         Databases = Chosen(databases, 3),
                         LogSeconds = Chosen(log, 4),
+                        Megabytes = Chosen(megabytes, 5),
+                        Tenants = Chosen(tenants, 6),
+                        Cases = parsed.GetRequiredValue(cases).Values,
+                        CaseLimit = TimeSpan.FromSeconds(parsed.GetValue(limit)),
                         Load = new(TimeSpan.FromSeconds(parsed.GetValue(warmUp)), TimeSpan.FromSeconds(parsed.GetValue(seconds))),
                         Practice = TimeSpan.FromSeconds(parsed.GetValue(practice)),
                     };

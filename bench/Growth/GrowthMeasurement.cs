@@ -33,6 +33,7 @@ internal sealed class GrowthMeasurement(string folder, GrowthPlan plan, TextWrit
         await GrowAsync("bytes per value", plan.Values, UsualNodes, GrowValuesAsync, cancellation).ConfigureAwait(false);
         await GrowAsync("databases", plan.Databases, UsualNodes, GrowDatabasesAsync, cancellation).ConfigureAwait(false);
         await GrowAsync("s of inserts", plan.LogSeconds, UsualNodes, GrowLogAsync, cancellation).ConfigureAwait(false);
+        await AvailabilityMeasurement.RunAsync(Path.Combine(folder, "cases"), plan, progress, output, cancellation).ConfigureAwait(false);
     }
 
     /// <summary>Grows a cluster step by step and prints the results.</summary>

@@ -20,6 +20,18 @@ internal sealed record GrowthPlan
     /// <summary>Seconds of continuous inserts, to grow the log.</summary>
     public required IReadOnlyList<int> LogSeconds { get; init; }
 
+    /// <summary>Megabytes in one database, for the <see cref="Cases"/>.</summary>
+    public required IReadOnlyList<int> Megabytes { get; init; }
+
+    /// <summary>Databases with five filled tables each, for the <see cref="Cases"/>.</summary>
+    public required IReadOnlyList<int> Tenants { get; init; }
+
+    /// <summary>The cases in which availability is measured.</summary>
+    public required IReadOnlyList<AvailabilityCase> Cases { get; init; }
+
+    /// <summary>The time after which a case is cancelled.</summary>
+    public required TimeSpan CaseLimit { get; init; }
+
     /// <summary>Duration of each load.</summary>
     public required LoadTime Load { get; init; }
 
