@@ -11,7 +11,7 @@ internal abstract record LinkFaultKind
 
     /// <summary>Delays all data.</summary>
     /// <param name="Delay">The latency.</param>
-    /// <param name="BytesPerSecond">The bandwidth in each direction.</param>
+    /// <param name="BytesPerSecond">The bandwidth in each direction, shared by all connections.</param>
     public sealed record Slow(TimeSpan Delay, int BytesPerSecond) : LinkFaultKind;
 
     /// <summary>Forwards requests, but breaks the connection when a reply arrives.</summary>

@@ -15,6 +15,9 @@ internal sealed class TcpProxy : IAsyncDisposable
     private const int ChunkBytes = 64 << 10;
     private const int ChunksMax = 64;
 
+    // A slow link carries data in slices that take 20 ms, so that its connections take turns, as with packets.
+    private const int SlicesPerSecond = 50;
+
     private readonly TcpListener _listener = new(IPAddress.Loopback, 0);
     private readonly CancellationTokenSource _stop = new();
     private readonly ConcurrentDictionary<long, Connection> _connections = [];
@@ -23,6 +26,10 @@ internal sealed class TcpProxy : IAsyncDisposable
     private ImmutableList<LinkFaultKind> _troubles = [];
     private TaskCompletionSource _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private long _nextConnection;
+
+    // The timestamps until which a slow link is busy with requests and with replies.
+    private long _requestsBusyUntil;
+    private long _repliesBusyUntil;
 
     public TcpProxy()
     {
@@ -157,7 +164,7 @@ internal sealed class TcpProxy : IAsyncDisposable
     private async Task PumpAsync(Connection connection, Socket from, Socket to, bool isReply)
     {
         var chunks = Channel.CreateBounded<(long Arrived, byte[] Bytes)>(ChunksMax);
-        var sending = SendAllAsync(connection, chunks.Reader, to);
+        var sending = SendAllAsync(connection, chunks.Reader, to, isReply);
         try
         {
             var buffer = new byte[ChunkBytes];
@@ -187,23 +194,20 @@ internal sealed class TcpProxy : IAsyncDisposable
         }
     }
 
-    private async Task SendAllAsync(Connection connection, ChannelReader<(long Arrived, byte[] Bytes)> chunks, Socket to)
+    private async Task SendAllAsync(Connection connection, ChannelReader<(long Arrived, byte[] Bytes)> chunks, Socket to, bool isReply)
     {
         try
         {
             await foreach (var (arrived, bytes) in chunks.ReadAllAsync(connection.Aborted))
             {
-                foreach (var slow in Volatile.Read(ref _troubles).OfType<LinkFaultKind.Slow>())
-                {
-                    var wait = slow.Delay - Stopwatch.GetElapsedTime(arrived);
-                    await Task.Delay(wait > TimeSpan.Zero ? wait : TimeSpan.Zero, connection.Aborted);
-                    await Task.Delay(TimeSpan.FromSeconds((double)bytes.Length / slow.BytesPerSecond), connection.Aborted);
-                }
-
-                await PassableAsync(connection.Aborted);
                 for (var sent = 0; sent < bytes.Length; )
                 {
-                    sent += await to.SendAsync(bytes.AsMemory(sent), connection.Aborted);
+                    var end = sent + await CrossAsync(arrived, bytes.Length - sent, isReply, connection.Aborted);
+                    await PassableAsync(connection.Aborted);
+                    while (sent < end)
+                    {
+                        sent += await to.SendAsync(bytes.AsMemory(sent..end), connection.Aborted);
+                    }
                 }
             }
 
@@ -212,6 +216,36 @@ internal sealed class TcpProxy : IAsyncDisposable
         catch (Exception e) when (e is OperationCanceledException or SocketException or ObjectDisposedException)
         {
             connection.Abort();
+        }
+    }
+
+    /// <summary>Waits until the next slice of data has crossed the link, and returns its size. All connections share the rate.</summary>
+    private async Task<int> CrossAsync(long arrived, int bytes, bool isReply, CancellationToken cancellationToken)
+    {
+        LinkFaultKind.Slow[] slow = [.. Volatile.Read(ref _troubles).OfType<LinkFaultKind.Slow>()];
+        if (slow.Length == 0)
+        {
+            return bytes;
+        }
+
+        await WaitAsync(slow.Max(s => s.Delay) - Stopwatch.GetElapsedTime(arrived));
+        var rate = slow.Min(s => s.BytesPerSecond);
+        var slice = Math.Min(bytes, Math.Max(1, rate / SlicesPerSecond));
+        await WaitAsync(Reserve(slice * Stopwatch.Frequency / rate, isReply));
+        return slice;
+
+        Task WaitAsync(TimeSpan time) => Task.Delay(time > TimeSpan.Zero ? time : TimeSpan.Zero, cancellationToken);
+    }
+
+    /// <summary>Reserves one direction of the link for some ticks of the stopwatch. Returns the time until they have passed.</summary>
+    private TimeSpan Reserve(long ticks, bool isReply)
+    {
+        lock (_lock)
+        {
+            ref var busyUntil = ref isReply ? ref _repliesBusyUntil : ref _requestsBusyUntil;
+            var now = Stopwatch.GetTimestamp();
+            busyUntil = Math.Max(busyUntil, now) + ticks;
+            return Stopwatch.GetElapsedTime(now, busyUntil);
         }
     }
 

@@ -118,7 +118,18 @@ public sealed class TcpProxyTests : IAsyncLifetime, IDisposable
         Stopwatch
             .GetElapsedTime(started)
             .Should()
-            .BeGreaterThan(TimeSpan.FromMilliseconds(300), "two delays, and a tenth of a second there and one back");
+            .BeGreaterThan(TimeSpan.FromMilliseconds(300), "two delays, and a tenth of a second for the data");
+    }
+
+    [Fact]
+    public async Task Connections_share_the_rate_of_a_slow_link()
+    {
+        using var first = await ConnectAsync();
+        using var second = await ConnectAsync();
+        using var slow = _proxy.Begin(new LinkFaultKind.Slow(TimeSpan.Zero, 200_000));
+        var started = Stopwatch.GetTimestamp();
+        (await Task.WhenAll(SendAsync(first, 50_000), SendAsync(second, 50_000))).Should().Equal(50_000, 50_000);
+        Stopwatch.GetElapsedTime(started).Should().BeGreaterThan(TimeSpan.FromMilliseconds(480), "each alone takes half as long");
     }
 
     private async Task<Socket> ConnectAsync()
