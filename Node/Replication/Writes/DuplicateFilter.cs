@@ -22,7 +22,7 @@ internal sealed class DuplicateFilter
         /// <summary>Rejected before: reject it again.</summary>
         Refused,
 
-        /// <summary>Ignore it: its predecessor has not arrived. Its node sends both again.</summary>
+        /// <summary>Do not execute it yet: its predecessor has not arrived.</summary>
         Early,
     }
 

@@ -215,9 +215,9 @@ internal sealed class WriteLoop : IDisposable
         if (_queue.Enqueue(write) is { } refusal)
         {
             _responder.Refuse(write.Command.Id, write.Term, refusal);
-            return;
         }
 
+        // Even a rejected write may have released others that waited for it.
         lock (_lock)
         {
             // The loop looks at the queue anyway when the batch or the delay ends.

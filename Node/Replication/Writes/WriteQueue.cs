@@ -17,6 +17,7 @@ internal sealed class WriteQueue(WriteOptions options)
     private readonly Lock _lock = new();
     private readonly LinkedList<QueuedWrite> _writes = new();
     private readonly DuplicateFilter _duplicates = new();
+    private readonly EarlyWrites _early = new();
     private readonly Dictionary<string, Turn> _turns = [];
     private readonly WaitingWrites _waiting = new(2L * options.PendingWritesMax, 2 * options.PendingBytesMax);
     private Term? _term;
@@ -104,32 +105,49 @@ internal sealed class WriteQueue(WriteOptions options)
             _turns.Clear();
             _asideCount = 0;
             _duplicates.Clear();
+            _early.Clear();
             _waiting.Clear();
             return dropped;
         }
     }
 
-    /// <summary>Adds a write, unless it was already received, is early, or was sent to the leader of another term.</summary>
+    /// <summary>
+    /// Adds a write, unless it was already received, or was sent to the leader of another term. An early one is added after its
+    /// predecessor.
+    /// </summary>
     /// <returns>The error to send back at once, or null.</returns>
     public Failure? Enqueue(ForwardedWrite write)
     {
         lock (_lock)
         {
-            return write.Term == _term ? Add(write) : null;
+            if (write.Term != _term)
+            {
+                return null;
+            }
+
+            if (!TryAdd(write, out var verdict))
+            {
+                _early.Add(write);
+            }
+
+            if (_early.Contains(write.Command.Id.Node))
+            {
+                // If one of these is rejected, its repetition gets the error.
+                _early.Release(write.Command.Id.Node, early => TryAdd(early, out _));
+            }
+
+            return verdict;
         }
     }
 
-    private Failure? Add(ForwardedWrite write)
+    /// <summary>Returns false if the write is early.</summary>
+    private bool TryAdd(ForwardedWrite write, out Failure? verdict)
     {
         var id = write.Command.Id;
-        switch (_duplicates.Arrive(id, write.OldestPending, out var verdict, write.Predecessor))
+        var arrival = _duplicates.Arrive(id, write.OldestPending, out verdict, write.Predecessor);
+        if (arrival != DuplicateFilter.Arrival.New)
         {
-            case DuplicateFilter.Arrival.Known or DuplicateFilter.Arrival.Early:
-                return null;
-            case DuplicateFilter.Arrival.Refused:
-                return verdict;
-            default:
-                break;
+            return arrival != DuplicateFilter.Arrival.Early;
         }
 
         // Every node limits its own clients' writes, so a full queue means that many nodes are at their limit.
@@ -142,7 +160,7 @@ internal sealed class WriteQueue(WriteOptions options)
                     + "This write was not executed; send it again in a moment."
             );
             _duplicates.Refuse(id, verdict);
-            return verdict;
+            return true;
         }
 
         _writes.AddLast(
@@ -158,7 +176,7 @@ internal sealed class WriteQueue(WriteOptions options)
             }
         );
         _waiting.Add(write.Command, bytes);
-        return null;
+        return true;
     }
 
     /// <summary>Queues a transaction to wait for its turn, unless this node no longer leads its term.</summary>

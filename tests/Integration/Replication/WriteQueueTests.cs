@@ -52,6 +52,20 @@ public sealed class WriteQueueTests
     }
 
     [Fact]
+    public void Writes_that_overtake_their_predecessor_wait_for_it()
+    {
+        var queue = Create(new());
+        var (first, second, third) = (Write(1), Write(1), Write(1));
+        queue.Enqueue(third with { Predecessor = 2, RemainingMs = int.MaxValue });
+        queue.Enqueue(second with { Predecessor = 1, RemainingMs = int.MaxValue });
+        Take(queue).Should().BeEmpty();
+        queue.Enqueue(first);
+        Take(queue).Should().Equal(1, 2, 3);
+        queue.Enqueue(third with { Predecessor = 2 });
+        Take(queue).Should().BeEmpty("it is a repetition");
+    }
+
+    [Fact]
     public void Returned_writes_are_taken_first_and_in_order()
     {
         var queue = Create(new() { BatchWritesMax = 3 });

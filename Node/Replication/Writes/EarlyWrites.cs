@@ -1,0 +1,52 @@
+using DistDb.Node.Transport;
+
+namespace DistDb.Node.Replication.Writes;
+
+/// <summary>
+/// Holds the writes that reached the leader before their predecessor. Large and small writes use different connections, so they often
+/// overtake each other, and waiting for the repetition would be slow. Holding a write is like a delay in the network. Each node limits the
+/// size of the writes that it has forwarded, and so what is held here. Not thread safe.
+/// </summary>
+internal sealed class EarlyWrites
+{
+    private readonly Dictionary<int, Origin> _origins = [];
+
+    /// <summary>Holds a write, in place of an earlier copy.</summary>
+    public void Add(ForwardedWrite write)
+    {
+        var id = write.Command.Id;
+        if (!_origins.TryGetValue(id.Node, out var origin) || origin.Incarnation != id.Incarnation)
+        {
+            _origins[id.Node] = origin = new(id.Incarnation, []);
+        }
+
+        origin.Writes[id.Sequence] = (write, Deadline.After(TimeSpan.FromMilliseconds(write.RemainingMs)));
+    }
+
+    /// <summary>Passes on a node's writes in order, until one is still early. Drops those whose deadline has passed.</summary>
+    /// <param name="tryAdd">Receives a write; returns false if it is still early.</param>
+    public void Release(int node, Func<ForwardedWrite, bool> tryAdd)
+    {
+        var writes = _origins.GetValueOrDefault(node)?.Writes;
+        while (writes is { Count: > 0 })
+        {
+            var (sequence, (write, deadline)) = writes.First();
+            if (!deadline.HasPassed && !tryAdd(write with { RemainingMs = (int)deadline.Remaining.TotalMilliseconds }))
+            {
+                return;
+            }
+
+            writes.Remove(sequence);
+        }
+
+        _origins.Remove(node);
+    }
+
+    /// <summary>Whether any write of a node is held.</summary>
+    public bool Contains(int node) => _origins.ContainsKey(node);
+
+    /// <summary>Drops all writes.</summary>
+    public void Clear() => _origins.Clear();
+
+    private sealed record Origin(ulong Incarnation, SortedDictionary<long, (ForwardedWrite Write, Deadline Deadline)> Writes);
+}
