@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.Diagnostics;
 using System.Globalization;
 using System.Net;
 using System.Text.Json;
@@ -20,15 +19,18 @@ internal sealed class Arena : IAsyncDisposable
     private readonly string _clockFolder;
     private readonly Lock _lock = new();
     private readonly HashSet<int> _claimed = [];
+
+    // Nodes that have not responded since their last fault, are under repair, or do not vote.
     private readonly HashSet<int> _recovering = [];
     private readonly int[] _incarnations;
     private readonly ConcurrentDictionary<long, string> _activeFaults = [];
-    private long _majorityImpairedAt;
+    private long _releaseCount;
     private long _nextFault;
     private int _isDestroying;
 
-    private Arena(int nodeCount)
+    private Arena(int nodeCount, TimeSpan pauseMax)
     {
+        Pauses = new(pauseMax, TimeProvider.System);
         _incarnations = new int[nodeCount];
         _clockFolder = Directory.CreateTempSubdirectory("distdb-clocks-").FullName;
         foreach (
@@ -60,6 +62,9 @@ internal sealed class Arena : IAsyncDisposable
 
     public int NodeCount => Cluster.Nodes.Count;
 
+    /// <summary>The pauses of writes while a majority was healthy.</summary>
+    public PauseDetector Pauses { get; }
+
     /// <summary>The log of events with their times.</summary>
     public string LogPath { get; }
 
@@ -67,11 +72,13 @@ internal sealed class Arena : IAsyncDisposable
     public string ActiveFaults => string.Join(", ", _activeFaults.Values.Order());
 
     /// <summary>Starts a cluster and waits until it is ready.</summary>
-    public static async Task<Arena> StartAsync(int nodeCount)
+    /// <param name="nodeCount">The number of nodes.</param>
+    /// <param name="pauseMax">The limit for <see cref="Pauses"/>.</param>
+    public static async Task<Arena> StartAsync(int nodeCount, TimeSpan pauseMax)
     {
         for (var attempt = 1; ; attempt++)
         {
-            var arena = new Arena(nodeCount);
+            var arena = new Arena(nodeCount, pauseMax);
             try
             {
                 arena.Cluster.StartAll();
@@ -104,13 +111,14 @@ internal sealed class Arena : IAsyncDisposable
             }
 
             _claimed.UnionWith(nodes);
+            NoteMajority();
         }
 
         return new Ending(() =>
         {
             lock (_lock)
             {
-                NoteMajority();
+                _releaseCount++;
                 _claimed.ExceptWith(nodes);
                 _recovering.UnionWith(nodes);
             }
@@ -133,48 +141,22 @@ internal sealed class Arena : IAsyncDisposable
         return null;
     }
 
-    /// <summary>Marks nodes without a fault as healthy once they are ready again. Must be called regularly.</summary>
-    public async Task NoteRecoveriesAsync()
-    {
-        int[] recovering;
-        lock (_lock)
-        {
-            recovering = [.. _recovering.Except(_claimed)];
-        }
-
-        foreach (var node in recovering)
-        {
-            if (await Cluster[node].IsReadyAsync())
-            {
-                lock (_lock)
-                {
-                    NoteMajority();
-                    _recovering.Remove(node);
-                }
-            }
-        }
-    }
-
-    /// <summary>Whether a majority has been healthy since the given time, including recovery from earlier faults.</summary>
-    public bool MajorityWasWellSince(long moment)
-    {
-        lock (_lock)
-        {
-            NoteMajority();
-            return _majorityImpairedAt < moment;
-        }
-    }
+    /// <summary>
+    /// Checks which nodes without a fault are healthy. Must be called regularly. A node need not be ready, because that requires a leader,
+    /// and would hide the very pauses in which there is none.
+    /// </summary>
+    public Task CheckHealthAsync() => Task.WhenAll(Enumerable.Range(0, NodeCount).Select(CheckHealthAsync));
 
     /// <summary>Adds a fault to the log and to <see cref="ActiveFaults"/>.</summary>
     /// <returns>Ends the entry when disposed.</returns>
     public IDisposable Announce(string fault)
     {
         var number = Interlocked.Increment(ref _nextFault);
-        _activeFaults[number] = fault;
+        ChangeFaults(() => _activeFaults[number] = fault);
         Log(fault);
         return new Ending(() =>
         {
-            _activeFaults.TryRemove(number, out _);
+            ChangeFaults(() => _activeFaults.TryRemove(number, out _));
             Log($"over: {fault}");
         });
     }
@@ -317,14 +299,53 @@ internal sealed class Arena : IAsyncDisposable
         return ["--peers", string.Join(',', peers), "--clock-offset-file", ClockFile(id), "--timeout", "3s", "--log-tail", "300"];
     }
 
-    /// <summary>Records the current time if there is no healthy majority. The caller must hold the lock.</summary>
-    private void NoteMajority()
+    private async Task CheckHealthAsync(int node)
     {
-        if (_claimed.Union(_recovering).Count() > (NodeCount - 1) / 2)
+        long releaseCount;
+        lock (_lock)
         {
-            _majorityImpairedAt = Stopwatch.GetTimestamp();
+            if (_claimed.Contains(node))
+            {
+                return;
+            }
+
+            releaseCount = _releaseCount;
+        }
+
+        // A node that hangs without a fault remains healthy, so that the pause is reported.
+        if (await Cluster[node].StatusAsync() is not { } status || !Has("suffrage"))
+        {
+            return;
+        }
+
+        var isHealthy = status.GetProperty("suffrage").GetString() == "voter" && Has("cluster_id") && !Has("repair");
+        lock (_lock)
+        {
+            // Otherwise the status may be from before a fault.
+            if (releaseCount == _releaseCount)
+            {
+                _ = isHealthy ? _recovering.Remove(node) : _recovering.Add(node);
+                NoteMajority();
+            }
+        }
+
+        bool Has(string name) => status.TryGetProperty(name, out var value) && value.ValueKind != JsonValueKind.Null;
+    }
+
+    private void ChangeFaults(Action change)
+    {
+        lock (_lock)
+        {
+            change();
+            Pauses.SetFaults([.. _activeFaults.Values]);
         }
     }
+
+    /// <summary>
+    /// Reports whether a majority is healthy. It is then also connected, because each faulty link belongs to a claimed node. The caller
+    /// must hold the lock.
+    /// </summary>
+    private void NoteMajority() => Pauses.SetMajorityHealthy(_claimed.Union(_recovering).Count() <= (NodeCount - 1) / 2);
 
     private sealed class Ending(Action end) : IDisposable
     {

@@ -30,6 +30,9 @@ internal enum FindingKind
     /// <summary>A dropped database exists, or another one is missing.</summary>
     WrongDatabases,
 
+    /// <summary>Writes paused for too long although a majority was healthy and connected.</summary>
+    WritesPaused,
+
     /// <summary>An unexpected response, or a node that exited by itself.</summary>
     Unexpected,
 }

@@ -3,7 +3,9 @@ using System.Security.Cryptography;
 
 namespace DistDb.Tests.Harness.Soak;
 
-/// <summary>Long runs: <c>soak MINUTES [--seed N] [--nodes N]</c>. Returns exit code 0 if no error was found, otherwise 1.</summary>
+/// <summary>
+/// Long runs: <c>soak MINUTES [--seed N] [--nodes N] [--max-pause SECONDS]</c>. Returns exit code 0 if no error was found, otherwise 1.
+/// </summary>
 internal static class SoakCommand
 {
     public static int Run(string[] args)
@@ -11,6 +13,11 @@ internal static class SoakCommand
         var minutes = new Argument<double>("minutes") { Description = "How long faults are injected" };
         var seed = new Option<int?>("--seed") { Description = "Decides about faults and clients; drawn and printed where it is not given" };
         var nodes = new Option<int>("--nodes") { Description = "How many nodes, the master included", DefaultValueFactory = _ => 3 };
+        var pause = new Option<double>("--max-pause")
+        {
+            Description = "How many seconds writes may pause while a majority is healthy",
+            DefaultValueFactory = _ => SoakOptions.DefaultWritePauseMax.TotalSeconds,
+        };
         var command = new RootCommand(
             "Uses a cluster of real processes while everything goes wrong, and checks that nothing is lost, doubled or stale"
         )
@@ -18,6 +25,7 @@ internal static class SoakCommand
             minutes,
             seed,
             nodes,
+            pause,
         };
         command.SetAction(
             (parsed, _) =>
@@ -27,6 +35,7 @@ internal static class SoakCommand
                         Seed = parsed.GetValue(seed) ?? RandomNumberGenerator.GetInt32(int.MaxValue),
                         Duration = TimeSpan.FromMinutes(parsed.GetValue(minutes)),
                         NodeCount = parsed.GetValue(nodes),
+                        WritePauseMax = TimeSpan.FromSeconds(parsed.GetValue(pause)),
                     }
                 )
         );

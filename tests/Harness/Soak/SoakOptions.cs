@@ -3,6 +3,9 @@ namespace DistDb.Tests.Harness.Soak;
 /// <summary>Options of a soak run.</summary>
 internal sealed record SoakOptions
 {
+    /// <summary>The default of <see cref="WritePauseMax"/>.</summary>
+    public static TimeSpan DefaultWritePauseMax { get; } = TimeSpan.FromSeconds(3);
+
     /// <summary>
     /// Determines the faults, affected nodes and requests. The exact timing also depends on the operating system's scheduler.
     /// </summary>
@@ -24,6 +27,12 @@ internal sealed record SoakOptions
     /// removed yet.
     /// </summary>
     public TimeSpan RoundMax { get; init; } = TimeSpan.FromMinutes(2);
+
+    /// <summary>
+    /// The run fails if no write is acknowledged for longer than this while a majority is healthy and connected. Default 3 s: several
+    /// elections.
+    /// </summary>
+    public TimeSpan WritePauseMax { get; init; } = DefaultWritePauseMax;
 
     /// <summary>Minimum duration of a fault.</summary>
     public TimeSpan HoldMin { get; init; } = TimeSpan.FromMilliseconds(200);

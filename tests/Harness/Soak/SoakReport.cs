@@ -10,6 +10,7 @@ namespace DistDb.Tests.Harness.Soak;
 /// <param name="Elapsed">The total duration.</param>
 /// <param name="Faults">Number of faults by type.</param>
 /// <param name="Statistics">The clients' statistics.</param>
+/// <param name="LongestPause">The longest pause of writes while a majority was healthy, if any.</param>
 /// <param name="Findings">The errors found.</param>
 /// <param name="KeptFolder">The folder with the nodes' files and logs, if there are errors.</param>
 internal sealed record SoakReport(
@@ -17,6 +18,7 @@ internal sealed record SoakReport(
     TimeSpan Elapsed,
     IReadOnlyDictionary<string, int> Faults,
     Statistics Statistics,
+    WritePause? LongestPause,
     IReadOnlyList<(FindingKind Kind, string Text)> Findings,
     string? KeptFolder
 )
@@ -73,8 +75,8 @@ internal sealed record SoakReport(
             $"histories checked: {Statistics.CheckedCount}, with {Statistics.CheckSteps} transitions"
         );
         text.AppendLine(CultureInfo.InvariantCulture, $"longest without a write: {Describe(Statistics.LongestGap)}");
-        text.AppendLine(CultureInfo.InvariantCulture, $"  while a majority was well: {Describe(Statistics.LongestGapOfMajority)}");
-        foreach (var (kind, what) in Findings.Take(FindingsShown))
+        text.AppendLine(CultureInfo.InvariantCulture, $"  while a majority was healthy: {LongestPause}");
+        foreach (var (kind, what) in Findings.Where((f, number) => number < FindingsShown || f.Kind == FindingKind.WritesPaused))
         {
             text.AppendLine().AppendLine(CultureInfo.InvariantCulture, $"{NameOf(kind)}: {what}");
         }
@@ -100,6 +102,7 @@ internal sealed record SoakReport(
             FindingKind.MoneyMade => "sums that changed",
             FindingKind.Divergent => "divergent replicas",
             FindingKind.WrongDatabases => "databases that are there though dropped, or missing",
+            FindingKind.WritesPaused => "pauses of writes with a healthy majority",
             FindingKind.Unexpected => "unexpected answers and ends",
             _ => throw new ArgumentOutOfRangeException(nameof(kind)),
         };

@@ -7,7 +7,7 @@ namespace DistDb.Tests.Harness.Soak;
 
 /// <summary>
 /// A soak run: clients use all nodes of a cluster of real processes while faults occur. Then all faults are repaired, and the replicas are
-/// compared with the responses that the clients received. The first error ends the run.
+/// compared with the responses that the clients received. The first error ends the run, unless it is a pause of writes.
 /// </summary>
 internal sealed class SoakRun : IAsyncDisposable
 {
@@ -54,7 +54,7 @@ internal sealed class SoakRun : IAsyncDisposable
     /// <param name="progress">Receives status messages.</param>
     public static async Task<SoakReport> RunAsync(SoakOptions options, Action<string> progress)
     {
-        var arena = await Arena.StartAsync(options.NodeCount);
+        var arena = await Arena.StartAsync(options.NodeCount, options.WritePauseMax);
         await using var run = new SoakRun(options, arena);
         return await run.RunAsync(progress);
     }
@@ -86,6 +86,12 @@ internal sealed class SoakRun : IAsyncDisposable
             _findings.Add(FindingKind.Unexpected, e.ToString());
         }
 
+        // Only now, so that one run finds all pauses.
+        foreach (var pause in _arena.Pauses.TooLong)
+        {
+            _findings.Add(FindingKind.WritesPaused, pause.ToString());
+        }
+
         _arena.MoveLogs();
         _arena.Cluster.KeepsFiles = !_findings.IsEmpty;
         return new(
@@ -93,6 +99,7 @@ internal sealed class SoakRun : IAsyncDisposable
             Stopwatch.GetElapsedTime(started),
             _nemesis.Counts,
             _statistics,
+            _arena.Pauses.Longest,
             [.. _findings.All],
             _findings.IsEmpty ? null : _arena.Cluster.Folder
         );
@@ -139,6 +146,7 @@ internal sealed class SoakRun : IAsyncDisposable
     private async Task CreateSharedAsync()
     {
         long index = 0;
+        await ChangeAsync(new(false, (WriteProbe.Schema, [])));
         foreach (var database in _options.Databases)
         {
             if (database != "main")
@@ -181,6 +189,8 @@ internal sealed class SoakRun : IAsyncDisposable
         using var faultsEnd = CancellationTokenSource.CreateLinkedTokenSource(_findings.Any);
         using var clientsEnd = CancellationTokenSource.CreateLinkedTokenSource(_findings.Any);
         _statistics.Resume();
+        _arena.Pauses.SetClientsRunning(true);
+        var probes = Task.WhenAll(Enumerable.Range(0, _arena.NodeCount).Select(n => WriteProbe.RunAsync(_arena, n, clientsEnd.Token)));
         var clients = Task.WhenAll(_lanes.Select(l => Task.Run(() => l.RunAsync(clientsEnd.Token))));
         faultsEnd.CancelAfter(duration);
         var faults = _nemesis.RunAsync(faultsEnd.Token);
@@ -198,8 +208,9 @@ internal sealed class SoakRun : IAsyncDisposable
         }
         finally
         {
+            _arena.Pauses.SetClientsRunning(false);
             await clientsEnd.CancelAsync();
-            await clients;
+            await Task.WhenAll(clients, probes);
         }
     }
 
@@ -279,7 +290,7 @@ internal sealed class SoakRun : IAsyncDisposable
                 return;
             }
 
-            await _arena.NoteRecoveriesAsync();
+            await _arena.CheckHealthAsync();
             if (Stopwatch.GetElapsedTime(lastLog) > _logInterval)
             {
                 lastLog = Stopwatch.GetTimestamp();
@@ -287,7 +298,8 @@ internal sealed class SoakRun : IAsyncDisposable
                 progress(
                     $"{Stopwatch.GetElapsedTime(started):hh\\:mm\\:ss}  {_nemesis.Counts.Values.Sum()} faults, "
                         + $"{_statistics.Counts.Values.Sum()} operations, "
-                        + $"{_statistics.CheckedCount} histories checked; now: {_arena.ActiveFaults}"
+                        + $"{_statistics.CheckedCount} histories checked, {_arena.Pauses.TooLong.Count} long pauses; "
+                        + $"now: {_arena.ActiveFaults}"
                 );
             }
         }

@@ -38,6 +38,22 @@ public sealed class SoakTests(ITestOutputHelper output)
     }
 
     [Fact]
+    public async Task Pauses_above_the_limit_make_the_soak_test_fail()
+    {
+        var options = new SoakOptions
+        {
+            Seed = 1,
+            Duration = TimeSpan.FromSeconds(1),
+            NodeCount = 1,
+            FaultsAtOnce = 0,
+            WritePauseMax = TimeSpan.Zero,
+        };
+        var report = await SoakRun.RunAsync(options, output.WriteLine);
+        report.Findings.Should().NotBeEmpty().And.OnlyContain(f => f.Kind == FindingKind.WritesPaused);
+        Directory.Delete(report.KeptFolder!, recursive: true);
+    }
+
+    [Fact]
     public async Task No_write_is_lost_or_duplicated_and_no_read_is_stale_under_random_faults()
     {
         var report = await SoakRun.RunAsync(
@@ -46,6 +62,8 @@ public sealed class SoakTests(ITestOutputHelper output)
                 Seed = RandomNumberGenerator.GetInt32(int.MaxValue),
                 Duration = TimeSpan.FromSeconds(30),
                 FaultCountMin = (FaultCatalogue.All.Count / 2) + 1,
+                // Other tests run at the same time, and may take the processors for many seconds.
+                WritePauseMax = TimeSpan.FromMinutes(1),
                 HoldMax = TimeSpan.FromSeconds(3),
                 RestMax = TimeSpan.FromSeconds(1),
             },

@@ -27,9 +27,6 @@ internal sealed class Statistics(Arena arena)
     /// <summary>The longest time without an acknowledged write, and the active faults at its end.</summary>
     public (TimeSpan Time, string Faults) LongestGap { get; private set; } = (TimeSpan.Zero, "");
 
-    /// <summary>The same, limited to times with a healthy majority.</summary>
-    public (TimeSpan Time, string Faults) LongestGapOfMajority { get; private set; } = (TimeSpan.Zero, "");
-
     private int _checkedCount;
     private long _checkSteps;
 
@@ -55,6 +52,7 @@ internal sealed class Statistics(Arena arena)
     /// <summary>Called for each acknowledged write.</summary>
     public void WriteDone()
     {
+        arena.Pauses.WriteDone();
         lock (_lock)
         {
             var since = _lastWrite;
@@ -63,12 +61,6 @@ internal sealed class Statistics(Arena arena)
             if (gap > LongestGap.Time)
             {
                 LongestGap = (gap, arena.ActiveFaults);
-            }
-
-            if (gap > LongestGapOfMajority.Time && arena.MajorityWasWellSince(since))
-            {
-                LongestGapOfMajority = (gap, arena.ActiveFaults);
-                arena.Log($"no write for {gap.TotalSeconds:F1} s though a majority was well");
             }
         }
     }
