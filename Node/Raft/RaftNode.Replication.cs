@@ -255,16 +255,20 @@ internal sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Reports that a part of a message has arrived. If the sender is the leader, this resets the election timer: on a slow link, a large
-    /// message takes longer than an election timeout, and heartbeats wait behind it.
+    /// Reports that a part of an <see cref="AppendEntries"/> has arrived. If it is from the leader of this term, this resets the election
+    /// timer and returns true: on a slow link, a large message takes longer than an election timeout, and heartbeats wait behind it.
     /// </summary>
-    public void ReceivePart(NodeId from)
+    /// <param name="term">The term of the message.</param>
+    public bool ReceivePart(NodeId from, Term term)
     {
         CheckNotBusy();
-        if (Role == Role.Follower && Leader == from)
+        if (Role != Role.Follower || Leader != from || term != Term)
         {
-            _electionElapsed = 0;
+            return false;
         }
+
+        _electionElapsed = 0;
+        return true;
     }
 
     /// <summary>Whether a node that claims to be the leader of this term can be. If not, its message must be ignored.</summary>

@@ -136,7 +136,14 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
             );
 
             // Repair
-            Receiver = new(folder.SnapshotPath, transport.Send, Writes.Install, LogSnapshotProblem, instruments: instruments);
+            Receiver = new(
+                folder.SnapshotPath,
+                transport.Send,
+                peer => transport.PartsOf(peer).Snapshots,
+                Writes.Install,
+                LogSnapshotProblem,
+                instruments: instruments
+            );
             Repair = new(
                 Id,
                 options.Maintenance,

@@ -4,7 +4,7 @@ namespace DistDb.Node.Transport;
 
 /// <summary>
 /// Delivers messages between nodes. Implemented by <see cref="PeerTransport"/>, and by simulated networks in tests. Messages may be lost,
-/// and arrive in order within a connection. The sender of every delivered message is authenticated.
+/// and arrive in order within a connection. Bulky ones have their own connection. The sender of every delivered message is authenticated.
 /// </summary>
 internal interface IPeerTransport
 {
@@ -39,17 +39,17 @@ internal interface IPeerTransport
     /// removed. Because this is final, include only committed removals.</param>
     void SetPeers(IReadOnlyDictionary<NodeId, PeerRecord> peers, IReadOnlyDictionary<NodeId, ulong> removed);
 
-    /// <summary>Queues a message to a peer or non-member. The message may be lost, and is dropped if there is no connection.</summary>
+    /// <summary>
+    /// Queues a message to a peer or non-member. The message may be lost, and is dropped if there is no connection. A bulky message is also
+    /// dropped while an earlier copy is in transit, so the caller may repeat it at a fixed interval.
+    /// </summary>
     void Send(NodeId peer, PeerMessage message);
 
     /// <summary>The state of the connections with a peer or non-member.</summary>
     LinkState StateOf(NodeId peer);
 
-    /// <summary>
-    /// A counter that increases while a large message from a peer is being received in several parts. It shows that the peer is alive
-    /// before the message is complete.
-    /// </summary>
-    long PartCountOf(NodeId peer);
+    /// <summary>The progress of large messages from a peer that are not complete yet.</summary>
+    PartCounts PartsOf(NodeId peer);
 
     /// <summary>
     /// The identity that a node reported when it last authenticated to this process, on any connection; null if it never did.

@@ -7,11 +7,15 @@ namespace DistDb.Node.Transport;
 internal sealed class IncomingLink(PeerIdentity identity, CancellationTokenSource lifetime) : IDisposable
 {
     private readonly Lock _lock = new();
+    private IncomingLink? _bulk;
     private bool _hasEnded;
 
     public PeerIdentity Identity => identity;
 
     public NodeId Peer { get; } = new(identity.Node);
+
+    /// <summary>Registers the same process's bulk connection, and closes its previous one. Call before <see cref="Dispose"/>.</summary>
+    public void Attach(IncomingLink bulk) => Interlocked.Exchange(ref _bulk, bulk)?.End();
 
     /// <summary>Closes the connection, unless it is already closed.</summary>
     public void End()
@@ -26,12 +30,14 @@ internal sealed class IncomingLink(PeerIdentity identity, CancellationTokenSourc
         }
     }
 
-    /// <summary>Records that the connection is closed.</summary>
+    /// <summary>Records that the connection is closed, and closes its bulk connection.</summary>
     public void Dispose()
     {
         lock (_lock)
         {
             _hasEnded = true;
         }
+
+        Volatile.Read(ref _bulk)?.End();
     }
 }

@@ -1,8 +1,7 @@
-using System.Net.Security;
-using System.Net.Sockets;
 using System.Runtime.ExceptionServices;
 using System.Threading.Channels;
 using DistDb.Node.Commands;
+using DistDb.Node.Raft;
 
 namespace DistDb.Node.Transport;
 
@@ -13,9 +12,7 @@ namespace DistDb.Node.Transport;
 /// </summary>
 internal sealed class OutgoingConnection : IDisposable
 {
-    private readonly Socket _socket;
-    private readonly Stream _stream;
-    private readonly FrameAuthenticator _authenticator;
+    private readonly PeerConnection _connection;
     private readonly int _frameBytesTarget;
     private readonly Channel<PeerMessage> _queue;
 
@@ -25,34 +22,25 @@ internal sealed class OutgoingConnection : IDisposable
     private ExceptionDispatchInfo? _failure;
     private bool _isScheduled;
 
-    /// <param name="stream">The stream of the connection, with or without TLS. <see cref="Dispose"/> closes both.</param>
-    public OutgoingConnection(Socket socket, Stream stream, PeerHandshake handshake, PeerTransportOptions options)
+    /// <param name="connection">Closed by <see cref="Dispose"/>.</param>
+    public OutgoingConnection(PeerConnection connection, PeerTransportOptions options)
     {
-        _socket = socket;
-        _stream = stream;
-        _authenticator = new(handshake.DeriveSessionKey());
+        _connection = connection;
         _frameBytesTarget = options.FrameBytesTarget;
         _queue = Channel.CreateBounded<PeerMessage>(
             new BoundedChannelOptions(options.OutboundMessagesMax) { FullMode = BoundedChannelFullMode.DropWrite }
         );
-        Peer = handshake.Peer!;
-        Secret = handshake.Secret;
     }
 
     /// <summary>The cluster secret that both nodes proved in the handshake.</summary>
-    public byte[] Secret { get; }
+    public byte[] Secret => _connection.Secret;
 
     /// <summary>The identity that the other node reported in the handshake.</summary>
-    public PeerIdentity Peer { get; }
+    public PeerIdentity Peer => _connection.Peer;
 
     /// <summary>Sends a message, or adds it to the queue if others are being sent. Drops it if the queue is full.</summary>
     public void Send(PeerMessage message)
     {
-        if (message.Protocol > Peer.Protocol)
-        {
-            return;
-        }
-
         _queue.Writer.TryWrite(message);
         if (message is not ForwardedWrite { FollowsOthers: true })
         {
@@ -70,7 +58,7 @@ internal sealed class OutgoingConnection : IDisposable
     {
         try
         {
-            _ = await _stream.ReadAsync(new byte[1], cancellationToken).ConfigureAwait(false);
+            _ = await _connection.ReadAsync(new byte[1], cancellationToken).ConfigureAwait(false);
         }
         catch (Exception e) when (e is IOException or OperationCanceledException or ObjectDisposedException)
         {
@@ -90,12 +78,7 @@ internal sealed class OutgoingConnection : IDisposable
         await _turn.WaitAsync(cancellationToken).ConfigureAwait(false);
         try
         {
-            if (_stream is SslStream tls)
-            {
-                await tls.ShutdownAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
-            }
-
-            _socket.Shutdown(SocketShutdown.Send);
+            await _connection.ShutdownAsync(cancellationToken).ConfigureAwait(false);
         }
         finally
         {
@@ -106,9 +89,9 @@ internal sealed class OutgoingConnection : IDisposable
     public void Dispose()
     {
         // Also ends a send that is in progress.
-        _stream.Dispose();
+        _connection.Close();
         _turn.Wait();
-        _authenticator.Dispose();
+        _connection.Dispose();
     }
 
     private void SendScheduled()
@@ -126,14 +109,16 @@ internal sealed class OutgoingConnection : IDisposable
             {
                 while (_queue.Reader.TryRead(out var message))
                 {
-                    await SendFrameAsync(message).ConfigureAwait(false);
+                    FillFrame(message);
+                    await _connection.SendAsync(_frame).ConfigureAwait(false);
+                    _frame = _frame.Capacity > PeerFrames.KeptBytesMax ? new() : _frame;
                 }
             }
             catch (Exception e)
             {
                 // Closing the connection ends WaitForCloseAsync, which reports errors in the program.
                 _failure = e is IOException or ObjectDisposedException ? null : ExceptionDispatchInfo.Capture(e);
-                await _stream.DisposeAsync().ConfigureAwait(false);
+                _connection.Close();
                 return;
             }
             finally
@@ -143,45 +128,22 @@ internal sealed class OutgoingConnection : IDisposable
         }
     }
 
-    /// <summary>Sends a message in one frame with those behind it, up to the target size.</summary>
-    private async ValueTask SendFrameAsync(PeerMessage first)
+    /// <summary>The term of a leader's entries or heartbeat; null for other messages.</summary>
+    private static Term? LeaderTermOf(PeerMessage message) =>
+        message is RaftPeerMessage { Message: AppendEntries append } ? append.Term : null;
+
+    /// <summary>
+    /// Writes a message to the frame, and those behind it up to the target size. <see cref="AppendEntries"/> share a frame only with others
+    /// of their term, because the receiver decides by the first message whether an incomplete frame delays an election.
+    /// </summary>
+    private void FillFrame(PeerMessage first)
     {
         PeerFrames.Begin(_frame);
         PeerMessageCodec.Write(_frame, first);
-        while (_frame.BytesWritten < _frameBytesTarget && _queue.Reader.TryRead(out var next))
+        while (_frame.BytesWritten < _frameBytesTarget && _queue.Reader.TryPeek(out var next) && LeaderTermOf(next) == LeaderTermOf(first))
         {
+            _queue.Reader.TryRead(out _);
             PeerMessageCodec.Write(_frame, next);
         }
-
-        PeerFrames.WriteLength(_frame);
-        if (_frame.BytesWritten > PeerFrames.PartBytesMax)
-        {
-            // Hashing takes a millisecond per MiB, too long for the calling thread.
-            await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
-        }
-
-        // Send a large frame in parts, so that the first ones are in transit while the others are being hashed.
-        var sent = 0;
-        for (; _frame.BytesWritten - sent > PeerFrames.PartBytesMax; sent += PeerFrames.PartBytesMax)
-        {
-            Authenticate(sent, PeerFrames.PartBytesMax);
-            await _stream.WriteAsync(_frame.Written.Slice(sent, PeerFrames.PartBytesMax)).ConfigureAwait(false);
-        }
-
-        Authenticate(sent, _frame.BytesWritten - sent);
-        AddTag();
-        await _stream.WriteAsync(_frame.Written[sent..]).ConfigureAwait(false);
-        _frame = _frame.Capacity > PeerFrames.KeptBytesMax ? new() : _frame;
-    }
-
-    /// <summary>Hashes a part of the frame, without its header.</summary>
-    private void Authenticate(int start, int count) =>
-        _authenticator.Add(_frame.Written.Span.Slice(start, count)[(start == 0 ? PeerFrames.HeaderBytes : 0)..]);
-
-    private void AddTag()
-    {
-        Span<byte> tag = stackalloc byte[FrameAuthenticator.TagBytes];
-        _authenticator.Finish(tag);
-        _frame.WriteRaw(tag);
     }
 }

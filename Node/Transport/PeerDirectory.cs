@@ -145,6 +145,21 @@ internal sealed partial class PeerDirectory(PeerTransportOptions options, ILogge
         return AdmissionResult.Welcome;
     }
 
+    /// <summary>Decides about an incoming bulk connection. It is accepted for as long as its process's first connection exists.</summary>
+    public AdmissionResult AdmitBulk(IncomingLink bulk)
+    {
+        lock (_lock)
+        {
+            if (!_incoming.TryGetValue(bulk.Peer, out var link) || !link.Identity.IsSameProcess(bulk.Identity))
+            {
+                return AdmissionResult.Refused($"node {bulk.Peer} opened a connection for large messages, but is not connected otherwise");
+            }
+
+            link.Attach(bulk);
+            return AdmissionResult.Welcome;
+        }
+    }
+
     /// <summary>Unregisters an incoming connection that was closed.</summary>
     public void Leave(IncomingLink link)
     {

@@ -5,14 +5,15 @@ namespace DistDb.Node.Transport;
 
 /// <summary>
 /// The format of a connection between two nodes. After a byte from each side, it consists of frames. The messages of
-/// <see cref="PeerHandshake"/> come first, one in each frame. After that, only the dialer sends, and each frame contains one or more
-/// messages with their tag.
+/// <see cref="PeerHandshake"/> come first, one in each frame. After that, only the dialer sends frames, and each contains one or more
+/// messages with their tag. On a bulk connection, each contains one message, and the acceptor sends receipts.
 /// <code>
 /// dialer   -> 1 byte      0, or 1 if it begins TLS after the acceptor's byte
 /// acceptor -> 1 byte      1 if it requires TLS, otherwise 0; the connection is closed if the two differ
 /// frame       4 bytes LE  length of the content
 ///             content     a message of the handshake, or messages of <see cref="PeerMessageCodec"/> and their
 ///                         <see cref="FrameAuthenticator"/> tag
+/// receipt     1 byte      0 if a part of a frame has arrived, 1 if a whole frame has
 /// </code>
 /// </summary>
 internal static class PeerFrames
@@ -22,6 +23,12 @@ internal static class PeerFrames
 
     /// <summary>The first byte of a connection with TLS.</summary>
     public const byte TlsGreeting = 1;
+
+    /// <summary>The receipt for a part of a frame. It shows that a slow bulk connection still works.</summary>
+    public const byte PartReceipt = 0;
+
+    /// <summary>The receipt for a whole frame. Receipts have no tag, because a forged one can only cause a delay or a repetition.</summary>
+    public const byte FrameReceipt = 1;
 
     /// <summary>
     /// Maximum size of a received frame, in bytes: enough for the largest log entry (a request body of 16 MiB) with a margin.

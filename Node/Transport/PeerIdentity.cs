@@ -66,6 +66,12 @@ internal sealed record PeerIdentity
     /// <summary>The version of distdb, for messages.</summary>
     public required string Version { get; init; }
 
+    /// <summary>Whether the dialer opens its second connection, for bulky messages.</summary>
+    public bool IsBulk { get; init; }
+
+    /// <summary>Whether both identities come from the same process.</summary>
+    public bool IsSameProcess(PeerIdentity other) => Node == other.Node && Incarnation == other.Incarnation;
+
     /// <summary>
     /// Why the two nodes are incompatible, as a sentence for the operator of <paramref name="self"/>; null if they are compatible.
     /// </summary>
@@ -145,6 +151,7 @@ internal sealed record PeerIdentity
         writer.WriteText(Extensions);
         writer.WriteSigned(Protocol);
         writer.WriteBool(IsAdvertised);
+        writer.WriteBool(IsBulk);
 
         // New fields go here, where older versions ignore them.
     }
@@ -180,6 +187,7 @@ internal sealed record PeerIdentity
             Extensions = reader.ReadText(),
             Protocol = reader.ReadInt32(),
             IsAdvertised = reader.ReadBool(),
+            IsBulk = reader.ReadBool(),
             ReadAtMs = Environment.TickCount64,
         };
 }

@@ -10,6 +10,7 @@ namespace DistDb.Node.Transport;
 /// <summary>
 /// An outgoing connection to one address. Connects, authenticates, sends the queued messages, and reconnects after a failure. The other
 /// node responds over its own connection. Without a connection, queued messages are dropped, because they would be outdated later.
+/// Bulky messages use a second connection (<see cref="BulkLink"/>).
 /// </summary>
 internal sealed partial class PeerLink
 {
@@ -27,6 +28,7 @@ internal sealed partial class PeerLink
         new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite }
     );
     private volatile OutgoingConnection? _connection;
+    private volatile BulkLink? _bulk;
     private volatile string? _problem;
     private string? _loggedProblem;
 
@@ -67,9 +69,18 @@ internal sealed partial class PeerLink
     /// <summary>Sends a message without waiting. Drops it if there is no connection or too many messages are waiting.</summary>
     public void Send(PeerMessage message)
     {
-        if (!IsEnded)
+        if (IsEnded || _connection is not { } connection || message.Protocol > connection.Peer.Protocol)
         {
-            _connection?.Send(message);
+            return;
+        }
+
+        if (message.IsBulky)
+        {
+            _bulk?.Send(message);
+        }
+        else
+        {
+            connection.Send(message);
         }
     }
 
@@ -84,7 +95,7 @@ internal sealed partial class PeerLink
         }
     }
 
-    /// <summary>Closes the connection permanently. Queued messages are still sent if that does not take long.</summary>
+    /// <summary>Closes the connection permanently. Queued messages that are not bulky are still sent if that is quick.</summary>
     public void End() => _ending.TrySetResult();
 
     /// <summary>Keeps the connection established until it is ended or cancelled.</summary>
@@ -97,9 +108,9 @@ internal sealed partial class PeerLink
         {
             try
             {
-                using var connection = await ConnectAsync(dialling.Token).ConfigureAwait(false);
-                if (connection is not null)
+                if (await ConnectAsync(Meet, dialling.Token).ConfigureAwait(false) is { } opened)
                 {
+                    using var connection = new OutgoingConnection(opened, _options);
                     delay = _options.ReconnectDelayMin;
                     if (await ServeAsync(connection, cancellationToken).ConfigureAwait(false) is not { } problem)
                     {
@@ -135,6 +146,7 @@ internal sealed partial class PeerLink
             finally
             {
                 _connection = null;
+                _bulk = null;
                 if (IsToHost)
                 {
                     _directory.Lose(this);
@@ -178,22 +190,36 @@ internal sealed partial class PeerLink
         await dialling.CancelAsync().ConfigureAwait(false);
     }
 
+    /// <summary>Checks the other node's identity. Returns this node's; null if the connection is not needed.</summary>
+    private PeerIdentity? Meet(PeerIdentity peer)
+    {
+        var self = _directory.Self();
+        return _directory.Meet(self, this, peer) ? self : null;
+    }
+
+    /// <summary>Opens a bulk connection to the process that the first connection has reached.</summary>
+    private async Task<PeerConnection> ConnectBulkAsync(PeerIdentity reached, CancellationToken cancellationToken) =>
+        await ConnectAsync(peer => peer.IsSameProcess(reached) ? _directory.Self() with { IsBulk = true } : null, cancellationToken)
+            .ConfigureAwait(false)
+        ?? throw new PeerRefusedException("another process responded");
+
     /// <summary>Connects to the other node and authenticates; null if the connection is not needed.</summary>
-    private async Task<OutgoingConnection?> ConnectAsync(CancellationToken cancellationToken)
+    /// <param name="meet">Receives the other node's identity, and returns the one to send; null if the connection is not needed.</param>
+    private async Task<PeerConnection?> ConnectAsync(Func<PeerIdentity, PeerIdentity?> meet, CancellationToken cancellationToken)
     {
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         timeout.CancelAfter(_options.ConnectTimeout);
         var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
         Stream? stream = null;
-        OutgoingConnection? connection = null;
+        PeerConnection? connection = null;
         try
         {
             TcpOptions.ConfigureLink(socket);
             await socket.ConnectAsync(Address.Ip?.ToString() ?? Address.Url.IdnHost, Address.Url.Port, timeout.Token).ConfigureAwait(false);
             stream = await OpenStreamAsync(socket, timeout.Token).ConfigureAwait(false);
-            if (await AuthenticateAsync(stream, timeout.Token).ConfigureAwait(false) is { } handshake)
+            if (await AuthenticateAsync(stream, meet, timeout.Token).ConfigureAwait(false) is { } handshake)
             {
-                connection = new(socket, stream, handshake, _options);
+                connection = new(socket, stream, handshake);
             }
 
             return connection;
@@ -249,16 +275,18 @@ internal sealed partial class PeerLink
     }
 
     /// <summary>The dialer's part of the handshake; null if the connection is not needed.</summary>
-    private async Task<PeerHandshake?> AuthenticateAsync(Stream stream, CancellationToken cancellationToken)
+    private async Task<PeerHandshake?> AuthenticateAsync(
+        Stream stream,
+        Func<PeerIdentity, PeerIdentity?> meet,
+        CancellationToken cancellationToken
+    )
     {
         var handshake = new PeerHandshake(_options.GetSecrets());
         using var buffer = new FrameBuffer();
         const string OtherVersion = "the peer rejects this node's protocol version; run the same version on all nodes";
         await ExchangeAsync(handshake.CreateHello(), OtherVersion).ConfigureAwait(false);
         await ExchangeAsync(handshake.CreateResponse(buffer.Written), PeerHandshake.OtherSecret).ConfigureAwait(false);
-        var peer = handshake.ReadIntroduction(buffer.Written);
-        var self = _directory.Self();
-        if (!_directory.Meet(self, this, peer))
+        if (meet(handshake.ReadIntroduction(buffer.Written)) is not { } self)
         {
             return null;
         }
@@ -292,6 +320,8 @@ internal sealed partial class PeerLink
         var peer = new NodeId(connection.Peer.Node);
         _problem = null;
         _loggedProblem = null;
+        var bulk = new BulkLink(_options, token => ConnectBulkAsync(connection.Peer, token), problem => LogBulkProblem(peer, problem));
+        _bulk = bulk;
         _connection = connection;
 
         // Discard a reconnect request from before this connection. It must not shorten the delay after the next failure.
@@ -301,9 +331,10 @@ internal sealed partial class PeerLink
         var closed = connection.WaitForCloseAsync(over.Token);
         var silent = WaitForSilenceAsync(_directory.ContactOf(peer), over.Token);
         var outdated = WaitForOtherSecretAsync(connection.Secret, over.Token);
+        var sendingBulk = bulk.RunAsync(over.Token);
         try
         {
-            await Task.WhenAny(closed, silent, outdated, _ending.Task).ConfigureAwait(false);
+            await Task.WhenAny(closed, silent, outdated, sendingBulk, _ending.Task).ConfigureAwait(false);
             if (IsEnded || (outdated.IsCompleted && await outdated.ConfigureAwait(false)))
             {
                 _connection = null;
@@ -315,7 +346,7 @@ internal sealed partial class PeerLink
         finally
         {
             await over.CancelAsync().ConfigureAwait(false);
-            await Task.WhenAll(closed, silent, outdated).ConfigureAwait(false);
+            await Task.WhenAll(closed, silent, outdated, sendingBulk).ConfigureAwait(false);
         }
 
         return await outdated.ConfigureAwait(false) ? null
@@ -386,4 +417,7 @@ internal sealed partial class PeerLink
 
     [LoggerMessage(EventId = 302, Level = LogLevel.Warning, Message = "Cannot connect to {Peer} at {Address}: {Problem}. Retrying.")]
     private partial void LogProblem(string peer, HostAddress address, string problem);
+
+    [LoggerMessage(EventId = 307, Level = LogLevel.Warning, Message = "Cannot send large messages to node {Peer}: {Problem}. Retrying.")]
+    private partial void LogBulkProblem(NodeId peer, string problem);
 }

@@ -7,8 +7,19 @@ namespace DistDb.Node.Transport;
 /// <summary>A message between two connected nodes.</summary>
 internal abstract record PeerMessage
 {
+    /// <summary>Messages of variable size are bulky above this many bytes, which take an election timeout at 100 kB/s.</summary>
+    protected const int BulkyBytes = 32 << 10;
+
     /// <summary>The <see cref="ProtocolVersion"/> that added it. Older nodes do not get it.</summary>
     public virtual int Protocol => ProtocolVersion.First;
+
+    /// <summary>
+    /// Whether it uses the bulk connection, so that it does not delay heartbeats. Bulky and other messages may overtake each other.
+    /// </summary>
+    public virtual bool IsBulky => false;
+
+    /// <summary>A value that is equal for a bulky message and its repetitions, see <see cref="BulkQueue"/>.</summary>
+    public virtual object GetTransferKey() => this;
 }
 
 /// <summary>A message of the Raft algorithm.</summary>
@@ -37,6 +48,12 @@ internal sealed record ForwardedWrite(
 
     /// <summary>Whether its node still waits for earlier writes.</summary>
     public bool FollowsOthers => OldestPending < Command.Id.Sequence;
+
+    /// <inheritdoc/>
+    public override bool IsBulky => WriteSize.Of(Command.Statements) > BulkyBytes;
+
+    /// <inheritdoc/>
+    public override object GetTransferKey() => (nameof(ForwardedWrite), Term, Command.Id);
 }
 
 /// <summary>The leader's response to a write that was not appended to the log in its term.</summary>
@@ -46,7 +63,14 @@ internal sealed record WriteRefused(WriteId Id, Term Term, Failure Failure) : Pe
 /// <summary>The leader's response to a write whose idempotency key belongs to an earlier write that was applied.</summary>
 /// <param name="Index">The log index of the earlier write.</param>
 /// <param name="Results">The results of the earlier write.</param>
-internal sealed record WriteDuplicate(WriteId Id, Term Term, LogIndex Index, IReadOnlyList<StatementResult> Results) : PeerMessage;
+internal sealed record WriteDuplicate(WriteId Id, Term Term, LogIndex Index, IReadOnlyList<StatementResult> Results) : PeerMessage
+{
+    /// <inheritdoc/>
+    public override bool IsBulky => Results.Sum(WriteSize.Of) > BulkyBytes;
+
+    /// <inheritdoc/>
+    public override object GetTransferKey() => (nameof(WriteDuplicate), Term, Id);
+}
 
 /// <summary>A node's periodic status report to its peers. Also shows that the node is alive.</summary>
 /// <param name="ClockMs">Its clock, in milliseconds since 1970.</param>
@@ -76,6 +100,12 @@ internal sealed record SnapshotOffer(
 {
     /// <summary>The total size of all parts, in bytes.</summary>
     public long ByteCount => Parts.Sum(p => p.ByteCount);
+
+    /// <inheritdoc/>
+    public override bool IsBulky => true;
+
+    /// <inheritdoc/>
+    public override object GetTransferKey() => (nameof(SnapshotOffer), Id);
 }
 
 /// <summary>A database in a snapshot.</summary>
@@ -89,7 +119,14 @@ internal readonly record struct SnapshotPart(string Name, long ByteCount);
 internal sealed record SnapshotChunkRequest(ulong Id, long Offset) : PeerMessage;
 
 /// <summary>A part of a snapshot; empty if the sender no longer has the snapshot.</summary>
-internal sealed record SnapshotChunk(ulong Id, long Offset, ReadOnlyMemory<byte> Bytes) : PeerMessage;
+internal sealed record SnapshotChunk(ulong Id, long Offset, ReadOnlyMemory<byte> Bytes) : PeerMessage
+{
+    /// <inheritdoc/>
+    public override bool IsBulky => true;
+
+    /// <inheritdoc/>
+    public override object GetTransferKey() => (nameof(SnapshotChunk), Id, Offset);
+}
 
 /// <summary>The digests of a node's databases at the entry of a verification.</summary>
 /// <param name="WantsAnswer">Whether the sender still needs the receiver's report.</param>
@@ -143,6 +180,12 @@ internal sealed record TransactionRequest(
 {
     /// <summary>Whether to describe the statement instead of executing it. The result contains the description as rows.</summary>
     public bool Describes { get; init; }
+
+    /// <inheritdoc/>
+    public override bool IsBulky => Statement is not null && WriteSize.Of([Statement]) > BulkyBytes;
+
+    /// <inheritdoc/>
+    public override object GetTransferKey() => (nameof(TransactionRequest), Term, Transaction, Number);
 }
 
 /// <summary>The properties of an interactive transaction.</summary>
@@ -166,4 +209,11 @@ internal sealed record TransactionStart(
 /// <param name="Result">The statement's result; null if there was no statement, or it failed.</param>
 /// <param name="Failure">The statement's error, or null.</param>
 internal sealed record TransactionReply(Term Term, Guid Transaction, int Number, bool IsOver, StatementResult? Result, Failure? Failure)
-    : PeerMessage;
+    : PeerMessage
+{
+    /// <inheritdoc/>
+    public override bool IsBulky => Result is not null && WriteSize.Of(Result) > BulkyBytes;
+
+    /// <inheritdoc/>
+    public override object GetTransferKey() => (nameof(TransactionReply), Term, Transaction, Number);
+}

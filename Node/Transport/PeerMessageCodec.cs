@@ -52,6 +52,9 @@ internal static class PeerMessageCodec
     /// <summary>The size of an encoded W3C trace context, in bytes.</summary>
     private const int TraceBytes = 25;
 
+    /// <summary>The maximum size of an encoded integer, in bytes.</summary>
+    private const int IntegerBytesMax = 10;
+
     public static void Write(WireWriter writer, PeerMessage message)
     {
         switch (message)
@@ -185,6 +188,14 @@ internal static class PeerMessageCodec
 
         return messages;
     }
+
+    /// <summary>The term of the <see cref="AppendEntries"/> that an incomplete frame begins with; null for other messages.</summary>
+    /// <exception cref="InvalidDataException">The bytes are damaged.</exception>
+    public static Term? PeekEntriesTerm(ReadOnlySpan<byte> frame) =>
+        frame is [5, .. { Length: >= IntegerBytesMax } rest] ? new Term(new WireReader(rest).ReadSigned()) : null;
+
+    /// <summary>Whether an incomplete frame begins with a <see cref="SnapshotOffer"/> or <see cref="SnapshotChunk"/>.</summary>
+    public static bool BeginsWithSnapshot(ReadOnlySpan<byte> frame) => frame is [25 or 27, ..];
 
     private static void WriteTransaction(WireWriter writer, TransactionRequest message)
     {

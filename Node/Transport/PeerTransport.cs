@@ -7,12 +7,15 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Transport;
 
 /// <summary>
-/// Manages this node's connections: one outgoing and one incoming for each node that it communicates with, on the nodes' HTTP ports (see
-/// <see cref="SharedPort"/>). Delivers only messages from authenticated connections. A thread for each incoming connection reads from it,
-/// because this wakes only one thread for each message. Asynchronous reads wake two.
+/// Manages this node's connections: one outgoing and one incoming for each node that it communicates with, and a second one for bulky
+/// messages when needed, on the nodes' HTTP ports (see <see cref="SharedPort"/>). Delivers only messages from authenticated connections. A
+/// thread for each incoming connection reads from it, because this wakes only one thread for each message. Asynchronous reads wake two.
 /// </summary>
 internal sealed partial class PeerTransport : BackgroundService, IPeerTransport
 {
+    // Far below the time after which the sender replaces a bulk connection, but not a packet for each one received.
+    private const long PartReceiptIntervalMs = 100;
+
     private readonly ILogger _logger;
     private readonly PeerTransportOptions _options;
     private readonly PeerDirectory _directory;
@@ -54,7 +57,7 @@ internal sealed partial class PeerTransport : BackgroundService, IPeerTransport
         return new(identity is not null, link?.Problem, _directory.ContactOf(peer).LastReceivedAt, identity);
     }
 
-    public long PartCountOf(NodeId peer) => _directory.ContactOf(peer).PartCount;
+    public PartCounts PartsOf(NodeId peer) => _directory.ContactOf(peer).Parts;
 
     public PeerIdentity? IdentityOf(NodeId peer) => _directory.ContactOf(peer).Identity;
 
@@ -200,7 +203,8 @@ internal sealed partial class PeerTransport : BackgroundService, IPeerTransport
         using var link = new IncomingLink(handshake.Peer!, lifetime);
         try
         {
-            var verdict = _directory.Admit(handshake.Self!, link);
+            var isBulk = link.Identity.IsBulk;
+            var verdict = isBulk ? _directory.AdmitBulk(link) : _directory.Admit(handshake.Self!, link);
             PeerFrames.Send(stream, handshake.CreateVerdict(verdict));
             if (verdict.Kind != PeerVerdictKind.Welcome)
             {
@@ -211,17 +215,31 @@ internal sealed partial class PeerTransport : BackgroundService, IPeerTransport
             var contact = _directory.ContactOf(link.Peer);
             using var buffer = new FrameBuffer();
             using var buffered = new BufferedStream(stream, PeerFrames.PartBytesMax);
+            var receiptDueMs = 0L;
             void ReceivePart()
             {
-                contact.ReceivePart();
+                contact.ReceivePart(buffer.Written, isBulk);
                 authenticator.Preview(buffer.Written);
+                if (isBulk && Environment.TickCount64 >= receiptDueMs)
+                {
+                    receiptDueMs = Environment.TickCount64 + PartReceiptIntervalMs;
+                    stream.WriteByte(PeerFrames.PartReceipt);
+                }
             }
 
             while (PeerFrames.Receive(buffered, buffer, PeerFrames.FrameBytesMax, ReceivePart))
             {
                 handshake.RequireSecretIn(_options.GetSecrets());
                 var payload = authenticator.Open(buffer.Written);
-                contact.Receive();
+                if (isBulk)
+                {
+                    stream.WriteByte(PeerFrames.FrameReceipt);
+                }
+                else
+                {
+                    contact.Receive();
+                }
+
                 foreach (var message in PeerMessageCodec.ReadAll(payload, link.Peer, _options.Self))
                 {
                     _receive?.Invoke(link.Peer, message);

@@ -56,6 +56,18 @@ internal sealed record PeerTransportOptions
     /// </summary>
     public TimeSpan SilenceMax { get; init; } = TimeSpan.FromSeconds(3);
 
+    /// <summary>
+    /// A bulk connection is replaced if messages are in transit, but the peer confirms nothing for this long. Default 10 s, because the
+    /// peer does not read while it writes a snapshot to its disk.
+    /// </summary>
+    public TimeSpan BulkSilenceMax { get; init; } = TimeSpan.FromSeconds(10);
+
+    /// <summary>
+    /// Maximum bytes of bulky messages in transit to each peer; a single one may exceed it. Further ones are dropped. Default 32 MiB: the
+    /// largest write, and several times what snapshots and other writes need.
+    /// </summary>
+    public long BulkBytesMax { get; init; } = 32 << 20;
+
     /// <summary>Maximum time to send the queued messages of a connection that is no longer needed. Default 1 s.</summary>
     public TimeSpan FarewellTimeout { get; init; } = TimeSpan.FromSeconds(1);
 

@@ -313,6 +313,6 @@ internal sealed class TestNetwork : IDisposable
         public LinkState StateOf(NodeId peer) =>
             new(network.IsReachable(self, peer.Value), null, DateTimeOffset.UtcNow, network.IdentityOf(self, peer.Value));
 
-        public long PartCountOf(NodeId peer) => 0;
+        public PartCounts PartsOf(NodeId peer) => PartCounts.None;
     }
 }

@@ -57,7 +57,7 @@ internal sealed class RaftLoop : IDisposable
     // The timestamp at which the last append ended, if it was fast; otherwise 0.
     private long _fastSyncEndedAt;
 
-    // Received parts of the leader's unfinished message, at the last tick.
+    // Received parts of the leader's entries, at the last tick.
     private (NodeId? Leader, long Count) _partsReceived;
 
     // The commit index when the view was last updated; lower than the index of a snapshot that was installed since.
@@ -310,7 +310,7 @@ internal sealed class RaftLoop : IDisposable
     }
 
     /// <summary>
-    /// While parts of a large message from the leader arrive, reports that to the core and to the leader, which waits for a response.
+    /// While parts of the leader's entries arrive, reports that to the core and to the leader, which waits for a response.
     /// </summary>
     private void ReceiveParts()
     {
@@ -318,18 +318,23 @@ internal sealed class RaftLoop : IDisposable
         {
             foreach (var follower in _view.Followers)
             {
-                _pulse.ReceiveParts(follower.Id, _transport.PartCountOf(follower.Id));
+                _pulse.ReceiveParts(follower.Id, _transport.PartsOf(follower.Id).Ordinary);
             }
         }
 
-        var (leader, count) = (_core.Leader, _core is { Role: Role.Follower, Leader: { } id } ? _transport.PartCountOf(id) : 0);
-        if (leader is { } sender && sender == _partsReceived.Leader && count != _partsReceived.Count)
+        var leader = _core.Role == Role.Follower ? _core.Leader : null;
+        var parts = leader is { } id ? _transport.PartsOf(id) : PartCounts.None;
+        if (
+            leader is { } sender
+            && sender == _partsReceived.Leader
+            && parts.Entries != _partsReceived.Count
+            && _core.ReceivePart(sender, parts.EntriesTerm)
+        )
         {
-            _core.ReceivePart(sender);
             _heartbeats.Repeat(sender);
         }
 
-        _partsReceived = (leader, count);
+        _partsReceived = (leader, parts.Entries);
     }
 
     /// <summary>Truncates the log only once for each <see cref="AllowTrim"/>, because it costs a sync.</summary>

@@ -11,9 +11,11 @@ namespace DistDb.Node.Replication.Snapshots;
 /// Fetches a snapshot in chunks, with a few requests at a time so that this node controls the rate, and checks its hash. After a lost
 /// connection or a restart, it continues where it stopped if the same snapshot is still offered. Thread safe.
 /// </summary>
+/// <param name="partCountOf">Returns a counter that increases while an offer or chunk from a node is arriving.</param>
 internal sealed class SnapshotReceiver(
     string folder,
     Action<NodeId, PeerMessage> send,
+    Func<NodeId, long> partCountOf,
     Action<ReceivedSnapshot> received,
     Action<string> problem,
     TimeProvider? time = null,
@@ -32,6 +34,9 @@ internal sealed class SnapshotReceiver(
     private Transfer? _transfer;
     private long? _requestedAtMs;
     private bool _isHandedOn;
+
+    // The node that was last requested to send something, and its part count at the last check.
+    private (NodeId Node, long PartCount)? _sender;
     private (string Text, long AtMs)? _lastProblem;
 
     /// <summary>Received and total bytes; null if no snapshot is being fetched.</summary>
@@ -41,7 +46,7 @@ internal sealed class SnapshotReceiver(
         {
             lock (_lock)
             {
-                return _transfer is { } t ? (t.Arrived, t.Offer.ByteCount) : null;
+                return _transfer is { } t ? (t.Arrived, t.ByteCount) : null;
             }
         }
     }
@@ -56,6 +61,7 @@ internal sealed class SnapshotReceiver(
     {
         lock (_lock)
         {
+            NoteParts();
             var now = NowMs;
             if (
                 _isHandedOn
@@ -68,6 +74,7 @@ internal sealed class SnapshotReceiver(
 
             End();
             _requestedAtMs = now;
+            _sender = (from, partCountOf(from));
         }
 
         send(from, new SnapshotRequest(minIndex));
@@ -88,6 +95,7 @@ internal sealed class SnapshotReceiver(
                 return;
             }
 
+            _sender = (from, partCountOf(from));
             wanted = _transfer!.NextRequests(ChunksUnderWay, NowMs);
         }
 
@@ -133,7 +141,8 @@ internal sealed class SnapshotReceiver(
         List<long> wanted;
         lock (_lock)
         {
-            if (_transfer is not { } transfer || NowMs - transfer.AskedAtMs < SilenceMs)
+            NoteParts();
+            if (_transfer is not { } transfer || NowMs - Math.Max(transfer.AskedAtMs, transfer.ReceivedAtMs) < SilenceMs)
             {
                 return;
             }
@@ -160,6 +169,27 @@ internal sealed class SnapshotReceiver(
         lock (_lock)
         {
             End();
+        }
+    }
+
+    /// <summary>
+    /// Restarts the timeouts while an offer or chunk is arriving, which takes many seconds on a slow link. The caller holds the lock.
+    /// </summary>
+    private void NoteParts()
+    {
+        if (_sender is not var (node, known) || partCountOf(node) == known)
+        {
+            return;
+        }
+
+        _sender = (node, partCountOf(node));
+        if (_transfer is not null)
+        {
+            _transfer.ReceivedAtMs = NowMs;
+        }
+        else if (_requestedAtMs is not null)
+        {
+            _requestedAtMs = NowMs;
         }
     }
 
@@ -283,6 +313,7 @@ internal sealed class SnapshotReceiver(
         {
             From = from;
             Offer = offer;
+            ByteCount = offer.ByteCount;
             Folder = folder;
             BegunAtMs = ReceivedAtMs = AskedAtMs = nowMs;
         }
@@ -291,13 +322,16 @@ internal sealed class SnapshotReceiver(
 
         public SnapshotOffer Offer { get; }
 
+        /// <summary>The size of the snapshot. The offer calculates it from all parts each time.</summary>
+        public long ByteCount { get; }
+
         public string Folder { get; }
 
         public long Arrived { get; private set; }
 
         public long BegunAtMs { get; }
 
-        public long ReceivedAtMs { get; private set; }
+        public long ReceivedAtMs { get; set; }
 
         public long AskedAtMs { get; private set; }
 
@@ -342,7 +376,7 @@ internal sealed class SnapshotReceiver(
                 chunk.Offset < Arrived
                 || chunk.Offset >= _requested
                 || (chunk.Offset - Arrived) % SnapshotSender.ChunkBytes != 0
-                || chunk.Bytes.Length != Math.Min(SnapshotSender.ChunkBytes, Offer.ByteCount - chunk.Offset)
+                || chunk.Bytes.Length != Math.Min(SnapshotSender.ChunkBytes, ByteCount - chunk.Offset)
             )
             {
                 return;
@@ -361,7 +395,7 @@ internal sealed class SnapshotReceiver(
         public List<long> NextRequests(int window, long nowMs)
         {
             var offsets = new List<long>();
-            while (_requested < Offer.ByteCount && _requested < Arrived + ((long)window * SnapshotSender.ChunkBytes))
+            while (_requested < ByteCount && _requested < Arrived + ((long)window * SnapshotSender.ChunkBytes))
             {
                 if (!_ahead.ContainsKey(_requested))
                 {
@@ -432,7 +466,7 @@ internal sealed class SnapshotReceiver(
                 _file.SetLength(0);
             }
 
-            Arrived = Offer.Parts.Take(_part).Sum(p => p.ByteCount) + _file.Length;
+            Arrived += _file.Length;
             _file.Seek(0, SeekOrigin.End);
         }
     }

@@ -219,7 +219,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         var now = Environment.TickCount64;
         var resendMs = (long)options.ResendInterval.TotalMilliseconds;
 
-        // A large write takes longer, and each repetition would take as long again.
+        // A large write takes longer to execute and replicate. While it is in transit, the transport drops its repetitions.
         SendAll(pending => now - pending.SentAtMs >= resendMs * (1 + (pending.Bytes / ResendBytes)));
 
         Expire(
@@ -297,7 +297,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     }
 
     /// <summary>
-    /// Whether the first copy for the current term must wait. Large writes and their repetitions would fill the connection to the leader
+    /// Whether the first copy for the current term must wait. Many writes and their repetitions would fill the connections to the leader
     /// and delay heartbeats. Operations never wait, because they are small and all writes may depend on one of them.
     /// </summary>
     private bool MustWait(Pending pending) =>

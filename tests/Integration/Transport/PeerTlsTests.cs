@@ -71,7 +71,7 @@ public sealed class PeerTlsTests : IDisposable
         await Wait.UntilAsync("the link uses TLS", () => zero.IsLinkedTo(one));
     }
 
-    private static X509Certificate2 Load((string Certificate, string Key) pem) => X509Certificate2.CreateFromPem(pem.Certificate, pem.Key);
+    internal static X509Certificate2 Load((string Certificate, string Key) pem) => X509Certificate2.CreateFromPem(pem.Certificate, pem.Key);
 
     private static X509Certificate2 SelfSigned()
     {

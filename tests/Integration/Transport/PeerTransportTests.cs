@@ -51,12 +51,13 @@ public sealed class PeerTransportTests : IAsyncDisposable
     public async Task Partially_received_messages_are_counted()
     {
         var (zero, one) = await PairAsync();
-        var before = one.Transport.PartCountOf(zero.Id);
+        var before = one.Transport.PartsOf(zero.Id).Ordinary;
         zero.Send(one, new string('x', 16 << 20));
         zero.Send(one, "behind it");
         await Wait.UntilAsync("all has arrived", () => one.HasHeard(zero, "behind it"));
-        (one.Transport.PartCountOf(zero.Id) - before).Should().BeGreaterThan(10);
-        zero.Transport.PartCountOf(one.Id).Should().Be(0);
+        (one.Transport.PartsOf(zero.Id).Ordinary - before).Should().BeGreaterThan(10);
+        one.Transport.PartsOf(zero.Id).Entries.Should().Be(0, "a report does not delay an election");
+        zero.Transport.PartsOf(one.Id).Should().Be(PartCounts.None);
     }
 
     [Fact]

@@ -62,6 +62,9 @@ internal sealed class TransportNode : IAsyncDisposable, ILogger<PeerTransport>
     /// <summary>The texts of received reports, with their senders.</summary>
     public ConcurrentQueue<(NodeId From, string Text)> Heard { get; } = new();
 
+    /// <summary>The received messages that are not reports.</summary>
+    public ConcurrentQueue<PeerMessage> Others { get; } = new();
+
     public ConcurrentQueue<string> Expulsions { get; } = new();
 
     public ConcurrentQueue<string> Log { get; } = new();
@@ -94,9 +97,7 @@ internal sealed class TransportNode : IAsyncDisposable, ILogger<PeerTransport>
         var node = new TransportNode(id, logId ?? (ulong)id + 100, options ?? Options, port, certificate) { IsJoining = isJoining };
         await node._web.StartAsync();
         node.Address = new UriBuilder(node._web.Urls.Single()) { Scheme = certificate is null ? "http" : "https" }.Uri;
-        node.Transport.Introduce(node.Introduce, (from, message) =>
-            node.Heard.Enqueue((from, Encoding.UTF8.GetString(((NodeReport)message).Status.Span)))
-        );
+        node.Transport.Introduce(node.Introduce, node.Receive);
         node.Transport.Expelled = node.Expulsions.Enqueue;
         return node;
     }
@@ -188,7 +189,8 @@ internal sealed class TransportNode : IAsyncDisposable, ILogger<PeerTransport>
 
     IDisposable? ILogger.BeginScope<TState>(TState state) => null;
 
-    private PeerIdentity Introduce() =>
+    /// <summary>The identity of this node.</summary>
+    public PeerIdentity Introduce() =>
         new()
         {
             Node = Id.Value,
@@ -203,4 +205,16 @@ internal sealed class TransportNode : IAsyncDisposable, ILogger<PeerTransport>
             SqliteLibraries = ["3.53.4"],
             Version = "1",
         };
+
+    private void Receive(NodeId from, PeerMessage message)
+    {
+        if (message is NodeReport report)
+        {
+            Heard.Enqueue((from, Encoding.UTF8.GetString(report.Status.Span)));
+        }
+        else
+        {
+            Others.Enqueue(message);
+        }
+    }
 }

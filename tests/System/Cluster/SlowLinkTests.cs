@@ -10,8 +10,10 @@ public sealed class SlowLinkTests
     private const int BytesPerSecond = 2 << 20;
     private const int WriteBytes = 4 << 20;
 
-    [Fact]
-    public async Task A_slow_large_write_does_not_depose_the_leader()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_slow_large_write_does_not_depose_the_leader(bool isForwarded)
     {
         var links = (from a in Enumerable.Range(0, 3) from b in Enumerable.Range(0, 3) where a != b select (From: a, To: b)).ToDictionary(
             l => l,
@@ -37,7 +39,8 @@ public sealed class SlowLinkTests
             {
                 var leader = await cluster.FindLeaderAsync();
                 var term = await TermAsync(leader);
-                (await leader.ExecOnceAsync(Guid.NewGuid().ToString(), "INSERT INTO large VALUES (?)", new string('x', WriteBytes)))
+                var node = isForwarded ? cluster.Nodes.First(n => n != leader) : leader;
+                (await node.ExecOnceAsync(Guid.NewGuid().ToString(), "INSERT INTO large VALUES (?)", new string('x', WriteBytes)))
                     .IsOk.Should()
                     .BeTrue();
                 return await TermAsync(leader) == term;

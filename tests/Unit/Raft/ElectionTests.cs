@@ -127,7 +127,7 @@ public sealed class ElectionTests
         node.Receive(Append(A, 1, 0, 0, []));
         for (var i = 0; i < 20; i++)
         {
-            node.Raft.ReceivePart(A);
+            node.Raft.ReceivePart(A, new(1)).Should().BeTrue();
             node.Tick(DefaultOptions.ElectionTimeoutTicksMin - 1).Should().BeEmpty();
         }
 
@@ -135,7 +135,8 @@ public sealed class ElectionTests
         for (var i = 0; node.Raft.Leader is not null; i++)
         {
             i.Should().BeLessThan(DefaultOptions.ElectionTimeoutTicksMax);
-            node.Raft.ReceivePart(B);
+            node.Raft.ReceivePart(B, new(1)).Should().BeFalse();
+            node.Raft.ReceivePart(A, Term.Zero).Should().BeFalse("the message is from an earlier term");
             node.Tick();
         }
     }

@@ -118,7 +118,7 @@ public sealed class MemberDirectoryTests
 
         public LinkState StateOf(NodeId peer) => throw new NotSupportedException();
 
-        public long PartCountOf(NodeId peer) => 0;
+        public PartCounts PartsOf(NodeId peer) => PartCounts.None;
 
         public PeerIdentity? IdentityOf(NodeId peer) => throw new NotSupportedException();
     }

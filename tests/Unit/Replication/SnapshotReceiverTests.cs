@@ -21,6 +21,7 @@ public sealed class SnapshotReceiverTests : IDisposable
     private readonly BlockingCollection<string> _problems = [];
     private readonly ManualTime _time = new();
     private readonly byte[] _content = new byte[(5 * SnapshotSender.ChunkBytes) + 1000];
+    private long _partCount;
 
     public SnapshotReceiverTests() => new Random(5).NextBytes(_content);
 
@@ -220,6 +221,45 @@ public sealed class SnapshotReceiverTests : IDisposable
     }
 
     [Fact]
+    public void Nothing_is_requested_again_while_an_offer_or_chunk_is_arriving()
+    {
+        using var inbox = Open();
+        Wants(inbox).Should().BeTrue();
+        ArriveSlowly();
+        inbox.OnOffer(_sender, Offer(1));
+        ArriveSlowly();
+
+        _time.Advance(TimeSpan.FromSeconds(1));
+        inbox.Sweep();
+        _sent.Should().HaveCount(4, "nothing arrives any more");
+
+        void ArriveSlowly()
+        {
+            _sent.Clear();
+            for (var second = 0; second < 30; second++)
+            {
+                _time.Advance(TimeSpan.FromSeconds(1));
+                _partCount++;
+                inbox.Sweep();
+                inbox.Want(_sender, new(10));
+            }
+
+            _sent.Should().BeEmpty();
+        }
+    }
+
+    [Fact]
+    public void A_chunk_may_span_many_databases()
+    {
+        const int PartBytes = 1000;
+        using var inbox = Open();
+        SnapshotPart[] parts = [.. _content.Chunk(PartBytes).Select((bytes, number) => new SnapshotPart($"d{number:D5}", bytes.Length))];
+        inbox.OnOffer(_sender, Offer(1) with { Parts = parts });
+        inbox.OnChunk(_sender, Chunk(1, 0));
+        inbox.Progress.Should().Be(((long)SnapshotSender.ChunkBytes, (long)_content.Length));
+    }
+
+    [Fact]
     public void Lost_snapshot_requests_are_repeated()
     {
         using var inbox = Open();
@@ -243,7 +283,8 @@ public sealed class SnapshotReceiverTests : IDisposable
         Wants(inbox).Should().BeTrue();
     }
 
-    private SnapshotReceiver Open() => new(_folder.FullName, (_, message) => _sent.Enqueue(message), _received.Add, _problems.Add, _time);
+    private SnapshotReceiver Open() =>
+        new(_folder.FullName, (_, message) => _sent.Enqueue(message), _ => _partCount, _received.Add, _problems.Add, _time);
 
     private SnapshotOffer Offer(ulong id) =>
         new(

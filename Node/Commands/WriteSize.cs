@@ -1,0 +1,44 @@
+using DistDb.Data.Core;
+
+namespace DistDb.Node.Commands;
+
+/// <summary>Approximate size of a write or its result in memory and in the log, for limits.</summary>
+internal static class WriteSize
+{
+    private const int StatementOverhead = 100;
+    private const int ValueOverhead = 16;
+
+    /// <summary>The size of the statements' SQL and parameters, in bytes.</summary>
+    public static long Of(IReadOnlyList<Statement> statements)
+    {
+        long bytes = 0;
+        foreach (var statement in statements)
+        {
+            bytes += StatementOverhead + statement.Sql.Length;
+            bytes += Of(statement.Parameters.Named?.Values ?? statement.Parameters.Positional ?? []);
+        }
+
+        return bytes;
+    }
+
+    /// <summary>The size of a statement's result, in bytes.</summary>
+    public static long Of(StatementResult result) => ValueOverhead + (result.Rows?.Rows.Sum(row => Of(row)) ?? 0);
+
+    private static long Of(IEnumerable<SqlValue> values)
+    {
+        long bytes = 0;
+        foreach (var value in values)
+        {
+            bytes +=
+                ValueOverhead
+                + value.Kind switch
+                {
+                    SqlValueKind.Text => value.Text.Length,
+                    SqlValueKind.Blob => value.Blob.Length,
+                    _ => 0,
+                };
+        }
+
+        return bytes;
+    }
+}
