@@ -100,7 +100,8 @@ internal sealed record NodeSettings
             + $"or {Replication.Transactions.Timeout:c} in total";
         yield return Replication.Maintenance.VerifyInterval == TimeSpan.Zero
             ? "verify      never"
-            : $"verify      every {Replication.Maintenance.VerifyInterval:c}, and after a start";
+            : $"verify      every {Replication.Maintenance.VerifyInterval:c}, and after a start; scrub "
+                + (Replication.Maintenance.ScrubInterval is { Ticks: > 0 } scrub ? $"every {scrub:c}" : "never");
         yield return Replication.Maintenance.AnalyzeInterval == TimeSpan.Zero
             ? "analyze     never"
             : $"analyze     every {Replication.Maintenance.AnalyzeInterval:c}";

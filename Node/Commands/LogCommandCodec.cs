@@ -20,7 +20,7 @@ namespace DistDb.Node.Commands;
 ///            [interactive: id: 16 bytes, time: signed, seed: 8 bytes], operation | count, count x statement
 /// operation  kind: byte, then
 ///             1 promote: node: signed
-///             2 verify: repairs: bool
+///             2 compare: databases: count, count x text, checks indexes: bool
 ///             3 create database: name: text, if not exists: bool, foreign keys: bool
 ///             4 drop database: name: text, if exists: bool
 ///             5 create token: name: text, role: byte, count, count x database: text, lifetime in ms: signed (0 for no limit),
@@ -51,7 +51,7 @@ internal static class LogCommandCodec
     private const byte FlagRole = 64;
     private const byte FlagWithoutForeignKeys = 128;
     private const byte OperationPromote = 1;
-    private const byte OperationVerify = 2;
+    private const byte OperationCompare = 2;
     private const byte OperationCreateDatabase = 3;
     private const byte OperationDropDatabase = 4;
     private const byte OperationCreateToken = 5;
@@ -307,9 +307,10 @@ internal static class LogCommandCodec
                 writer.WriteByte(OperationSetSchemaPolicy);
                 writer.WriteByte((byte)set.Policy);
                 break;
-            case VerifyOperation verify:
-                writer.WriteByte(OperationVerify);
-                writer.WriteBool(verify.Repairs);
+            case CompareOperation compare:
+                writer.WriteByte(OperationCompare);
+                writer.WriteTexts(compare.Databases);
+                writer.WriteBool(compare.ChecksIndexes);
                 break;
             case CreateDatabaseOperation create:
                 writer.WriteByte(OperationCreateDatabase);
@@ -375,7 +376,7 @@ internal static class LogCommandCodec
         {
             OperationPromote => new PromoteOperation(reader.ReadInt32()),
             OperationSetSchemaPolicy => new SetSchemaPolicyOperation((SchemaPolicy)reader.ReadByte()),
-            OperationVerify => new VerifyOperation(reader.ReadBool()),
+            OperationCompare => new CompareOperation(reader.ReadTexts(), reader.ReadBool()),
             OperationCreateDatabase => new CreateDatabaseOperation(reader.ReadText(), reader.ReadBool(), reader.ReadBool()),
             OperationDropDatabase => new DropDatabaseOperation(reader.ReadText(), reader.ReadBool()),
             OperationLoadDatabase => new LoadDatabaseOperation(
@@ -410,12 +411,7 @@ internal static class LogCommandCodec
         writer.WriteByte(OperationCreateToken);
         writer.WriteText(create.Name);
         writer.WriteByte((byte)create.Role);
-        writer.WriteUnsigned((ulong)create.Databases.Count);
-        foreach (var database in create.Databases)
-        {
-            writer.WriteText(database);
-        }
-
+        writer.WriteTexts(create.Databases);
         writer.WriteSigned(create.LifetimeMs ?? 0);
         writer.WriteRaw(create.Hash.Span);
         writer.WriteBool(create.MustBeFirst);

@@ -16,9 +16,10 @@ internal sealed record PromoteOperation(int Node) : Operation;
 /// <summary>Changes which nodes accept schema changes.</summary>
 internal sealed record SetSchemaPolicyOperation(SchemaPolicy Policy) : Operation;
 
-/// <summary>Makes every node compute a digest of its data at this entry and send it to the others.</summary>
-/// <param name="Repairs">Whether a node that differs from the majority replaces its data.</param>
-internal sealed record VerifyOperation(bool Repairs) : Operation;
+/// <summary>Makes every node keep the state of some databases at this entry, so that they can be compared.</summary>
+/// <param name="Databases">Their names, sorted.</param>
+/// <param name="ChecksIndexes">Whether each node also compares the indexes with their tables.</param>
+internal sealed record CompareOperation(IReadOnlyList<string> Databases, bool ChecksIndexes) : Operation;
 
 /// <summary>Records reads in the query history.</summary>
 /// <param name="Reads">The reads, in the order in which they completed.</param>

@@ -79,6 +79,17 @@ internal ref struct WireReader(ReadOnlySpan<byte> bytes)
     /// <summary>Reads a value of <see cref="WireWriter.WriteOptionalText"/>.</summary>
     public string? ReadOptionalText() => ReadBool() ? ReadText() : null;
 
+    public string[] ReadTexts()
+    {
+        var values = new string[ReadCount()];
+        for (var i = 0; i < values.Length; i++)
+        {
+            values[i] = ReadText();
+        }
+
+        return values;
+    }
+
     public byte[] ReadBytes() => Take(ReadCount()).ToArray();
 
     /// <summary>Reads a fixed number of bytes without a length prefix.</summary>

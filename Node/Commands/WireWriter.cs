@@ -81,6 +81,16 @@ internal sealed class WireWriter
         BytesWritten += Encoding.UTF8.GetBytes(value, Reserve(count));
     }
 
+    /// <summary>Writes the number of texts, followed by the texts.</summary>
+    public void WriteTexts(IReadOnlyList<string> values)
+    {
+        WriteUnsigned((ulong)values.Count);
+        foreach (var value in values)
+        {
+            WriteText(value);
+        }
+    }
+
     /// <summary>Writes whether there is a text, followed by the text.</summary>
     public void WriteOptionalText(string? value)
     {

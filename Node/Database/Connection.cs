@@ -437,6 +437,9 @@ internal sealed unsafe class Connection : IDisposable
         {
             return InternalSchema.FindFault(this) is { } fault
                 ? new(StorageFailed(code, said).Message, code, $"an internal statement failed ({said}), because {fault}", isDamage: true)
+                {
+                    Path = Path,
+                }
                 : new(
                     $"An internal statement failed in the database file {Path}, although the internal tables are "
                         + $"intact: {said} (code {code}). "
@@ -479,7 +482,8 @@ internal sealed unsafe class Connection : IDisposable
             said
         )
         {
-            SuspectedPath = SqliteErrors.CauseOf(code) == SqliteErrors.Cause.Damage ? Path : null,
+            Path = Path,
+            IsSuspicion = SqliteErrors.CauseOf(code) == SqliteErrors.Cause.Damage,
         };
     }
 

@@ -1,3 +1,5 @@
+using System.Collections.Concurrent;
+using System.Diagnostics;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Statements;
@@ -28,6 +30,17 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
 
     // Databases with commits that a power failure could undo. Used by the writing thread only.
     private readonly HashSet<string> _unconfirmed = [];
+
+    // Databases that were changed since the last checkpoint began, or since they were last found compact. Writing thread only.
+    private readonly HashSet<string> _changedSinceCheckpoint = [];
+    private readonly HashSet<string> _mayNeedCompaction = [];
+    private RunningCheckpoint? _checkpoint;
+
+    // The entry that a file must include when it is first opened, if the start has not examined it.
+    private readonly Dictionary<string, long> _expectedIndexes = [];
+
+    // The sizes of closed files, which do not change. Written under the lock.
+    private readonly ConcurrentDictionary<string, long> _closedBytes = [];
 
     /// <summary>The folder of the files. Thread safe.</summary>
     public string Folder { get; } = folder;
@@ -72,15 +85,41 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         }
     }
 
-    /// <summary>The open databases that the writing thread uses.</summary>
-    public IReadOnlyList<ReplicaDatabase> Written
+    /// <summary>The names of the open databases. Thread safe.</summary>
+    public IReadOnlyList<string> OpenNames
     {
         get
         {
             lock (_lock)
             {
-                return [.. _open.Values.Where(d => d.IsUsedByWriter || d == _main)];
+                return [.. _open.Keys];
             }
+        }
+    }
+
+    /// <inheritdoc cref="DatabaseSet.IsCheckpointing"/>
+    public bool IsCheckpointing => _checkpoint is not null;
+
+    /// <inheritdoc cref="DatabaseSet.ChangedSinceCheckpointCount"/>
+    public int ChangedSinceCheckpointCount => _changedSinceCheckpoint.Count;
+
+    /// <inheritdoc cref="DatabaseSet.ByteCount"/>
+    public long ByteCount(string name)
+    {
+        if (_closedBytes.TryGetValue(name, out var known))
+        {
+            return known;
+        }
+
+        lock (_lock)
+        {
+            var bytes = Math.Max(0, FileStamp.Of(PathOf(name)).ByteCount);
+            if (IsOpen && !_open.ContainsKey(name) && list.Names.Contains(name))
+            {
+                _closedBytes[name] = bytes;
+            }
+
+            return bytes;
         }
     }
 
@@ -102,7 +141,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
             _open[name] = main;
         }
 
-        _unconfirmed.Add(name);
+        MarkUnconfirmed(name);
         return main;
     }
 
@@ -149,6 +188,24 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
             }
 
             await reopened.WaitAsync(cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Keeps an existing database open. If it was closed, it is closed again afterwards. Thread safe.</summary>
+    /// <exception cref="StorageFailedException">It cannot be opened, or all databases are closed.</exception>
+    public DatabaseLease LeaseBriefly(string name)
+    {
+        lock (_lock)
+        {
+            if (!IsOpen)
+            {
+                throw new StorageFailedException($"The databases in {Folder} are closed.", SqliteErrors.Interrupt);
+            }
+
+            var wasClosed = !_open.ContainsKey(name);
+            var database = FindOrOpen(name, forWriting: false);
+            database.LeaseCount++;
+            return new(database, () => EndLease(database, closes: wasClosed));
         }
     }
 
@@ -213,10 +270,19 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         }
 
         // Changes in SQLite's write-ahead log count, but may not be on disk yet.
-        _unconfirmed.Add(name);
-        var applied = Get(name).Writer.AppliedIndex;
-        CloseExcess();
-        return applied;
+        MarkUnconfirmed(name);
+        using var connection = Connection.OpenReader(path, Options.Library);
+        using var state = connection.CreateInternal("SELECT applied_index FROM _distdb_state");
+        return state.Step() ? state.Integer(0) : 0;
+    }
+
+    /// <summary>Makes a file count as damaged if it lacks an entry when it is first opened.</summary>
+    public void Expect(string name, long index)
+    {
+        lock (_lock)
+        {
+            _expectedIndexes[name] = index;
+        }
     }
 
     /// <summary>Deletes a database. Queries that still read it receive an error.</summary>
@@ -228,6 +294,8 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         {
             _open.Remove(name, out database);
             _closed.Remove(name);
+            _expectedIndexes.Remove(name);
+            _closedBytes.TryRemove(name, out _);
         }
 
         _unconfirmed.Remove(name);
@@ -292,25 +360,91 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     }
 
     /// <summary>Notes that a database is about to be changed, so that <see cref="Checkpoint"/> syncs it.</summary>
-    public void MarkUnconfirmed(string name) => _unconfirmed.Add(name);
-
-    /// <summary>Syncs all committed changes to disk.</summary>
-    /// <returns>False if readers prevented a complete checkpoint, or another program is doing one: try again later.</returns>
-    /// <inheritdoc cref="DatabaseWriter.Checkpoint" path="/exception"/>
-    public bool Checkpoint()
+    public void MarkUnconfirmed(string name)
     {
-        _unconfirmed.RemoveWhere(name => !list.Names.Contains(name) || Get(name).Writer.Checkpoint() is not null);
-        return _unconfirmed.Count == 0;
+        _unconfirmed.Add(name);
+        _changedSinceCheckpoint.Add(name);
+        _mayNeedCompaction.Add(name);
     }
 
-    /// <summary>Closes the least recently used databases if too many are open.</summary>
+    /// <inheritdoc cref="DatabaseSet.Checkpoint"/>
+    /// <param name="appliedIndex">The last entry that all databases include.</param>
+    /// <param name="limit">The time after which no further database is synced.</param>
+    public long? Checkpoint(long appliedIndex, TimeSpan limit)
+    {
+        if (_checkpoint is null)
+        {
+            _checkpoint = new(appliedIndex, new(_unconfirmed));
+            _changedSinceCheckpoint.Clear();
+        }
+
+        var (checkpoint, started) = (_checkpoint, Stopwatch.GetTimestamp());
+        while (checkpoint.Remaining.TryDequeue(out var name))
+        {
+            if (_unconfirmed.Contains(name) && list.Names.Contains(name) && Get(name).Writer.Checkpoint() is null)
+            {
+                checkpoint.IsIncomplete = true;
+            }
+            else
+            {
+                _unconfirmed.Remove(name);
+            }
+
+            if (checkpoint.Remaining.Count > 0 && limit != Timeout.InfiniteTimeSpan && Stopwatch.GetElapsedTime(started) >= limit)
+            {
+                CloseExcess();
+                return null;
+            }
+        }
+
+        _checkpoint = null;
+        if (checkpoint.IsIncomplete)
+        {
+            return null;
+        }
+
+        SyncedIndexFile.Write(Folder, checkpoint.Index);
+        return checkpoint.Index;
+    }
+
+    /// <inheritdoc cref="DatabaseSet.Compact"/>
+    public bool Compact()
+    {
+        foreach (var name in _mayNeedCompaction)
+        {
+            if (Find(name) is { } database && (database.IsUsedByWriter || database == _main))
+            {
+                if (database.Writer.Compact())
+                {
+                    return true;
+                }
+
+                if (database.Writer.HasInteractiveTransaction)
+                {
+                    continue;
+                }
+            }
+
+            _mayNeedCompaction.Remove(name);
+        }
+
+        return false;
+    }
+
+    /// <summary>Closes the least recently used databases while too many are open.</summary>
     public void CloseExcess()
     {
-        lock (_lock)
+        while (true)
         {
-            foreach (var closed in CloseExcess(d => !d.Writer.IsBegun))
+            // Readers get the lock between the rounds.
+            lock (_lock)
             {
-                _unconfirmed.Remove(closed);
+                var closed = CloseExcess(d => !d.Writer.IsBegun);
+                _unconfirmed.ExceptWith(closed.Where(d => d.IsUsedByWriter).Select(d => d.Name));
+                if (closed.Count == 0 || _open.Count <= Options.OpenDatabasesMax && !HasTooManyHandles())
+                {
+                    return;
+                }
             }
         }
     }
@@ -354,10 +488,15 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
 
             _open.Clear();
             _closed.Clear();
+            _expectedIndexes.Clear();
+            _closedBytes.Clear();
             _main = null;
         }
 
         _unconfirmed.Clear();
+        _changedSinceCheckpoint.Clear();
+        _mayNeedCompaction.Clear();
+        _checkpoint = null;
     }
 
     private static void RunWithoutReaders(List<ReplicaDatabase> open, int first, Action action)
@@ -372,7 +511,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     }
 
     private static StorageFailedException Damaged(string path, string reason) =>
-        new($"The database {path} cannot be used: {reason}.", SqliteErrors.Corrupt, reason);
+        new($"The database {path} cannot be used: {reason}.", SqliteErrors.Corrupt, reason) { Path = path };
 
     /// <summary>The caller holds the lock.</summary>
     private ReplicaDatabase FindOrOpen(string name, bool forWriting)
@@ -385,13 +524,22 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         if (!_open.TryGetValue(name, out var database))
         {
             var path = PathOf(name);
-            if (!File.Exists(path) || (_closed.Remove(name, out var stamp) && stamp != FileStamp.Of(path)))
+            if (!File.Exists(path) || (_closed.TryGetValue(name, out var stamp) && stamp != FileStamp.Of(path)))
             {
                 throw Damaged(path, "it was deleted, replaced or changed by another program while this node was running");
             }
 
             database = ReplicaDatabase.Open(name, path, Options, list.HasForeignKeys(name));
+            if (database.Writer.AppliedIndex < _expectedIndexes.GetValueOrDefault(name))
+            {
+                database.Dispose();
+                throw Damaged(path, $"it lacks entry {_expectedIndexes[name]}, so it was replaced by an older copy");
+            }
+
             _open[name] = database;
+            _closed.Remove(name);
+            _expectedIndexes.Remove(name);
+            _closedBytes.TryRemove(name, out _);
         }
 
         database.UsedAtMs = Environment.TickCount64;
@@ -400,24 +548,30 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     }
 
     /// <summary>Thread safe.</summary>
-    private void EndLease(ReplicaDatabase database)
+    private void EndLease(ReplicaDatabase database, bool closes = false)
     {
         lock (_lock)
         {
             database.LeaseCount--;
-            if (_reopened is null)
+            if (_reopened is not null)
             {
-                // The writing thread closes databases only while it writes.
-                CloseExcess(d => !d.IsUsedByWriter);
+                return;
             }
+
+            if (closes && database is { LeaseCount: 0, IsUsedByWriter: false } && _open.GetValueOrDefault(database.Name) == database)
+            {
+                Close(database);
+            }
+
+            // The writing thread closes databases only while it writes.
+            CloseExcess(d => !d.IsUsedByWriter);
         }
     }
 
     /// <summary>Closes the least recently used databases that the calling thread may close. The caller holds the lock.</summary>
-    /// <returns>Their names.</returns>
-    private List<string> CloseExcess(Func<ReplicaDatabase, bool> mayClose)
+    private List<ReplicaDatabase> CloseExcess(Func<ReplicaDatabase, bool> mayClose)
     {
-        List<string> closed = [];
+        List<ReplicaDatabase> closed = [];
         var kept = Math.Min(Options.OpenDatabasesMax, DatabaseOptions.OpenDatabasesMin);
         if (_open.Count <= kept || (_open.Count <= Options.OpenDatabasesMax && !IsOpenTooMuch()))
         {
@@ -435,17 +589,32 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
             // A database that was only read has nothing to sync.
             if (!database.IsUsedByWriter || database.Writer.Checkpoint() is not null)
             {
-                _open.Remove(database.Name);
-                database.Dispose();
-                _closed[database.Name] = FileStamp.Of(PathOf(database.Name));
-                closed.Add(database.Name);
+                Close(database);
+                closed.Add(database);
             }
         }
 
         return closed;
     }
 
-    private bool IsOpenTooMuch() =>
-        Connection.FileHandleCount > Options.FileHandlesMax - (Connection.HandleCountMax * list.Names.Count)
-        || SqliteLibrary.MemoryBytes > DatabaseOptions.OpenMemoryBytesMax;
+    /// <summary>The caller holds the lock.</summary>
+    private void Close(ReplicaDatabase database)
+    {
+        _open.Remove(database.Name);
+        database.Dispose();
+        _closed[database.Name] = FileStamp.Of(PathOf(database.Name));
+    }
+
+    private bool HasTooManyHandles() => Connection.FileHandleCount > Options.FileHandlesMax;
+
+    private bool IsOpenTooMuch() => HasTooManyHandles() || SqliteLibrary.MemoryBytes > DatabaseOptions.OpenMemoryBytesMax;
+
+    /// <summary>A checkpoint that is done in steps.</summary>
+    /// <param name="Index">The last entry before it began.</param>
+    /// <param name="Remaining">The databases that it has not synced yet.</param>
+    private sealed record RunningCheckpoint(long Index, Queue<string> Remaining)
+    {
+        /// <summary>Whether readers have prevented the sync of a database.</summary>
+        public bool IsIncomplete { get; set; }
+    }
 }

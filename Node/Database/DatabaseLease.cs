@@ -16,6 +16,9 @@ internal sealed class DatabaseLease : IDisposable
 
     public ReadPool Readers => _database.Readers;
 
+    /// <summary>The last entry that changed the database. Valid only while no entry is being committed to it.</summary>
+    public long AppliedIndex => _database.Writer.AppliedIndex;
+
     /// <summary>Whether the database was dropped or replaced. Then errors of a query say nothing about the current file.</summary>
     public bool IsOver => _database.IsDisposed;
 

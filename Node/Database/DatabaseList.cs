@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using DistDb.Node.Commands;
 
@@ -9,6 +10,7 @@ namespace DistDb.Node.Database;
 /// </summary>
 internal sealed class DatabaseList
 {
+    private readonly ConcurrentDictionary<string, long> _changedAt = [];
     private volatile ImmutableSortedSet<string> _names = [];
     private volatile ImmutableHashSet<string> _withoutForeignKeys = [];
 
@@ -18,9 +20,21 @@ internal sealed class DatabaseList
     /// <summary>Whether a database enforces foreign keys.</summary>
     public bool HasForeignKeys(string name) => !_withoutForeignKeys.Contains(name);
 
+    /// <summary>The last entry that changed a database's content.</summary>
+    public long ChangedAt(string name) => _changedAt.GetValueOrDefault(name);
+
+    /// <summary>Notes that an entry has changed a database's content.</summary>
+    public void NoteChanged(string name, long index) => _changedAt[name] = index;
+
     /// <summary>Replaces the list with the one that <c>main</c> stores.</summary>
     public void Reset(IReadOnlyList<RegisteredDatabase> databases)
     {
+        _changedAt.Clear();
+        foreach (var database in databases.Where(d => !d.IsDropped))
+        {
+            NoteChanged(database.Name, database.Touched);
+        }
+
         _names = [DatabaseName.Main.Value, .. databases.Where(d => !d.IsDropped).Select(d => d.Name)];
         _withoutForeignKeys = [.. databases.Where(d => !d.IsDropped && !d.ForeignKeys).Select(d => d.Name)];
     }
@@ -41,6 +55,7 @@ internal sealed class DatabaseList
     public void Remove(string name)
     {
         _names = _names.Remove(name);
+        _changedAt.TryRemove(name, out _);
         _withoutForeignKeys = _withoutForeignKeys.Remove(name);
     }
 }

@@ -124,9 +124,8 @@ internal sealed record DatabaseOptions
     public int FreePercentMax { get; init; } = 30;
 
     /// <summary>
-    /// Databases are closed if their connections use more file handles than this. It also leaves room for one connection to each database,
-    /// because backups and verifications read all of them at once. Default: three quarters of the process's limit; clients and other files
-    /// need the rest.
+    /// Databases are closed if their connections use more file handles than this. Default: three quarters of the process's limit; clients
+    /// and other files need the rest.
     /// </summary>
     public long FileHandlesMax { get; init; } = (FileHandles.FindMax() ?? 1024) / 4 * 3;
 

@@ -37,14 +37,13 @@ internal sealed class DatabaseSet : IDisposable
     private readonly List<(EntryContext Context, WriteBatch Batch)> _recorded = [];
 
     private EntryTransaction? _entry;
-    private long _mainContentIndex;
     private long _appliedIndex;
 
     /// <param name="folder">The folder of the files. Nothing is opened yet.</param>
     public DatabaseSet(string folder, DatabaseOptions options)
     {
         _databases = new(folder, options, _list);
-        _snapshots = new(_databases);
+        _snapshots = new(_databases, _list);
         _drafts = new(_databases, _list);
         _loader = new(_databases, _list, _drafts);
         _sqlite = new(_databases, _list);
@@ -145,6 +144,15 @@ internal sealed class DatabaseSet : IDisposable
     /// <summary>The number of open databases. Thread safe.</summary>
     public int OpenCount => _databases.Count;
 
+    /// <summary>Bytes of the write-ahead logs of the open databases. Thread safe.</summary>
+    public long WalByteCount => _databases.OpenNames.Sum(name => Math.Max(0, FileStamp.Of(_databases.PathOf(name) + "-wal").ByteCount));
+
+    /// <summary>Whether <see cref="Checkpoint"/> has reached its time limit, and should be called again.</summary>
+    public bool IsCheckpointing => _databases.IsCheckpointing;
+
+    /// <summary>The number of databases that were changed since the last checkpoint began. A start would have to examine them.</summary>
+    public int ChangedSinceCheckpointCount => _databases.ChangedSinceCheckpointCount;
+
     /// <summary>When <see cref="FlushHistory"/> must be called, in <see cref="Environment.TickCount64"/>; null if no rows wait.</summary>
     public long? HistoryDueAtMs => _history.DueAtMs;
 
@@ -153,12 +161,32 @@ internal sealed class DatabaseSet : IDisposable
     private EntryTransaction Entry => _entry ?? throw new InvalidOperationException("No entry is open.");
 
     /// <summary>Bytes of a database's file, without SQLite's write-ahead log; 0 if it does not exist. Thread safe.</summary>
-    public long ByteCount(string name) => new FileInfo(_databases.PathOf(name)) is { Exists: true } file ? file.Length : 0;
+    public long ByteCount(string name) => _databases.ByteCount(name);
+
+    /// <summary>
+    /// The databases whose content was changed after an entry, sorted. After a start, <c>main</c> counts as changed. Thread safe.
+    /// </summary>
+    public IEnumerable<string> FindChangedAfter(long index) => Names.Where(name => _list.ChangedAt(name) > index);
+
+    /// <summary>The database that has a file; null if there is none. Thread safe.</summary>
+    public string? NameOf(string? path) =>
+        Path.GetFileNameWithoutExtension(path) is { } name
+        && Names.Contains(name)
+        && Path.GetFullPath(path!) == Path.GetFullPath(_databases.PathOf(name))
+            ? name
+            : null;
+
+    /// <summary>Says which file is damaged and how, as a sentence for operators. Thread safe.</summary>
+    public string DescribeDamage(StorageFailedException error) =>
+        error.Path is { } path ? $"The database {path} is damaged: {error.Reason}." : $"A database in {Folder} is damaged: {error.Reason}.";
 
     /// <summary>The fingerprint of the SQLite that executed an entry. Thread safe.</summary>
     internal string FingerprintAt(long index) => _sqlite.FingerprintAt(index);
 
-    /// <summary>Opens <c>main</c>, creating it if necessary, and checks that all other databases exist.</summary>
+    /// <summary>
+    /// Opens <c>main</c>, creating it if necessary, and checks that all other databases exist. Reads only those that were changed after the
+    /// last checkpoint.
+    /// </summary>
     /// <param name="confirmedIndex">All files were synced to disk at this entry. A file that is older was not changed between its last
     /// entry and this one.</param>
     /// <param name="mayRenewHistory">Whether a missing query history is created again, which makes it differ from other nodes'. Otherwise,
@@ -207,7 +235,7 @@ internal sealed class DatabaseSet : IDisposable
     }
 
     /// <summary>The last entry that changed a database's content for clients; may be higher if this node was just started.</summary>
-    public long ContentIndexOf(string name) => name == _mainName ? _mainContentIndex : WriterOf(name).AppliedIndex;
+    public long ContentIndexOf(string name) => name == _mainName ? _list.ChangedAt(name) : WriterOf(name).AppliedIndex;
 
     /// <inheritdoc cref="DatabaseWriter.Step"/>
     public StepOutcome Step(string name, InteractiveTransaction transaction, Statement statement, WriteRights rights, TimeSpan limit) =>
@@ -318,11 +346,7 @@ internal sealed class DatabaseSet : IDisposable
         if (_sqlite.NeedsOtherLibrary)
         {
             // The entry recorded the library that executes the next ones.
-            RunWhileClosed(() =>
-            {
-                _snapshots.Close();
-                Open(AppliedIndex);
-            });
+            RunWhileClosed(() => Open(AppliedIndex));
         }
     }
 
@@ -335,16 +359,17 @@ internal sealed class DatabaseSet : IDisposable
         _entry = null;
     }
 
-    /// <summary>Syncs all committed changes to disk.</summary>
-    /// <returns>The last entry that now survives a power failure. Null if readers prevented a complete checkpoint, or another program is
-    /// doing one: try again later.</returns>
+    /// <summary>Syncs all committed changes to disk, or continues to do so. No entry is open.</summary>
+    /// <param name="limit">The time after which no further database is synced; null for no limit.</param>
+    /// <returns>The last entry that now survives a power failure. Null if the time was too short (<see cref="IsCheckpointing"/>), if
+    /// readers prevented a complete checkpoint, or if another program is doing one: try again later.</returns>
     /// <inheritdoc cref="DatabaseWriter.Checkpoint" path="/exception"/>
-    public long? Checkpoint()
+    public long? Checkpoint(TimeSpan? limit = null)
     {
         _history.Flush();
 
-        // Every commit changes main, so main was synced too, and it contains AppliedIndex.
-        return _databases.Checkpoint() ? AppliedIndex : null;
+        // Every commit changes main, so main is synced too, and it contains AppliedIndex.
+        return _databases.Checkpoint(AppliedIndex, limit ?? Timeout.InfiniteTimeSpan);
     }
 
     /// <summary>Commits the waiting rows of the query history. An entry may be open.</summary>
@@ -354,10 +379,10 @@ internal sealed class DatabaseSet : IDisposable
     /// <summary>Ends all waits for <see cref="FlushHistory"/>, because the writing thread ends.</summary>
     public void AbandonHistory() => _history.Abandon();
 
-    /// <summary>Continues the drafts of staged files, or compacts an open database, for a few milliseconds. No entry is open.</summary>
+    /// <summary>Continues the drafts of staged files, or compacts a changed database, for a few milliseconds. No entry is open.</summary>
     /// <returns>Whether there was something to do.</returns>
     /// <inheritdoc cref="DatabaseWriter.Compact" path="/exception"/>
-    public bool Compact() => _entry is null && (_drafts.Advance() || _databases.Written.Any(d => d.Writer.Compact()));
+    public bool Compact() => _entry is null && (_drafts.Advance() || _databases.Compact());
 
     /// <summary>
     /// Keeps a database open for reading; null if it does not exist. Waits while the content is being replaced, and until the query
@@ -369,18 +394,17 @@ internal sealed class DatabaseSet : IDisposable
         name == _historyName ? LeaseHistoryAsync(cancellationToken) : _databases.LeaseAsync(name, cancellationToken);
 
     /// <summary>
-    /// Opens a read snapshot of all databases as of the last commit. Thread safe. It waits for <see cref="FlushHistory"/>, so the writing
-    /// thread may call it only after that, or after an entry with an operation.
+    /// Begins a read snapshot as of the last commit. Thread safe. With the query history, it waits for <see cref="FlushHistory"/>, so the
+    /// writing thread may call it only after that, or after an entry with an operation.
     /// </summary>
     /// <returns>Null if some files are older than others, or none are open.</returns>
-    /// <exception cref="DatabaseTamperedException">A file was replaced by another one.</exception>
-    /// <exception cref="StorageFailedException">A file cannot be read.</exception>
-    /// <param name="names">The databases; null for all.</param>
-    public ContentSnapshot? Pin(IReadOnlyCollection<string>? names = null) => Pin(name => names is null || names.Contains(name));
+    /// <param name="names">The databases, sorted; those that do not exist are left out. Null for all.</param>
+    public ContentSnapshot? Pin(IReadOnlyCollection<string>? names = null) =>
+        Pin(all => names?.Where(all.Contains) ?? all, hasHistory: names?.Contains(_historyName) != false);
 
     /// <inheritdoc cref="Pin(IReadOnlyCollection{string}?)"/>
     /// <param name="includes">Selects the databases by their names.</param>
-    public ContentSnapshot? Pin(Func<string, bool> includes) => includes(_historyName) ? PinWithHistory(includes) : PinNow(includes);
+    public ContentSnapshot? Pin(Func<string, bool> includes) => Pin(all => all.Where(includes), includes(_historyName));
 
     /// <summary>
     /// Replaces all databases with those of another folder. Waits for running queries, and blocks later ones until it is complete. After a
@@ -398,13 +422,24 @@ internal sealed class DatabaseSet : IDisposable
         });
 
     /// <summary>
-    /// Moves the files, damaged or not, to another folder. There is no content until <see cref="Replace"/>. Waits for running queries.
+    /// Closes all databases, and moves files to another folder. There is no content until <see cref="Replace"/> or <see cref="Open"/>.
+    /// Waits for running queries.
     /// </summary>
-    /// <exception cref="IOException">The folder cannot be moved.</exception>
-    public void MoveAside(string target) =>
+    /// <param name="target">The folder.</param>
+    /// <param name="name">The database to move; null for all.</param>
+    /// <exception cref="IOException">A file cannot be moved.</exception>
+    public void MoveAside(string target, string? name = null) =>
         RunWhileClosed(() =>
         {
-            DatabaseFile.MoveFolderAside(Folder, target);
+            if (name is null)
+            {
+                DatabaseFile.MoveFolderAside(Folder, target);
+            }
+            else
+            {
+                DatabaseFile.MoveTo(_databases.PathOf(name), target);
+            }
+
             ChangeNotifier.NotifyAll();
         });
 
@@ -430,24 +465,40 @@ internal sealed class DatabaseSet : IDisposable
             var registered = main.Registry.Read();
             _list.Reset(registered);
             _drafts.Note(Names);
-            var applied = _mainContentIndex = main.AppliedIndex;
+            var applied = main.AppliedIndex;
+            _list.NoteChanged(_mainName, applied);
+
+            // If a file is damaged, this tells how new its replacement must be.
+            Interlocked.Exchange(ref _appliedIndex, applied);
+
+            // A higher number belongs to another main.
+            var synced = Math.Max(confirmedIndex, SyncedIndexFile.Read(Folder) is var noted && noted <= applied ? noted : 0);
+            var files = Directory.EnumerateFiles(Folder).Select(Path.GetFileName).ToHashSet();
             foreach (var database in registered)
             {
+                var file = database.Name + DatabaseFile.Extension;
                 if (database.IsDropped)
                 {
-                    _databases.Delete(database.Name);
-                }
-                else
-                {
-                    if (!File.Exists(_databases.PathOf(database.Name)))
+                    if (files.Overlaps([file, file + "-wal", file + "-shm"]))
                     {
-                        isHistoryRenewed |= _databases.CreateBuiltIn(database, mayRenewHistory);
+                        _databases.Delete(database.Name);
                     }
 
-                    if (_databases.FindAppliedIndex(database.Name) is var index && index < database.Touched)
-                    {
-                        applied = Math.Min(applied, Math.Max(index, confirmedIndex));
-                    }
+                    continue;
+                }
+
+                if (!files.Contains(file))
+                {
+                    isHistoryRenewed |= _databases.CreateBuiltIn(database, mayRenewHistory);
+                }
+
+                if (database.Touched <= synced && database.Name != _historyName)
+                {
+                    _databases.Expect(database.Name, database.Touched);
+                }
+                else if (_databases.FindAppliedIndex(database.Name) is var index && index < database.Touched)
+                {
+                    applied = Math.Min(applied, Math.Max(index, confirmedIndex));
                 }
             }
 
@@ -478,7 +529,10 @@ internal sealed class DatabaseSet : IDisposable
         return await _databases.LeaseAsync(_historyName, cancellationToken).ConfigureAwait(false);
     }
 
-    private ContentSnapshot? PinWithHistory(Func<string, bool> includes)
+    private ContentSnapshot? Pin(Func<ImmutableSortedSet<string>, IEnumerable<string>> select, bool hasHistory) =>
+        hasHistory ? PinWithHistory(select) : PinNow(select);
+
+    private ContentSnapshot? PinWithHistory(Func<ImmutableSortedSet<string>, IEnumerable<string>> select)
     {
         Task written;
         lock (_commitLock)
@@ -494,7 +548,11 @@ internal sealed class DatabaseSet : IDisposable
             // During a commit, the buffer has rows although it is paused.
             lock (_commitLock)
             {
-                return _history.IsEmpty ? PinNow(includes) : null;
+                var snapshot = _history.IsEmpty ? PinNow(select) : null;
+
+                // The history is committed apart from the entries, and nearly all of them change it.
+                snapshot?.Preserve(_historyName);
+                return snapshot;
             }
         }
         finally
@@ -503,12 +561,12 @@ internal sealed class DatabaseSet : IDisposable
         }
     }
 
-    private ContentSnapshot? PinNow(Func<string, bool> includes)
+    private ContentSnapshot? PinNow(Func<ImmutableSortedSet<string>, IEnumerable<string>> select)
     {
         lock (_commitLock)
         {
             return IsOpen && Main.AppliedIndex == AppliedIndex
-                ? _snapshots.Open(Names.Where(includes), AppliedIndex, Main.AppliedTimeMs, HasForeignKeys)
+                ? _snapshots.Open([.. select(Names)], AppliedIndex, Main.AppliedTimeMs)
                 : null;
         }
     }
@@ -524,6 +582,11 @@ internal sealed class DatabaseSet : IDisposable
 
     private void CommitAll(EntryTransaction entry, WriteBatch? batch)
     {
+        foreach (var name in _snapshots.IsEmpty ? [] : entry.AffectedNames)
+        {
+            _snapshots.Preserve(name);
+        }
+
         var (created, dropped) = (entry.Created, entry.Dropped);
         if (created is not null)
         {
@@ -532,11 +595,21 @@ internal sealed class DatabaseSet : IDisposable
         }
 
         entry.Commit(batch);
-        _mainContentIndex = entry.MainContentIndex ?? _mainContentIndex;
+        foreach (var (name, index) in entry.Touched)
+        {
+            _list.NoteChanged(name, index);
+        }
+
+        if (entry.MainContentIndex is { } changed)
+        {
+            _list.NoteChanged(_mainName, changed);
+        }
+
         Interlocked.Exchange(ref _appliedIndex, entry.Context.Index);
         if (created is not null)
         {
             _list.Add(created.Name);
+            _list.NoteChanged(created.Name, entry.Context.Index);
         }
 
         if (dropped is not null)
@@ -575,7 +648,6 @@ internal sealed class DatabaseSet : IDisposable
         RecomputeReport report = new();
         RunWhileClosed(() =>
         {
-            _snapshots.Close();
             report = _sqlite.Change(library, entry, command, batch);
             Open(entry.Index);
         });
@@ -596,6 +668,8 @@ internal sealed class DatabaseSet : IDisposable
         _recorded.Clear();
         lock (_commitLock)
         {
+            // This also keeps two libraries from having a file open at once: closing it in one releases the POSIX locks of both.
+            _snapshots.Close();
             _databases.Close();
             _history.Clear();
         }

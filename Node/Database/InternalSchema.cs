@@ -40,7 +40,11 @@ internal static class InternalSchema
                 count INTEGER NOT NULL,
                 bytes INTEGER NOT NULL)
             """,
-        $"INSERT OR IGNORE INTO _distdb_request_totals SELECT 1, count(*), ifnull(sum({RequestBytes}), 0) FROM _distdb_requests",
+        $"""
+            INSERT INTO _distdb_request_totals
+            SELECT 1, (SELECT count(*) FROM _distdb_requests), (SELECT ifnull(sum({RequestBytes}), 0) FROM _distdb_requests)
+            WHERE NOT EXISTS (SELECT 1 FROM _distdb_request_totals)
+            """,
         // The databases other than main, used in main only; see DatabaseRegistry.
         """
             CREATE TABLE IF NOT EXISTS _distdb_databases(

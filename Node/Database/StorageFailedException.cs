@@ -28,10 +28,11 @@ internal sealed class StorageFailedException(string message, int sqliteCode, str
     /// <summary>SQLite's own message.</summary>
     public string Reason { get; } = reason ?? message;
 
-    /// <summary>
-    /// The file, if only SQLite's result code says that it is damaged; otherwise null. Some statements get that code in an intact file.
-    /// </summary>
-    public string? SuspectedPath { get; init; }
+    /// <summary>The database file that the error is about; null if unknown.</summary>
+    public string? Path { get; init; }
+
+    /// <summary>Whether only SQLite's result code says that the file is damaged. Some statements get that code in an intact file.</summary>
+    public bool IsSuspicion { get; init; }
 
     /// <summary>Whether the file is damaged (SQLITE_CORRUPT, SQLITE_NOTADB), so that a copy from another node can replace it.</summary>
     public bool IsDamage => isDamage || (!IsInternalError && (SqliteCode & 0xff) is SqliteErrors.Corrupt or SqliteErrors.NotADatabase);

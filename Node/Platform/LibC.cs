@@ -50,6 +50,9 @@ internal static partial class LibC
     [LibraryImport("libc", EntryPoint = "getrlimit")]
     public static partial int GetLimit(int resource, Span<ulong> limits);
 
+    [LibraryImport("libc", EntryPoint = "nice")]
+    public static partial int Nice(int increment);
+
     [LibraryImport("libc", EntryPoint = "umask")]
     public static partial uint SetFileModeMask(uint mask);
 

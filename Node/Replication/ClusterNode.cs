@@ -31,14 +31,12 @@ internal sealed class ClusterNode : BackgroundService
     private readonly WriteService _writer;
     private readonly TokenDirectory _tokens;
     private readonly TransactionRegistry _transactions;
-    private readonly RequestedVerification _verification;
     private readonly NodeReadiness _readiness;
     private readonly SqliteUpgrade _sqlite;
     private readonly MasterRole _masterRole;
     private readonly TableStatistics _statistics;
     private readonly ReadRecorder? _recorder;
     private readonly ILogger _logger;
-    private volatile bool _isStopRequested;
 
     /// <summary>Opens this node's files. Nothing runs until the service starts.</summary>
     /// <exception cref="NodeLockedException">Another process uses the folder.</exception>
@@ -81,8 +79,19 @@ internal sealed class ClusterNode : BackgroundService
         _tokens = new(RequestTimeout, options.TimeProvider, cluster, writes, _writer, _reads, raft, health, availability, logger);
         _transactions = new(options.Transactions, databases, replica.LeaderCalls, _reads, _writer, applied, _tokens, availability);
         _recorder = options.Writes.RecordsReads ? new(_writer, options.TimeProvider, logger) : null;
-        _verification = new(_writer, replica.Verifier, health, availability);
-        _readiness = new(databases, raft, writes, applied, health, replica.Repair, replica.Receiver, _tokens, availability, logger);
+        _readiness = new(
+            databases,
+            raft,
+            writes,
+            applied,
+            health,
+            replica.Repair,
+            replica.Receiver,
+            replica.Reports,
+            _tokens,
+            availability,
+            logger
+        );
         _sqlite = new(Id, folder, options.SqliteLibraries, databases, raft, _writer, health, replica.Directory, transport, logger);
         databases.LibraryChanged += _sqlite.Changed;
         _masterRole = new(Id, options.Maintenance, raft, writes.Applied, _writer, logger);
@@ -198,6 +207,9 @@ internal sealed class ClusterNode : BackgroundService
     /// <summary>The result of the last verification; null if there was none since this node's start.</summary>
     public VerificationResult? Verification => _replica.Verifier.Last;
 
+    /// <inheritdoc cref="ReplicaVerifier.Progress"/>
+    public VerificationProgress? VerificationProgress => _replica.Verifier.Progress;
+
     /// <inheritdoc cref="RepairCoordinator.Repair"/>
     public RepairView? Repair => _replica.Repair.Repair;
 
@@ -258,7 +270,7 @@ internal sealed class ClusterNode : BackgroundService
     {
         foreach (var peer in Peers)
         {
-            _transport.Send(peer, new NodeReport(Now.ToUnixTimeMilliseconds(), _replica.Health.Current.IsVerified, status));
+            _transport.Send(peer, new NodeReport(Now.ToUnixTimeMilliseconds(), _replica.Health.Current.IsTrusted, status));
         }
     }
 
@@ -349,9 +361,20 @@ internal sealed class ClusterNode : BackgroundService
             ? address
             : $"{new Uri(AddressOf(Id)).Scheme}://undiscovered-{node}.invalid";
 
-    /// <inheritdoc cref="RequestedVerification.RunAsync"/>
-    public Task<VerifyAnswer> VerifyAsync(bool repairs, CancellationToken cancellationToken) =>
-        _verification.RunAsync(repairs, cancellationToken);
+    /// <inheritdoc cref="ReplicaVerifier.VerifyAsync"/>
+    public async Task<VerifyAnswer> VerifyAsync(bool repairs, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return _replica.Health.Current.CanServe
+                ? await _replica.Verifier.VerifyAsync(repairs, cancellationToken).ConfigureAwait(false)
+                : new VerifyAnswer.NotDone(_replica.Availability.Unavailable());
+        }
+        catch (OperationCanceledException) when (_replica.Availability.IsStopping)
+        {
+            return new VerifyAnswer.NotDone(NodeAvailability.Stopping);
+        }
+    }
 
     /// <summary>Makes another node the master.</summary>
     /// <param name="node">The new master, a voting member.</param>
@@ -390,12 +413,6 @@ internal sealed class ClusterNode : BackgroundService
     /// <inheritdoc cref="Replica.StopRequests"/>
     public void StopRequests() => _replica.StopRequests();
 
-    public override Task StopAsync(CancellationToken cancellationToken)
-    {
-        _isStopRequested = true;
-        return base.StopAsync(cancellationToken);
-    }
-
     /// <summary>Stops the loops if they still run, waits for them, and closes the files.</summary>
     public override void Dispose()
     {
@@ -407,7 +424,7 @@ internal sealed class ClusterNode : BackgroundService
             Task.WaitAny(execution);
         }
 
-        _replica.Close(isOrderly: _isStopRequested && _loops.HasEndedWell);
+        _replica.Dispose();
     }
 
     protected override Task ExecuteAsync(CancellationToken stoppingToken) => _loops.RunAsync(Sweep, stoppingToken);
@@ -415,7 +432,7 @@ internal sealed class ClusterNode : BackgroundService
     /// <summary>Called every few dozen milliseconds.</summary>
     private void Sweep()
     {
-        _replica.Sweep(IsUpToDate, StartVerification);
+        _replica.Sweep(IsUpToDate);
         _transactions.Sweep();
         _recorder?.Sweep();
         _tokens.Sweep();
@@ -425,9 +442,4 @@ internal sealed class ClusterNode : BackgroundService
         _statistics.Sweep(IsReady && Master == Id);
         _readiness.Sweep();
     }
-
-    private void StartVerification() =>
-        _ = _writer
-            .SubmitAsync(new VerifyOperation(Repairs: true), CancellationToken.None)
-            .LogFailureAsync(_logger, "Starting a verification");
 }

@@ -267,21 +267,17 @@ internal sealed partial class DatabaseTransfers(
                 );
             }
 
-            foreach (var database in content.Databases)
-            {
-                cancellationToken.ThrowIfCancellationRequested();
-                database.CopyTo(DatabaseFile.PathIn(folder, database.Name) + ".copy");
-                made.Add(
-                    new(
-                        database.Name,
-                        content.Index,
-                        content.TimeMs,
-                        writes.Applied.ClusterId,
-                        !content.WithoutForeignKeys.Contains(database.Name),
-                        databases.Library.Version
-                    )
-                );
-            }
+            content.CopyTo(database => DatabaseFile.PathIn(folder, database) + ".copy", cancellationToken);
+            made.AddRange(
+                content.Names.Select(database => new BackupDescription(
+                    database,
+                    content.Index,
+                    content.TimeMs,
+                    writes.Applied.ClusterId,
+                    !content.WithoutForeignKeys.Contains(database),
+                    databases.Library.Version
+                ))
+            );
         }
 
         foreach (var backup in made)

@@ -4,10 +4,16 @@ namespace DistDb.Node.Replication;
 internal sealed record MaintenanceOptions
 {
     /// <summary>
-    /// Interval at which the leader starts a verification of all nodes' content; each node also starts one after its start. Zero for never.
-    /// Default 1 h, because every node reads all its data.
+    /// Interval at which the nodes compare the databases that have changed. All are compared after a node's start. Zero for never. Default
+    /// 1 h, because every node reads them completely.
     /// </summary>
     public TimeSpan VerifyInterval { get; init; } = TimeSpan.FromHours(1);
+
+    /// <summary>
+    /// Within this period, the regular verifications also read each unchanged database once, and check all indexes. Zero for never. Default
+    /// 7 days.
+    /// </summary>
+    public TimeSpan ScrubInterval { get; init; } = TimeSpan.FromDays(7);
 
     /// <summary>
     /// Interval at which the master looks for tables whose statistics are out of date, and updates them. Zero for never. Default 1 h.

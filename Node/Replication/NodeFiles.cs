@@ -1,5 +1,4 @@
 using DistDb.Node.Database;
-using DistDb.Node.Database.Files;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Storage;
 
@@ -8,9 +7,6 @@ namespace DistDb.Node.Replication;
 /// <summary>Locks this node's folder, and repairs it if files are deleted while the node runs.</summary>
 internal sealed partial class NodeFiles : IDisposable
 {
-    /// <summary>The suffix of SQLite's write-ahead log.</summary>
-    private const string WalSuffix = "-wal";
-
     private readonly NodeFolder _folder;
     private readonly ILogger _logger;
     private NodeLock _lock;
@@ -31,12 +27,7 @@ internal sealed partial class NodeFiles : IDisposable
 
     /// <summary>The current size of the files.</summary>
     public StorageView Measure(RaftStorage log, DatabaseSet databases) =>
-        new(
-            log.EntryBytes,
-            SizeOf(_folder.RaftLogPath),
-            databases.Names.Sum(d => SizeOf(DatabaseFile.PathIn(databases.Folder, d) + WalSuffix)),
-            databases.OpenCount
-        );
+        new(log.EntryBytes, SizeOf(_folder.RaftLogPath), databases.WalByteCount, databases.OpenCount);
 
     /// <summary>
     /// Repairs the folder if files were deleted. They may disappear one by one and in any order, so each is checked every time. The log is
@@ -68,22 +59,6 @@ internal sealed partial class NodeFiles : IDisposable
         }
     }
 
-    /// <summary>Records that the databases were verified and closed, so that the next start need not compare them.</summary>
-    public void MarkCleanShutdown()
-    {
-        try
-        {
-            if (!CleanShutdownMarker.Note(_folder.DatabasesPath, _folder.CleanShutdownMarkerPath))
-            {
-                LogNotAtRest("another program has opened a database");
-            }
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            LogNotAtRest(e.Message);
-        }
-    }
-
     public void Dispose() => _lock.Dispose();
 
     private static long SizeOf(string path) => new FileInfo(path) is { Exists: true } file ? file.Length : 0;
@@ -94,12 +69,4 @@ internal sealed partial class NodeFiles : IDisposable
         Message = "{Path} was deleted while this node was running. It will be recreated."
     )]
     private partial void LogFolderDeleted(string path);
-
-    [LoggerMessage(
-        EventId = 434,
-        Level = LogLevel.Warning,
-        Message = "The state of the database files at shutdown could not be recorded: {Reason}. After the next start, this "
-            + "node compares its data with other nodes first."
-    )]
-    private partial void LogNotAtRest(string reason);
 }

@@ -2,6 +2,7 @@ using DistDb.Node.Database;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
+using DistDb.Node.Replication.Members;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Snapshots;
 using DistDb.Node.Replication.Writes;
@@ -17,6 +18,7 @@ internal sealed partial class NodeReadiness(
     HealthMonitor health,
     RepairCoordinator repair,
     SnapshotReceiver receiver,
+    PeerReports reports,
     TokenDirectory tokens,
     NodeAvailability availability,
     ILogger logger
@@ -33,8 +35,11 @@ internal sealed partial class NodeReadiness(
     private IReadOnlyDictionary<string, string> _reportedFaults = new Dictionary<string, string>();
     private bool _saidReady;
 
-    /// <summary>Whether this node can serve requests: it is up to date, and the cluster is not restoring its first data.</summary>
-    public bool IsReady => IsUpToDate && !availability.AwaitsRestore;
+    /// <summary>Whether this node can serve writes and strong reads.</summary>
+    public bool IsReady => IsUpToDate && !availability.AwaitsRestore && health.Current.IsTrusted && !IsLeaderDoubted;
+
+    /// <summary>Whether another node leads and does not execute writes.</summary>
+    private bool IsLeaderDoubted => raft.Leadership.Leader is { } leader && reports.IsDoubted(leader);
 
     /// <summary>Whether a leader is known, and the databases are nearly up to date.</summary>
     public bool IsUpToDate =>
@@ -50,6 +55,8 @@ internal sealed partial class NodeReadiness(
         aspect switch
         {
             ReadinessAspect.Leader when raft.Leadership.Leader is null => $"The leader is unknown: {availability.DescribeQuorum()}",
+            ReadinessAspect.Leader when IsLeaderDoubted =>
+                $"The leader, node {raft.Leadership.Leader}, accepts no writes, because its data is in doubt; see its status.",
             ReadinessAspect.Membership when writes.Applied.ClusterId == Guid.Empty =>
                 "The cluster has not been formed yet, or this node has not been informed.",
             ReadinessAspect.Membership when !availability.IsMember => "This node is not a member of the cluster, or not yet.",
@@ -59,6 +66,10 @@ internal sealed partial class NodeReadiness(
                 $"This node has applied entry {applied.Index} of {raft.CommitIndex}.",
             ReadinessAspect.Progress when !tokens.HasCaughtUp => "This node has not caught up with the cluster since its start.",
             ReadinessAspect.Content when repair.Repair is { } task => $"{task.Reason} {task.Step}",
+            ReadinessAspect.Content when health.Current.IsDisputed =>
+                "Another node observed a different result of a log entry, and no majority has confirmed this node's.",
+            ReadinessAspect.Content when !health.Current.IsTrusted =>
+                "This node's data differs from the majority's. Run distdb verify --repair.",
             ReadinessAspect.Content when availability.AwaitsRestore =>
                 $"This node waits for the cluster's data (--restore-from); see the log of node {writes.Applied.MasterNode}.",
             _ => null,

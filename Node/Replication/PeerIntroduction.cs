@@ -37,7 +37,7 @@ internal sealed class PeerIntroduction(
             SqliteLibraries = [.. libraries.Select(l => l.Fingerprint)],
             Extensions = databases.Extensions.Fingerprint,
             Version = BuildVersion.Current,
-            IsVerified = health.Current.IsVerified,
+            IsTrusted = health.Current.IsTrusted,
             Incarnation = incarnation,
             ClockMs = time.GetUtcNow().ToUnixTimeMilliseconds(),
         };

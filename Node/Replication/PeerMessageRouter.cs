@@ -51,12 +51,8 @@ internal sealed partial class PeerMessageRouter(
             case WriteDuplicate remembered:
                 pending.Duplicate(remembered.Id, remembered.Term, remembered.Index, remembered.Results);
                 break;
-            case SnapshotRequest when !repair.MayGiveSnapshotTo(from):
-                // The peer retries, here or with another node.
-                repair.NoteCopyRefused();
-                break;
             case SnapshotRequest request:
-                _ = sender.OfferAsync(from, request.MinIndex).LogFailureAsync(logger, "Offering a snapshot");
+                _ = repair.OfferSnapshotAsync(from, request).LogFailureAsync(logger, "Offering a snapshot");
                 break;
             case SnapshotChunkRequest request:
                 _ = sender.SendChunkAsync(from, request).LogFailureAsync(logger, "Sending a snapshot");
@@ -64,7 +60,12 @@ internal sealed partial class PeerMessageRouter(
             case SnapshotOffer offer:
                 // An offer from a later term may contain entries that the leader of this node's term never had. The next offer is accepted
                 // once this node knows that term.
-                if (offer.CreatedIn <= storage.HardState.Term && (writes.Repair is not { } task || offer.Index >= task.MinIndex))
+                var task = writes.Repair;
+                if (
+                    offer.CreatedIn <= storage.HardState.Term
+                    && (task is null || offer.Index >= task.MinIndex)
+                    && (offer.Database is null || offer.Database == task?.Database)
+                )
                 {
                     receiver.OnOffer(from, offer);
                 }
@@ -79,8 +80,8 @@ internal sealed partial class PeerMessageRouter(
             case MembershipRefused refused:
                 manager.OnRefused(refused);
                 break;
-            case VerifyReport or VerifyKeysRequest or VerifyKeys or VerifyFindings:
-                verifier.Receive(from, message);
+            case VerificationMessage verification:
+                verifier.Receive(from, verification);
                 break;
             case ReplayVote opinion:
                 resolver.Receive(from, opinion, Environment.TickCount64);

@@ -3,7 +3,7 @@ namespace DistDb.Node.Replication;
 /// <summary>A condition for a node to be ready; see <see cref="ClusterNode.ProblemWith"/>.</summary>
 internal enum ReadinessAspect
 {
-    /// <summary>A leader is known.</summary>
+    /// <summary>A leader is known, and accepts writes.</summary>
     Leader,
 
     /// <summary>This node is a member of the cluster.</summary>

@@ -1,7 +1,6 @@
 using System.Security.Cryptography;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
-using DistDb.Node.Database.Files;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
@@ -52,8 +51,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
             Files = new(folder, logger);
             Log = RaftStorage.Open(folder.RaftLogPath, Id, options.Log.Storage with { Instruments = instruments });
             Directory = new(Id, cluster, transport, Log.Membership ?? cluster.InitialMembership);
-            var isUnchanged = CleanShutdownMarker.TakeNote(folder.DatabasesPath, folder.CleanShutdownMarkerPath);
-            isUnchanged &= !SnapshotInstallation.Recover(folder, Log);
+            SnapshotInstallation.Recover(folder, Log);
             Databases = new(
                 folder.DatabasesPath,
                 databaseOptions with
@@ -63,7 +61,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
                 }
             );
             var replacement = new DatabaseStartup(folder, Databases, Log, Directory, logger).Open();
-            Health = new(ReplicaHealth.Started(mustCompare: options.Maintenance.VerifyInterval > TimeSpan.Zero && !isUnchanged));
+            Health = new(new());
             if (replacement is not null)
             {
                 Health.Update(h => h.MustBeReplaced(replacement.Reason, replacement.Since));
@@ -77,15 +75,22 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
             Availability = new(Id, cluster, Log, Directory, transport, Health, Raft, options.StartsFromBackup, () => Writes!.Applied.Phase);
 
             // Content
-            var schedule = new VerificationSchedule(Id, options.Maintenance.VerifyInterval);
-            Verifier = new(Id, Databases, () => Directory.Membership, peer => transport.StateOf(peer).IsConnected, transport.Send)
+            Verifier = new(
+                Id,
+                options.Maintenance,
+                Databases,
+                () => Directory.Membership,
+                () => Applied.Index,
+                database => Repair!.FindObstacle(database),
+                operation => Pending!.SubmitAsync(new() { Operation = operation }, Deadline.After(options.RequestTimeout)),
+                transport,
+                LogVerifyProblem,
+                logger
+            )
             {
-                Verified = () => Health.Update(h => h.FoundEqual()),
-                RepairNeeded = reason => Health.Update(h => h.MustBeReplaced(reason, DateTimeOffset.UtcNow)),
-                Finished = (result, reason) => Repair!.OnVerified(result, reason),
-                Problem = LogVerifyProblem,
+                Finished = (result, isOfContent) => Repair!.OnVerified(result, isOfContent),
             };
-            Damage = new(Id, Databases, Verifier, schedule, Directory, transport, Reports);
+            Damage = new(Id, Databases, Verifier, Directory, transport, Reports);
             var replayed = new LocalReplayResults(Applied);
             var resolver = new DivergenceResolver(Id, replayed, () => Directory.Membership, () => Directory.Peers, transport.Send, Health);
             Archiver = options.Log.Archive is { } archive
@@ -152,13 +157,11 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
                 Health,
                 Directory,
                 transport,
-                preference,
                 Raft,
                 Writes,
                 Receiver,
                 _sender,
                 Verifier,
-                schedule,
                 resolver,
                 instruments,
                 logger
@@ -276,9 +279,8 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
     public MemberChanges Members { get; }
 
     /// <summary>Called every few dozen milliseconds.</summary>
-    /// <param name="isReady">Whether this node serves clients.</param>
-    /// <param name="verify">Starts a verification on all nodes.</param>
-    public void Sweep(bool isReady, Action verify)
+    /// <param name="isUpToDate">Whether this node knows a leader, and has nearly caught up.</param>
+    public void Sweep(bool isUpToDate)
     {
         Pending.Sweep();
         LeaderCalls.Sweep();
@@ -286,7 +288,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
         Files.Sweep(Log, Raft);
         Receiver.Sweep();
         _sender.Sweep();
-        Repair.Sweep(isReady, verify);
+        Repair.Sweep(isUpToDate);
     }
 
     /// <summary>Ends the requests that wait for the cluster with what is known about them, and rejects later ones. Thread safe.</summary>
@@ -295,16 +297,12 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
         Availability.Stop();
         Pending.Stop();
         LeaderCalls.Stop();
+        Verifier.Stop();
     }
 
     /// <summary>Closes the files. The loops must have ended.</summary>
-    /// <param name="isOrderly">Whether they ended because the node was told to stop. Then the next start need not compare verified
-    /// content.</param>
-    public void Close(bool isOrderly)
+    public void Dispose()
     {
-        // Without verifications, nothing is known about the content that the next start could rely on.
-        var isContentGood = isOrderly && Health.Current.IsVerified && _options.Maintenance.VerifyInterval > TimeSpan.Zero;
-
         // If the constructor failed, some are null.
         Verifier?.Dispose();
         Archiver?.Dispose();
@@ -313,16 +311,9 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
         Receiver?.Dispose();
         _sender?.Dispose();
         Databases?.Dispose();
-        if (isContentGood)
-        {
-            Files.MarkCleanShutdown();
-        }
-
         Log?.Dispose();
         Files?.Dispose();
     }
-
-    public void Dispose() => Close(isOrderly: false);
 
     void IRaftEvents.LeadershipChanged(Leadership leadership)
     {
@@ -345,13 +336,13 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
 
     void IRaftEvents.MessageRefused(Refusal refusal) => LogRefused(refusal.Peer, refusal.Reason);
 
-    void IRaftEvents.SnapshotWanted(NodeId leader, LogIndex minIndex) => Receiver.Want(leader, minIndex);
+    void IRaftEvents.SnapshotWanted(NodeId leader, LogIndex minIndex) => Repair.OnSnapshotWanted(leader, minIndex);
 
     void IWriteEvents.Diverged(Divergence divergence) => Repair.OnDiffered(divergence);
 
     void IWriteEvents.Overruled(Divergence divergence) => Repair.OnOverruled(divergence);
 
-    void IWriteEvents.VerificationApplied(LogIndex index, VerifyOperation operation) => Verifier.Begin(index, operation);
+    void IWriteEvents.ComparisonApplied(LogIndex index, CompareOperation operation) => Verifier.Begin(index, operation);
 
     void IWriteEvents.ReplacementBegins(string reason) => Repair.OnRepairBegins(reason);
 
@@ -363,7 +354,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
         if (isInstalled)
         {
             LogSnapshotInstalled(snapshot.Index);
-            Repair.OnContentReplaced();
+            Repair.OnContentReplaced(isOfAll: snapshot.Database is null);
         }
     }
 

@@ -12,11 +12,7 @@ internal sealed partial class ReplicaLoops(Replica replica, TimeSpan transferTim
 {
     private static readonly TimeSpan _sweepInterval = TimeSpan.FromMilliseconds(50);
 
-    private volatile bool _hasEndedWell;
     private volatile bool _hasFailed;
-
-    /// <summary>Whether all loops have ended without an error, and the node may stay in the cluster.</summary>
-    public bool HasEndedWell => _hasEndedWell;
 
     /// <summary>Whether the node stops because of an error, or because it must leave the cluster.</summary>
     public bool HasFailed => _hasFailed;
@@ -56,10 +52,6 @@ internal sealed partial class ReplicaLoops(Replica replica, TimeSpan transferTim
                 var reason = await removed.ConfigureAwait(false);
                 LogStopped(reason);
                 lifetime.StopApplication();
-            }
-            else
-            {
-                _hasEndedWell = true;
             }
         }
         catch (Exception e)

@@ -1,5 +1,6 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
+using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Recomputing;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
@@ -54,7 +55,7 @@ internal sealed partial class SqliteUpgrade(
             newest == databases.Library
             || !raft.Leadership.IsLeader
             || !isReady
-            || !health.Current.IsVerified
+            || !health.Current.IsTrusted
             || !_change.IsCompleted
             || Environment.TickCount64 - _triedAtMs < TriedAgainMs
             || !directory.Membership.Members.All(m => m.Id == self || HasSqlite(m.Id, newest))
@@ -105,13 +106,22 @@ internal sealed partial class SqliteUpgrade(
         }
     }
 
-    private IReadOnlyList<string> FindViolations(SqliteLibrary library, string copies)
+    private List<string> FindViolations(SqliteLibrary library, string copies)
     {
         Directory.CreateDirectory(copies);
         try
         {
-            using var content = databases.Pin();
-            return content?.FindViolations(library, databases.Extensions, copies) ?? [];
+            RecomputeReport report = new();
+            foreach (var name in databases.Names)
+            {
+                using var content = databases.Pin([name]);
+                if (content is { Names.Count: 1 })
+                {
+                    report.Add(name, content.Open(name).RecomputeCopy(library, databases.Extensions, DatabaseFile.PathIn(copies, name)));
+                }
+            }
+
+            return report.Violations;
         }
         finally
         {

@@ -45,6 +45,9 @@ internal sealed partial class TableStatistics(
     private static readonly Statement _readStatistics = Sql("SELECT tbl, max(CAST(stat AS INTEGER)) FROM sqlite_stat1 GROUP BY tbl");
 
     private long _lastMs = Environment.TickCount64;
+
+    // Databases that have not changed since this entry need no look.
+    private long _examinedUpTo;
     private Task _running = Task.CompletedTask;
 
     /// <summary>Looks for such tables if the interval has passed. Called every few dozen milliseconds.</summary>
@@ -65,7 +68,11 @@ internal sealed partial class TableStatistics(
 
     private async Task UpdateAsync()
     {
-        foreach (var database in databases.Names.Where(n => !DatabaseName.IsStaging(n) && n != DatabaseName.HistoryQuery.Value))
+        var after = _examinedUpTo;
+        _examinedUpTo = databases.AppliedIndex;
+        foreach (
+            var database in databases.FindChangedAfter(after).Where(n => !DatabaseName.IsStaging(n) && n != DatabaseName.HistoryQuery.Value)
+        )
         {
             var known =
                 (await ReadAsync(database, _findStatistics).ConfigureAwait(false)).Count == 0
@@ -93,6 +100,7 @@ internal sealed partial class TableStatistics(
         var result = await writer.WriteAsync(write, requestTimeout, memory: null, CancellationToken.None).ConfigureAwait(false);
         if (result is WriteResult.NotDone { Failure: var failure })
         {
+            _examinedUpTo = 0;
             LogFailed(table, database, failure.Detail);
         }
         else
@@ -101,7 +109,7 @@ internal sealed partial class TableStatistics(
         }
     }
 
-    /// <summary>Reads rows. None if the database cannot be read now: the next attempt is after the interval.</summary>
+    /// <summary>Reads rows. None if the database cannot be read now: the next attempt is after its next change.</summary>
     private async Task<IReadOnlyList<SqlValue[]>> ReadAsync(string database, Statement query) =>
         await reads
             .QueryAsync(

@@ -62,9 +62,6 @@ internal sealed class NodeFolder
     /// <summary>The databases, each in a file with its name.</summary>
     public string DatabasesPath => System.IO.Path.Combine(Path, "databases");
 
-    /// <summary>The state of the database files when the node stopped; see <c>CleanShutdownMarker</c>.</summary>
-    public string CleanShutdownMarkerPath => System.IO.Path.Combine(Path, "files-at-rest");
-
     /// <summary>The file of a database. The name must be valid.</summary>
     public string DatabasePath(string database) => System.IO.Path.Combine(DatabasesPath, database + ".db");
 }

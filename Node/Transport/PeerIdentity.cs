@@ -46,10 +46,10 @@ internal sealed record PeerIdentity
     public string Extensions { get; init; } = "";
 
     /// <summary>
-    /// Whether its data is verified, so that peers know this from the first message on. Later changes are reported by
-    /// <see cref="NodeReport.IsVerified"/>.
+    /// Whether nothing is known to be wrong with its data. Later changes are reported by
+    /// <see cref="NodeReport.IsTrusted"/>.
     /// </summary>
-    public bool IsVerified { get; init; }
+    public bool IsTrusted { get; init; }
 
     /// <summary>The node's clock at the beginning of the connection, in milliseconds since 1970.</summary>
     public long ClockMs { get; init; }
@@ -144,7 +144,7 @@ internal sealed record PeerIdentity
         }
 
         writer.WriteText(Version);
-        writer.WriteBool(IsVerified);
+        writer.WriteBool(IsTrusted);
         writer.WriteFixed64(Incarnation);
         writer.WriteSigned(ClockMs);
         writer.WriteBool(IsReadReplica);
@@ -180,7 +180,7 @@ internal sealed record PeerIdentity
             Sqlite = reader.ReadText(),
             SqliteLibraries = ReadList(ref reader),
             Version = reader.ReadText(),
-            IsVerified = reader.ReadBool(),
+            IsTrusted = reader.ReadBool(),
             Incarnation = reader.ReadFixed64(),
             ClockMs = reader.ReadSigned(),
             IsReadReplica = reader.ReadBool(),

@@ -74,13 +74,14 @@ internal sealed record WriteDuplicate(WriteId Id, Term Term, LogIndex Index, IRe
 
 /// <summary>A node's periodic status report to its peers. Also shows that the node is alive.</summary>
 /// <param name="ClockMs">Its clock, in milliseconds since 1970.</param>
-/// <param name="IsVerified">Whether its data has been verified against the other replicas since its start, so that it may execute
-/// writes.</param>
+/// <param name="IsTrusted">Whether nothing is known to be wrong with its data, so that it may execute writes.</param>
 /// <param name="Status">Its response of <c>GET /status</c> as UTF-8 JSON.</param>
-internal sealed record NodeReport(long ClockMs, bool IsVerified, ReadOnlyMemory<byte> Status) : PeerMessage;
+internal sealed record NodeReport(long ClockMs, bool IsTrusted, ReadOnlyMemory<byte> Status) : PeerMessage;
 
-/// <summary>Requests a snapshot that includes at least the given index, because the sender cannot continue its log.</summary>
-internal sealed record SnapshotRequest(LogIndex MinIndex) : PeerMessage;
+/// <summary>Requests a snapshot.</summary>
+/// <param name="MinIndex">The last entry that it must include.</param>
+/// <param name="Database">The only database that the sender needs; null for all.</param>
+internal sealed record SnapshotRequest(LogIndex MinIndex, string? Database = null) : PeerMessage;
 
 /// <summary>Offers a snapshot, which can be fetched for a limited time.</summary>
 /// <param name="Id">Its id on the sender.</param>
@@ -98,6 +99,9 @@ internal sealed record SnapshotOffer(
     ReadOnlyMemory<byte> Sha256
 ) : PeerMessage
 {
+    /// <summary>The only database in it; null if it has all.</summary>
+    public string? Database { get; init; }
+
     /// <summary>The total size of all parts, in bytes.</summary>
     public long ByteCount => Parts.Sum(p => p.ByteCount);
 
@@ -127,23 +131,6 @@ internal sealed record SnapshotChunk(ulong Id, long Offset, ReadOnlyMemory<byte>
     /// <inheritdoc/>
     public override object GetTransferKey() => (nameof(SnapshotChunk), Id, Offset);
 }
-
-/// <summary>The digests of a node's databases at the entry of a verification.</summary>
-/// <param name="WantsAnswer">Whether the sender still needs the receiver's report.</param>
-/// <param name="Digests">One for each database, in the encoding of the database layer.</param>
-internal sealed record VerifyReport(LogIndex Index, bool WantsAnswer, ReadOnlyMemory<byte> Digests) : PeerMessage;
-
-/// <summary>Requests the rows of a table at the entry of a verification.</summary>
-/// <param name="Buckets">The numbers of the requested parts.</param>
-internal sealed record VerifyKeysRequest(LogIndex Index, string Database, string Table, ReadOnlyMemory<byte> Buckets) : PeerMessage;
-
-/// <summary>The response to <see cref="VerifyKeysRequest"/>.</summary>
-/// <param name="Keys">The rows, in the encoding of the database layer.</param>
-internal sealed record VerifyKeys(LogIndex Index, string Database, string Table, ReadOnlyMemory<byte> Keys) : PeerMessage;
-
-/// <summary>The differences between the replicas at the entry of a verification, found by one node for all.</summary>
-/// <param name="Differences">The differences, in the encoding of the replication layer.</param>
-internal sealed record VerifyFindings(LogIndex Index, ReadOnlyMemory<byte> Differences) : PeerMessage;
 
 /// <summary>
 /// The effect of a log entry on a node. Sent to all other nodes while any of them has found a different effect than the recorded one.

@@ -26,20 +26,23 @@ namespace DistDb.Node.Transport;
 ///                           trace:bytes (empty, or trace-id:16 span-id:8 flags:1) is-queued:bool predecessor
 /// 21 WriteRefused           write-id term failure
 /// 22 WriteDuplicate         write-id term index results
-/// 23 NodeReport             clock-ms is-verified:bool status:bytes
-/// 24 SnapshotRequest        min-index
-/// 25 SnapshotOffer          id:8 bytes index term made-in count count x (name:text byte-count) sha256:bytes
+/// 23 NodeReport             clock-ms is-trusted:bool status:bytes
+/// 24 SnapshotRequest        min-index database:optional text
+/// 25 SnapshotOffer          id:8 bytes index term made-in count count x (name:text byte-count) sha256:bytes database:optional text
 /// 26 SnapshotChunkRequest   id:8 bytes offset
 /// 27 SnapshotChunk          id:8 bytes offset bytes
 /// 28 TransactionRequest     term id:16 bytes number remaining-ms flags:byte (1 start, 2 statement, 4 describe) [start] [statement]
 ///    start                  database role:byte client token without-foreign-keys:bool basis (-1 for none)
 /// 29 TransactionReply       term id:16 bytes number is-over:bool flags:byte (1 result, 2 failure)
 ///                           [results with one result, declared type of each column] [failure]
-/// 30 VerifyReport           index wants-answer:bool digests:bytes
-/// 31 VerifyKeysRequest      index database table buckets:bytes
-/// 32 VerifyKeys             index database table keys:bytes
-/// 33 VerifyFindings         index differences:bytes
+/// 30 ComparisonRequest      index database:optional text
+/// 31 ComparisonReply        index stage:byte reports:bytes problem:optional text
+/// 32 DetailRequest          index table:optional text buckets:bytes number
+/// 33 DetailReply            number content:bytes
 /// 34 ReplayVote             index effect:8 bytes is-question:bool
+/// 35 ComparisonEnd          index
+/// 36 VerificationRequest    after is-urgent:bool
+/// 37 VerificationNotice     result:bytes
 /// 40 MembershipRequest      number kind:byte (1 join, 2 remove, 3 address) node [log-id:8 bytes address | address]
 /// 41 MembershipRefused      number failure
 ///    failure                code:byte detail flags:byte (1 SQLite code, 2 statement, 4 result bytes, 8 counters)
@@ -89,12 +92,13 @@ internal static class PeerMessageCodec
             case NodeReport m:
                 writer.WriteByte(23);
                 writer.WriteSigned(m.ClockMs);
-                writer.WriteBool(m.IsVerified);
+                writer.WriteBool(m.IsTrusted);
                 writer.WriteBytes(m.Status.Span);
                 break;
             case SnapshotRequest m:
                 writer.WriteByte(24);
                 writer.WriteSigned(m.MinIndex.Value);
+                writer.WriteOptionalText(m.Database);
                 break;
             case SnapshotOffer m:
                 writer.WriteByte(25);
@@ -110,6 +114,7 @@ internal static class PeerMessageCodec
                 }
 
                 writer.WriteBytes(m.Sha256.Span);
+                writer.WriteOptionalText(m.Database);
                 break;
             case SnapshotChunkRequest m:
                 writer.WriteByte(26);
@@ -128,30 +133,42 @@ internal static class PeerMessageCodec
             case TransactionReply m:
                 WriteTransaction(writer, m);
                 break;
-            case VerifyReport m:
+            case ComparisonRequest m:
                 writer.WriteByte(30);
                 writer.WriteSigned(m.Index.Value);
-                writer.WriteBool(m.WantsAnswer);
-                writer.WriteBytes(m.Digests.Span);
+                writer.WriteOptionalText(m.Database);
                 break;
-            case VerifyKeysRequest m:
+            case ComparisonReply m:
                 writer.WriteByte(31);
                 writer.WriteSigned(m.Index.Value);
-                writer.WriteText(m.Database);
-                writer.WriteText(m.Table);
-                writer.WriteBytes(m.Buckets.Span);
+                writer.WriteByte((byte)m.Stage);
+                writer.WriteBytes(m.Reports.Span);
+                writer.WriteOptionalText(m.Problem);
                 break;
-            case VerifyKeys m:
+            case DetailRequest m:
                 writer.WriteByte(32);
                 writer.WriteSigned(m.Index.Value);
-                writer.WriteText(m.Database);
-                writer.WriteText(m.Table);
-                writer.WriteBytes(m.Keys.Span);
+                writer.WriteOptionalText(m.Table);
+                writer.WriteBytes(m.Buckets.Span);
+                writer.WriteSigned(m.Number);
                 break;
-            case VerifyFindings m:
+            case DetailReply m:
                 writer.WriteByte(33);
+                writer.WriteSigned(m.Number);
+                writer.WriteBytes(m.Content.Span);
+                break;
+            case ComparisonEnd m:
+                writer.WriteByte(35);
                 writer.WriteSigned(m.Index.Value);
-                writer.WriteBytes(m.Differences.Span);
+                break;
+            case VerificationRequest m:
+                writer.WriteByte(36);
+                writer.WriteSigned(m.After.Value);
+                writer.WriteBool(m.IsUrgent);
+                break;
+            case VerificationNotice m:
+                writer.WriteByte(37);
+                writer.WriteBytes(m.Result.Span);
                 break;
             case ReplayVote m:
                 writer.WriteByte(34);
@@ -450,7 +467,7 @@ internal static class PeerMessageCodec
             case 23:
                 return new NodeReport(reader.ReadSigned(), reader.ReadBool(), reader.ReadBytes());
             case 24:
-                return new SnapshotRequest(ReadIndex(ref reader));
+                return new SnapshotRequest(ReadIndex(ref reader), reader.ReadOptionalText());
             case 25:
                 return new SnapshotOffer(
                     reader.ReadFixed64(),
@@ -459,7 +476,10 @@ internal static class PeerMessageCodec
                     new(reader.ReadSigned()),
                     ReadParts(ref reader),
                     reader.ReadBytes()
-                );
+                )
+                {
+                    Database = reader.ReadOptionalText(),
+                };
             case 26:
                 return new SnapshotChunkRequest(reader.ReadFixed64(), reader.ReadSigned());
             case 27:
@@ -469,15 +489,28 @@ internal static class PeerMessageCodec
             case 29:
                 return ReadTransactionReply(ref reader);
             case 30:
-                return new VerifyReport(ReadIndex(ref reader), reader.ReadBool(), reader.ReadBytes());
+                return new ComparisonRequest(ReadIndex(ref reader), reader.ReadOptionalText());
             case 31:
-                return new VerifyKeysRequest(ReadIndex(ref reader), reader.ReadText(), reader.ReadText(), reader.ReadBytes());
+                return new ComparisonReply(ReadIndex(ref reader), (ComparisonStage)reader.ReadByte())
+                {
+                    Reports = reader.ReadBytes(),
+                    Problem = reader.ReadOptionalText(),
+                };
             case 32:
-                return new VerifyKeys(ReadIndex(ref reader), reader.ReadText(), reader.ReadText(), reader.ReadBytes());
+                return new DetailRequest(ReadIndex(ref reader), reader.ReadOptionalText(), reader.ReadBytes())
+                {
+                    Number = reader.ReadSigned(),
+                };
             case 33:
-                return new VerifyFindings(ReadIndex(ref reader), reader.ReadBytes());
+                return new DetailReply(reader.ReadSigned(), reader.ReadBytes());
             case 34:
                 return new ReplayVote(ReadIndex(ref reader), reader.ReadFixed64(), reader.ReadBool());
+            case 35:
+                return new ComparisonEnd(ReadIndex(ref reader));
+            case 36:
+                return new VerificationRequest(ReadIndex(ref reader), reader.ReadBool());
+            case 37:
+                return new VerificationNotice(reader.ReadBytes());
             case 40:
                 return new MembershipRequest(reader.ReadSigned(), ReadChange(ref reader));
             case 41:

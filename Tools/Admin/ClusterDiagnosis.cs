@@ -58,7 +58,8 @@ internal static class ClusterDiagnosis
                 "disk space",
                 nodes,
                 n =>
-                    n.Machine?.DiskFreeBytes is { } free && free < DiskReserveBytes + n.Databases.Sum(d => d.Bytes)
+                    n.Machine?.DiskFreeBytes is { } free
+                    && free < DiskReserveBytes + nodes.Max(any => any.Databases?.Sum(d => d.Bytes) ?? 0)
                         ? $"has only {free >> 20} MiB free"
                         : null,
                 "All nodes have enough free space.",

@@ -6,11 +6,13 @@ using Spectre.Console;
 
 namespace DistDb.Tools.Admin;
 
-/// <summary><c>distdb verify</c>: compares the content of all nodes at one log index and prints the result.</summary>
+/// <summary><c>distdb verify</c>: compares the content of all nodes, and prints the result.</summary>
 internal static class VerifyTool
 {
-    /// <summary>Minimum timeout in seconds. Long, because every node reads all its data.</summary>
-    private const int SecondsMin = 180;
+    /// <summary>No real limit: every node reads all its data. A node that hangs is noticed when it is asked for its progress.</summary>
+    private static readonly TimeSpan _timeout = TimeSpan.FromDays(30);
+
+    private static readonly TimeSpan _progressInterval = TimeSpan.FromSeconds(2);
 
     public static Command Create()
     {
@@ -22,9 +24,9 @@ internal static class VerifyTool
         var command = new Command(
             "verify",
             """
-            Compare the content of all nodes, table by table, at the same log entry
+            Compare all databases of all nodes, and check their indexes
 
-            Exits with 1 if the nodes differ or some could not be compared.
+            Shows its progress on standard error. Exits with 1 if the nodes differ or some could not be compared.
 
             Examples:
               distdb verify
@@ -39,10 +41,11 @@ internal static class VerifyTool
             async (parsed, cancellation) =>
             {
                 var settings = connection.Read(parsed);
-                using var cluster = await ClusterConnection.OpenAsync(settings, cancellation, atLeast: TimeSpan.FromSeconds(SecondsMin));
+                using var cluster = await ClusterConnection.OpenAsync(settings, cancellation, atLeast: _timeout);
+                using var observer = settings.Connect();
                 var output = parsed.InvocationConfiguration.Output;
                 var request = new VerifyRequest { Repair = parsed.GetValue(repair) };
-                var answer = await cluster.SendAsync(node => cluster.Client.VerifyAsync(node, request, cancellation), cancellation);
+                var answer = await cluster.SendAsync(VerifyAsync, cancellation);
                 if (settings.Json)
                 {
                     await output.WriteLineAsync(ToolJson.Write(answer, ApiJsonContext.Default.VerificationStatus));
@@ -53,6 +56,30 @@ internal static class VerifyTool
                 }
 
                 return answer.Outcome == "equal" && answer.Nodes.All(n => n.Health == "healthy") ? ExitCode.Success : ExitCode.Failure;
+
+                async Task<VerificationStatus> VerifyAsync(Uri node)
+                {
+                    using var abandoned = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+                    var running = cluster.Client.VerifyAsync(node, request, abandoned.Token);
+                    try
+                    {
+                        while (await Task.WhenAny(running, Task.Delay(_progressInterval, CancellationToken.None)) != running)
+                        {
+                            if ((await observer.GetStatusAsync(node, cancellation)).Verifying is { } progress)
+                            {
+                                await parsed.InvocationConfiguration.Error.WriteLineAsync(
+                                    $"Compared {progress.DatabasesDone} of {progress.DatabasesTotal} databases; read {progress.RowsRead} rows."
+                                );
+                            }
+                        }
+
+                        return await running;
+                    }
+                    finally
+                    {
+                        await abandoned.CancelAsync();
+                    }
+                }
             }
         );
         return command;
@@ -74,7 +101,7 @@ internal static class VerifyTool
 
         foreach (var node in answer.Nodes.Where(n => n.Health != "healthy"))
         {
-            console.Line($"node {node.Id}: {node.Health}{(node.Damage is { } damage ? $" ({damage})" : "")}", new(Color.Red));
+            console.Line($"node {node.Id}: {node.Health}{((node.Damage ?? node.Problem) is { } why ? $" ({why})" : "")}", new(Color.Red));
         }
 
         console.Line(Verdict(answer));
@@ -90,7 +117,8 @@ internal static class VerifyTool
         {
             "equal" when !isDamaged => $"All {answer.Nodes.Count} replicas are identical at entry {answer.Index} ({answer.DurationMs} ms).",
             "equal" => $"The replicas are identical at entry {answer.Index}, but some files are damaged. {next}",
-            "incomplete" => $"The available replicas are identical at entry {answer.Index}. Verify again when all nodes are up.",
+            "incomplete" =>
+                $"No differences were found up to entry {answer.Index}, but not all nodes could be compared. Verify again when they can.",
             "differs" => $"The replicas differ at entry {answer.Index}. {next}",
             _ => $"The replicas differ at entry {answer.Index}, and there is no majority, so nothing was changed. "
                 + "Check the files, and then choose the node whose data to keep.",

@@ -36,7 +36,13 @@ internal sealed class ReplicationOptionGroup
     private readonly Option<string> _verifyEvery = SettingOption.Create(
         "--verify-every",
         Duration.Format(_replication.Maintenance.VerifyInterval),
-        "Interval for comparing the data of all nodes, such as 1h or 30m; 0 to disable it, also after a start."
+        "Interval for comparing the changed databases of all nodes, such as 1h or 30m; 0 to disable it, also after a start."
+    );
+
+    private readonly Option<string> _scrubEvery = SettingOption.Create(
+        "--scrub-every",
+        Duration.Format(_replication.Maintenance.ScrubInterval),
+        "Period within which these comparisons also read all unchanged databases and check all indexes; 0 to disable it."
     );
 
     private readonly Option<string> _analyzeEvery = SettingOption.Create(
@@ -68,6 +74,7 @@ internal sealed class ReplicationOptionGroup
             _transactionIdle,
             _transactionTimeout,
             _verifyEvery,
+            _scrubEvery,
             _analyzeEvery,
             _removeDeadAfter,
             _clockOffsetFile,
@@ -96,6 +103,7 @@ internal sealed class ReplicationOptionGroup
             Maintenance = options.Maintenance with
             {
                 VerifyInterval = ReadInterval(parsed, _verifyEvery, TimeSpan.FromSeconds(1)),
+                ScrubInterval = ReadInterval(parsed, _scrubEvery, TimeSpan.FromSeconds(1)),
                 AnalyzeInterval = ReadInterval(parsed, _analyzeEvery, TimeSpan.FromSeconds(1)),
                 RemoveDeadAfter = ReadInterval(parsed, _removeDeadAfter, TimeSpan.FromSeconds(10)),
             },

@@ -93,7 +93,7 @@ internal static class ShowAllTool
         }
 
         var databases = statuses
-            .SelectMany(status => status.Databases.Select(database => database.Name))
+            .SelectMany(status => status.Databases?.Select(database => database.Name) ?? [])
             .Append("main")
             .Where(name => part.Database is null || name == part.Database)
             .ToHashSet(StringComparer.Ordinal);

@@ -38,7 +38,7 @@ internal sealed class RandomCommands(int seed)
         Next(9) switch
         {
             0 => new PromoteOperation(Next(100)),
-            1 => new VerifyOperation(Next(2) == 0),
+            1 => new CompareOperation([Text(), Text()], Next(2) == 0),
             2 => new CreateDatabaseOperation(Text(), Next(2) == 0, Next(2) == 0),
             3 => new DropDatabaseOperation(Text(), Next(2) == 0),
             4 => new CreateTokenOperation(

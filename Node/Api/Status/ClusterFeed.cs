@@ -21,7 +21,7 @@ internal sealed class ClusterFeed(StatusBuilder status) : BackgroundService
     /// <summary>Returns the content of <c>GET /cluster</c> immediately and then repeatedly, until cancelled.</summary>
     public async IAsyncEnumerable<ClusterStatusSnapshot> ListenAsync([EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        yield return new(status.Cluster());
+        yield return new(status.Cluster(listsDatabases: false));
         var channel = Channel.CreateBounded<ClusterStatusSnapshot>(
             new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropOldest, SingleReader = true }
         );
@@ -77,7 +77,7 @@ internal sealed class ClusterFeed(StatusBuilder status) : BackgroundService
 
     private void Publish()
     {
-        var picture = new ClusterStatusSnapshot(status.Cluster());
+        var picture = new ClusterStatusSnapshot(status.Cluster(listsDatabases: false));
         lock (_lock)
         {
             foreach (var listener in _listeners)

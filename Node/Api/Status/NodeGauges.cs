@@ -177,7 +177,7 @@ internal sealed class NodeGauges
             "By"
         );
         Gauge("distdb.database.wal", "Total size of the SQLite write-ahead logs.", () => Sample.Storage.WalBytes, "By");
-        Gauge("distdb.databases", "Number of databases.", () => Picture.Databases.Count);
+        Gauge("distdb.databases", "Number of databases.", () => Picture.Databases!.Count);
         Gauge("distdb.databases.open", "Number of open databases.", () => Sample.Storage.OpenDatabases);
         Gauge("distdb.sqlite.memory", "Memory used by SQLite, mostly for page caches.", () => SqliteLibrary.MemoryBytes, "By");
         Gauge("distdb.sqlite.memory.limit", "Soft limit for the memory used by SQLite.", () => SqliteLibrary.MemoryBytesSoftMax, "By");
@@ -228,7 +228,7 @@ internal sealed class NodeGauges
 
     private Measurement<long>[] DatabaseSizes()
     {
-        var all = Picture.Databases;
+        var all = Picture.Databases!;
         var others = all.Skip(NamedDatabasesMax).ToList();
         return
         [

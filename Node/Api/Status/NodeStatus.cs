@@ -1,4 +1,5 @@
 using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Replication.Integrity;
 
 namespace DistDb.Node.Api.Status;
 
@@ -55,6 +56,9 @@ internal sealed record NodeStatus
     /// <summary>The result of the last verification; null if there was none since the node's start.</summary>
     public VerificationStatus? Verification { get; init; }
 
+    /// <summary>How far the verification that this node coordinates has come; null if there is none.</summary>
+    public VerificationProgress? Verifying { get; init; }
+
     /// <summary>The last entry in the log archive; zero if not known yet, and null if this node has no archive.</summary>
     public long? ArchivedIndex { get; init; }
 
@@ -69,7 +73,8 @@ internal sealed record NodeStatus
 
     public required IReadOnlyList<PeerStatus> Peers { get; init; }
 
-    public required IReadOnlyList<DatabaseStatus> Databases { get; init; }
+    /// <summary>All databases. Null in events and for other nodes, because there may be thousands.</summary>
+    public required IReadOnlyList<DatabaseStatus>? Databases { get; init; }
 
     public required VersionStatus Versions { get; init; }
 
@@ -86,14 +91,16 @@ internal sealed record NodeStatus
             ? this
             : this with
             {
-                Databases = [.. Databases.Where(d => access.MayUse(d.Name))],
+                Databases = Databases?.Where(d => access.MayUse(d.Name)).ToList(),
                 Machine = null,
+                Verifying = null,
                 Peers = [.. Peers.Select(p => p.Problem is null ? p : p with { Problem = "not connected" })],
                 Verification = Verification is not { } v
                     ? null
                     : v with
                     {
-                        Nodes = [.. v.Nodes.Select(n => n with { Damage = null })],
+                        Nodes = [.. v.Nodes.Select(n => n with { Damage = null, Problem = null })],
+                        DatabaseCount = 0,
                         Databases = [.. v.Databases.Where(d => access.MayUse(d.Name))],
                     },
                 Repair = Repair is { } r ? r with { Reason = "The node's data is being replaced.", QuarantineFolder = null } : null,

@@ -12,7 +12,8 @@ internal sealed class StatusBuilder(ClusterNode node, MachineMonitor machine, Ba
 {
     private readonly long _started = Stopwatch.GetTimestamp();
 
-    public NodeStatus Node() =>
+    /// <param name="listsDatabases">Whether to include the databases, which takes time if there are many.</param>
+    public NodeStatus Node(bool listsDatabases = true) =>
         new()
         {
             Id = node.Id.Value,
@@ -37,12 +38,13 @@ internal sealed class StatusBuilder(ClusterNode node, MachineMonitor machine, Ba
             Snapshot = node.SnapshotProgress is { } s ? new(s.Arrived, s.Total) : null,
             Ready = node.IsReady,
             Verification = node.Verification is { } v ? VerificationStatus.Of(v) : null,
+            Verifying = node.VerificationProgress,
             ArchivedIndex = node.ArchivedIndex?.Value,
             NewestBackupAt = backups?.NewestAt,
             Repair = node.Repair is { } r ? new(r.Reason, r.Since, r.Step, r.QuarantineFolder) : null,
             ClusterId = node.ClusterId == Guid.Empty ? null : node.ClusterId,
             Peers = [.. node.Peers.Select(Peer)],
-            Databases = [.. node.Databases.Select(d => new DatabaseStatus(d, node.BytesOf(d)))],
+            Databases = listsDatabases ? [.. node.Databases.Select(d => new DatabaseStatus(d, node.BytesOf(d)))] : null,
             Versions = new(BuildVersion.Current, node.SqliteVersion, Environment.Version.ToString()),
             Counters = Counters(node.Counters),
             UptimeS = Math.Round(Stopwatch.GetElapsedTime(_started).TotalSeconds, 1),
@@ -54,12 +56,17 @@ internal sealed class StatusBuilder(ClusterNode node, MachineMonitor machine, Ba
     public byte[] WriteNode(ClientAccess reader) =>
         JsonSerializer.SerializeToUtf8Bytes(Node().For(reader), NodeStatusJsonContext.Default.NodeStatus);
 
-    public ClusterStatus Cluster() =>
+    /// <summary>The node's status for its peers, as JSON.</summary>
+    public byte[] WriteReport() =>
+        JsonSerializer.SerializeToUtf8Bytes(Node(listsDatabases: false), NodeStatusJsonContext.Default.NodeStatus);
+
+    /// <param name="listsDatabases">Whether to include this node's databases.</param>
+    public ClusterStatus Cluster(bool listsDatabases = true) =>
         new(
             node.Id.Value,
             node.Master.Value,
             node.Leader?.Value,
-            [.. node.Membership.Members.Select(m => m.Id == node.Id ? Self() : Member(m))]
+            [.. node.Membership.Members.Select(m => m.Id == node.Id ? Self(listsDatabases) : Member(m))]
         );
 
     private static CounterStatus Counters(NodeCounters counters) =>
@@ -125,7 +132,7 @@ internal sealed class StatusBuilder(ClusterNode node, MachineMonitor machine, Ba
         );
     }
 
-    private ClusterMemberStatus Self() =>
+    private ClusterMemberStatus Self(bool listsDatabases) =>
         new(
             node.Id.Value,
             node.AddressOf(node.Id),
@@ -133,7 +140,7 @@ internal sealed class StatusBuilder(ClusterNode node, MachineMonitor machine, Ba
             Suffrage(node.Membership.Find(node.Id)),
             Reachable: true,
             LastContactMs: 0,
-            Node()
+            Node(listsDatabases)
         );
 
     private ClusterMemberStatus Member(Member member)

@@ -1,4 +1,3 @@
-using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Replication;
 
 namespace DistDb.Node.Api.Status;
@@ -17,7 +16,7 @@ internal sealed class StatusReporter(ClusterNode node, StatusBuilder status) : B
         {
             while (await timer.WaitForNextTickAsync(stoppingToken).ConfigureAwait(false))
             {
-                node.Report(status.WriteNode(ClientAccess.Unlimited));
+                node.Report(status.WriteReport());
             }
         }
         catch (OperationCanceledException)

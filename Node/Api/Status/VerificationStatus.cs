@@ -12,10 +12,12 @@ internal sealed record VerifyRequest
 }
 
 /// <summary>The result of a verification: the response of <c>POST /cluster/verify</c>, and part of <c>GET /status</c>.</summary>
-/// <param name="Outcome"><c>equal</c>; <c>incomplete</c>: equal, but not all nodes reported; <c>differs</c>; <c>no_majority</c>.</param>
-/// <param name="Index">The log entry at which the replicas were compared.</param>
+/// <param name="Outcome"><c>equal</c>; <c>incomplete</c>: no differences, but not all nodes could check; <c>differs</c>;
+/// <c>no_majority</c>.</param>
+/// <param name="Index">The log entry at which the last databases were compared.</param>
 /// <param name="At">The time, in UTC.</param>
 /// <param name="DurationMs">Its duration in milliseconds.</param>
+/// <param name="DatabaseCount">The number of compared databases.</param>
 /// <param name="Repair">Whether nodes that are not healthy replace their content.</param>
 /// <param name="Nodes">All members of the cluster.</param>
 internal sealed record VerificationStatus(
@@ -23,6 +25,7 @@ internal sealed record VerificationStatus(
     long Index,
     DateTimeOffset At,
     long DurationMs,
+    int DatabaseCount,
     bool Repair,
     IReadOnlyList<NodeVerdictStatus> Nodes,
     IReadOnlyList<DatabaseDifferenceStatus> Databases
@@ -34,8 +37,9 @@ internal sealed record VerificationStatus(
             result.Index.Value,
             result.At,
             (long)result.Duration.TotalMilliseconds,
+            result.DatabaseCount,
             result.Repairs,
-            [.. result.Nodes.Select(n => new NodeVerdictStatus(n.Node.Value, NameOf(n.Health), n.Damage))],
+            [.. result.Nodes.Select(n => new NodeVerdictStatus(n.Node.Value, NameOf(n.Health), n.Damage, n.Problem))],
             [
                 .. result
                     .Differences.GroupBy(d => d.Database)
@@ -58,10 +62,11 @@ internal sealed record VerificationStatus(
 }
 
 /// <summary>The result of a verification for one node.</summary>
-/// <param name="Health"><c>healthy</c>, <c>differs</c>, <c>damaged</c>, <c>silent</c> (it did not report) or <c>undecided</c> (there is no
-/// majority).</param>
+/// <param name="Health"><c>healthy</c>, <c>differs</c>, <c>damaged</c>, <c>silent</c> (it could not check) or <c>undecided</c> (there is
+/// no majority).</param>
 /// <param name="Damage">What SQLite found wrong with its files, or null.</param>
-internal sealed record NodeVerdictStatus(int Id, string Health, string? Damage);
+/// <param name="Problem">Why it is <c>silent</c>; otherwise null.</param>
+internal sealed record NodeVerdictStatus(int Id, string Health, string? Damage, string? Problem);
 
 /// <summary>A database that differs between nodes.</summary>
 /// <param name="Tables">Its tables that differ.</param>

@@ -5,52 +5,39 @@ namespace DistDb.Node.Database.Comparison;
 /// <summary>
 /// Encodes digests and lists of keys for other nodes.
 /// <code>
-/// digests   count, count x (database: text, damage: text (empty for none), tables: count, count x table)
+/// tables    count, count x table
 /// table     name: text, rows: signed, hash: 16 bytes, has buckets: bool, [count, count x (number: byte, sum: 8 bytes)]
 /// key list  count, count x (label: text, hash: 16 bytes), end: byte
 /// </code>
 /// </summary>
 internal static class ContentCodec
 {
-    public static byte[] Encode(IReadOnlyList<DatabaseDigest> digests)
+    public static byte[] Encode(IReadOnlyList<TableDigest> tables)
     {
         var writer = new WireWriter();
-        writer.WriteUnsigned((ulong)digests.Count);
-        foreach (var digest in digests)
+        writer.WriteUnsigned((ulong)tables.Count);
+        foreach (var table in tables)
         {
-            writer.WriteText(digest.Database);
-            writer.WriteText(digest.Damage ?? "");
-            writer.WriteUnsigned((ulong)digest.Tables.Count);
-            foreach (var table in digest.Tables)
-            {
-                writer.WriteText(table.Name);
-                writer.WriteSigned(table.RowCount);
-                WriteHash(writer, table.Hash);
-                WriteBuckets(writer, table.Buckets);
-            }
+            writer.WriteText(table.Name);
+            writer.WriteSigned(table.RowCount);
+            WriteHash(writer, table.Hash);
+            WriteBuckets(writer, table.Buckets);
         }
 
         return writer.ToArray();
     }
 
     /// <exception cref="InvalidDataException">The bytes are damaged.</exception>
-    public static IReadOnlyList<DatabaseDigest> DecodeDigests(ReadOnlySpan<byte> bytes)
+    public static IReadOnlyList<TableDigest> DecodeTables(ReadOnlySpan<byte> bytes)
     {
         var reader = new WireReader(bytes);
-        var digests = new DatabaseDigest[reader.ReadCount()];
-        for (var i = 0; i < digests.Length; i++)
+        var tables = new TableDigest[reader.ReadCount()];
+        for (var i = 0; i < tables.Length; i++)
         {
-            var (name, damage) = (reader.ReadText(), reader.ReadText());
-            var tables = new TableDigest[reader.ReadCount()];
-            for (var t = 0; t < tables.Length; t++)
-            {
-                tables[t] = new(reader.ReadText(), reader.ReadSigned(), ReadHash(ref reader), ReadBuckets(ref reader));
-            }
-
-            digests[i] = new(name, damage.Length == 0 ? null : damage, tables);
+            tables[i] = new(reader.ReadText(), reader.ReadSigned(), ReadHash(ref reader), ReadBuckets(ref reader));
         }
 
-        return digests;
+        return tables;
     }
 
     public static byte[] Encode(RowKeyList list)
@@ -112,13 +99,13 @@ internal static class ContentCodec
         return buckets;
     }
 
-    private static void WriteHash(WireWriter writer, UInt128 hash)
+    public static void WriteHash(WireWriter writer, UInt128 hash)
     {
         writer.WriteFixed64((ulong)hash);
         writer.WriteFixed64((ulong)(hash >> 64));
     }
 
-    private static UInt128 ReadHash(ref WireReader reader)
+    public static UInt128 ReadHash(ref WireReader reader)
     {
         var low = reader.ReadFixed64();
         return new(reader.ReadFixed64(), low);

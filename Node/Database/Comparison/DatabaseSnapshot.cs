@@ -7,8 +7,8 @@ using DistDb.Node.Database.Statements;
 namespace DistDb.Node.Database.Comparison;
 
 /// <summary>
-/// A read snapshot of a database file at one log entry, while the writer continues. The writing thread opens it between two entries; then
-/// any one thread at a time can use it. While it is open, SQLite cannot reset its write-ahead log.
+/// A read snapshot of a database file at one log entry, while the writer continues. It is opened between two entries; then any
+/// one thread at a time can use it. While it is open, SQLite cannot reset its write-ahead log.
 /// </summary>
 internal sealed class DatabaseSnapshot : IDisposable
 {
@@ -19,7 +19,7 @@ internal sealed class DatabaseSnapshot : IDisposable
 
     /// <summary>
     /// The integrity check of a database with generated columns or indexed expressions may take this many times as long as reading its
-    /// rows, plus the time of a request. A client decides what they cost, and all databases wait for a verification.
+    /// rows, plus the time of a request. A client decides what they cost, and the next databases wait for their turn.
     /// </summary>
     private const int CheckTimeFactor = 30;
 
@@ -29,6 +29,7 @@ internal sealed class DatabaseSnapshot : IDisposable
     // Held while the connection is used.
     private readonly Lock _lock = new();
     private readonly CancellationTokenSource _closing = new();
+    private long _readRowCount;
 
     private DatabaseSnapshot(string name, Connection connection, TimeSpan requestTimeout)
     {
@@ -39,6 +40,9 @@ internal sealed class DatabaseSnapshot : IDisposable
 
     /// <summary>The database's name.</summary>
     public string Name { get; }
+
+    /// <summary>The number of rows that <see cref="Digest"/> has read so far. Thread safe.</summary>
+    public long ReadRowCount => Volatile.Read(ref _readRowCount);
 
     /// <summary>Opens the file between two entries.</summary>
     /// <param name="index">The last entry that the file must include; null if unknown.</param>
@@ -57,7 +61,8 @@ internal sealed class DatabaseSnapshot : IDisposable
             return index is null || found == index
                 ? new(name, connection, options?.BusyTimeout ?? DatabaseOptions.DefaultRequestTimeout)
                 : throw new DatabaseTamperedException(
-                    $"The file {path} is at entry {found}, but this node has written entry {index}: the file was replaced."
+                    $"The file {path} is at entry {found}, but this node has written entry {index}: the file was replaced.",
+                    path
                 );
         }
         catch
@@ -67,7 +72,7 @@ internal sealed class DatabaseSnapshot : IDisposable
         }
     }
 
-    /// <summary>Checks whether a file is damaged, on a new connection.</summary>
+    /// <summary>Checks whether the structure of a file is damaged, on a new connection.</summary>
     /// <param name="options">As in <see cref="Open"/>.</param>
     /// <param name="limit">The time for the check.</param>
     /// <param name="renameLock">See <see cref="DatabaseCache.RenameLock"/>.</param>
@@ -78,7 +83,7 @@ internal sealed class DatabaseSnapshot : IDisposable
         {
             using var snapshot = OpenLocked();
             using var timeout = new CancellationTokenSource(limit);
-            return snapshot.Run(() => snapshot.Check(Timeout.InfiniteTimeSpan), timeout.Token).Damage is not null;
+            return snapshot.Run(() => snapshot.Check(checksIndexes: false, Timeout.InfiniteTimeSpan), timeout.Token).Damage is not null;
         }
         catch (Exception e) when (e is OperationCanceledException or StorageFailedException)
         {
@@ -95,10 +100,12 @@ internal sealed class DatabaseSnapshot : IDisposable
     }
 
     /// <summary>Reads all content. The result includes the problems that SQLite finds in the file.</summary>
+    /// <param name="checksIndexes">Whether to compare each index with its table, which takes many times longer than the other
+    /// checks.</param>
     /// <param name="cancellationToken">Cancels within a moment.</param>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
     /// <exception cref="StorageFailedException">The disk or the memory failed, which does not mean that the content is damaged.</exception>
-    public DatabaseDigest Digest(CancellationToken cancellationToken) =>
+    public DatabaseDigest Digest(bool checksIndexes = true, CancellationToken cancellationToken = default) =>
         Run(
             () =>
             {
@@ -110,7 +117,10 @@ internal sealed class DatabaseSnapshot : IDisposable
                     var started = Stopwatch.GetTimestamp();
                     tables.AddRange(TableScan.All(_connection).Select(DigestOf));
                     var limit = _requestTimeout + CheckTimeFactor * Stopwatch.GetElapsedTime(started);
-                    (damage, isComplete) = Check(new ComputedContent(_connection).HasExpressions() ? limit : Timeout.InfiniteTimeSpan);
+                    (damage, isComplete) = Check(
+                        checksIndexes,
+                        new ComputedContent(_connection).HasExpressions() ? limit : Timeout.InfiniteTimeSpan
+                    );
                 }
                 catch (StorageFailedException e) when (e.IsDamage)
                 {
@@ -119,7 +129,7 @@ internal sealed class DatabaseSnapshot : IDisposable
                 }
 
                 damage ??= tables.Exists(t => t.IsDamaged) ? "some tables cannot be read" : null;
-                return new DatabaseDigest(Name, damage, tables) { IsCheckIncomplete = !isComplete };
+                return new DatabaseDigest(damage, tables) { IsCheckIncomplete = !isComplete };
             },
             cancellationToken
         );
@@ -155,8 +165,7 @@ internal sealed class DatabaseSnapshot : IDisposable
         );
 
     /// <summary>
-    /// Copies the content page by page into a new file, so that the copy returns the rows of every query in the same order. The file is on
-    /// disk when this returns.
+    /// Copies the content page by page into a new file, so that the copy returns the rows of every query in the same order.
     /// </summary>
     /// <exception cref="StorageFailedException">Reading or writing failed; the copy cannot be used.</exception>
     public void CopyTo(string path)
@@ -165,7 +174,7 @@ internal sealed class DatabaseSnapshot : IDisposable
         {
             if (_closing.IsCancellationRequested || !DatabaseFile.TryCopy(_connection, path, _closing.Token))
             {
-                throw Closed();
+                throw Closed(Name);
             }
         }
     }
@@ -192,26 +201,21 @@ internal sealed class DatabaseSnapshot : IDisposable
         }
     }
 
+    /// <summary>Closes the file. Threads that still read from it get an error. Thread safe.</summary>
     public void Dispose()
     {
+        _closing.Cancel();
         lock (_lock)
         {
             _connection.Dispose();
         }
     }
 
-    /// <summary>Closes the file. Threads that still read from it get an error. Thread safe.</summary>
-    internal void Close()
-    {
-        _closing.Cancel();
-        Dispose();
-    }
-
-    private StorageFailedException Closed() =>
+    /// <summary>The error for readers of a snapshot that was closed.</summary>
+    internal static StorageFailedException Closed(string name) =>
         new(
-            $"The database \"{Name}\" was closed during a read, because the cluster is changing to another version "
-                + "of SQLite. The database is intact; "
-                + "try again.",
+            $"The database \"{name}\" was closed during a read, because this node stops, replaces its data, or changes to another version "
+                + "of SQLite. Try again.",
             SqliteErrors.Interrupt
         );
 
@@ -221,7 +225,7 @@ internal sealed class DatabaseSnapshot : IDisposable
         {
             if (_closing.IsCancellationRequested)
             {
-                throw Closed();
+                throw Closed(Name);
             }
 
             using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _closing.Token);
@@ -234,7 +238,7 @@ internal sealed class DatabaseSnapshot : IDisposable
             catch (StorageFailedException e) when (e.SqliteCode == SqliteErrors.Interrupt && stop.IsCancellationRequested)
             {
                 cancellationToken.ThrowIfCancellationRequested();
-                throw Closed();
+                throw Closed(Name);
             }
             finally
             {
@@ -260,6 +264,7 @@ internal sealed class DatabaseSnapshot : IDisposable
                 ref var sum = ref sums[hasher.Bucket(row, scan.KeyColumnCount)];
                 sum = unchecked(sum + (ulong)rowHash);
                 rowCount++;
+                _readRowCount++;
             }
         }
         catch (StorageFailedException e) when (e.IsDamage)
@@ -302,7 +307,7 @@ internal sealed class DatabaseSnapshot : IDisposable
     }
 
     /// <summary>The problems found by SQLite's integrity check, or null, and whether it came to its end.</summary>
-    private (string? Damage, bool IsComplete) Check(TimeSpan limit)
+    private (string? Damage, bool IsComplete) Check(bool checksIndexes, TimeSpan limit)
     {
         // The check computes generated columns, which no statement may have done for these rows.
         List<string> lines = [];
@@ -310,7 +315,9 @@ internal sealed class DatabaseSnapshot : IDisposable
         _connection.Limit.Change(limit, new());
         try
         {
-            using var check = _connection.CreateInternal($"PRAGMA integrity_check({IntegrityReport.LinesMax})");
+            using var check = _connection.CreateInternal(
+                $"PRAGMA {(checksIndexes ? "integrity_check" : "quick_check")}({IntegrityReport.LinesMax})"
+            );
             while (check.Step())
             {
                 if (check.Text(0) is var line && line != "ok" && !IntegrityReport.IsAboutRules(line) && lines.Count < DamageLinesMax)

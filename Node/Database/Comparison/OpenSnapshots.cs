@@ -1,69 +1,46 @@
+using System.Collections.Immutable;
+
 namespace DistDb.Node.Database.Comparison;
 
-/// <summary>The read snapshots of all databases that are still in use. Thread safe.</summary>
-internal sealed class OpenSnapshots(DatabaseCache databases)
+/// <summary>The read snapshots that are still in use. Thread safe.</summary>
+internal sealed class OpenSnapshots(DatabaseCache databases, DatabaseList list)
 {
-    // Also used as the lock.
-    private readonly HashSet<ContentSnapshot> _open = [];
+    private ImmutableArray<ContentSnapshot> _open = [];
 
-    /// <summary>Opens a read snapshot. No entry may be committed during this call.</summary>
-    /// <param name="names">The databases, sorted.</param>
+    /// <summary>Begins a read snapshot. No entry may be committed during this call.</summary>
+    /// <param name="names">Existing databases, sorted.</param>
     /// <param name="index">The last entry that they include.</param>
     /// <param name="timeMs">Its time, in milliseconds since 1970 UTC.</param>
-    /// <param name="hasForeignKeys">Whether a database enforces foreign keys.</param>
-    /// <inheritdoc cref="DatabaseSnapshot.Open" path="/exception"/>
-    public ContentSnapshot Open(IEnumerable<string> names, long index, long timeMs, Func<string, bool> hasForeignKeys)
+    public ContentSnapshot Open(IReadOnlyList<string> names, long index, long timeMs)
     {
-        List<DatabaseSnapshot> opened = [];
-        try
+        var snapshot = new ContentSnapshot(index, timeMs, names, databases, Forget)
         {
-            foreach (var name in names)
-            {
-                var expected = databases.Find(name)?.Writer.AppliedIndex;
-                opened.Add(DatabaseSnapshot.Open(name, databases.PathOf(name), expected, databases.Options));
-            }
+            WithoutForeignKeys = names.Where(name => !list.HasForeignKeys(name)).ToHashSet(),
+        };
+        ImmutableInterlocked.Update(ref _open, open => open.Add(snapshot));
+        return snapshot;
+    }
 
-            var snapshot = new ContentSnapshot(index, timeMs, opened, Forget)
-            {
-                WithoutForeignKeys = [.. opened.Select(d => d.Name).Where(name => !hasForeignKeys(name))],
-            };
-            lock (_open)
-            {
-                _open.Add(snapshot);
-            }
+    /// <summary>Whether there are none.</summary>
+    public bool IsEmpty => _open.IsEmpty;
 
-            return snapshot;
-        }
-        catch
+    /// <inheritdoc cref="ContentSnapshot.Preserve"/>
+    public void Preserve(string name)
+    {
+        foreach (var snapshot in _open)
         {
-            opened.ForEach(d => d.Dispose());
-            throw;
+            snapshot.Preserve(name);
         }
     }
 
-    /// <summary>
-    /// Closes all read snapshots. Two libraries must not have a file open at the same time, because closing it in one releases the POSIX
-    /// locks of both.
-    /// </summary>
+    /// <summary>Ends all read snapshots, because the files are about to be closed.</summary>
     public void Close()
     {
-        ContentSnapshot[] open;
-        lock (_open)
+        foreach (var snapshot in _open)
         {
-            open = [.. _open];
-        }
-
-        foreach (var snapshot in open)
-        {
-            snapshot.Close();
+            snapshot.Dispose();
         }
     }
 
-    private void Forget(ContentSnapshot snapshot)
-    {
-        lock (_open)
-        {
-            _open.Remove(snapshot);
-        }
-    }
+    private void Forget(ContentSnapshot snapshot) => ImmutableInterlocked.Update(ref _open, open => open.Remove(snapshot));
 }

@@ -135,6 +135,24 @@ internal static class DatabaseFile
         FolderSync.Flush(folder);
     }
 
+    /// <summary>
+    /// Moves a closed database, as far as it exists, to another folder. Can be repeated after a crash. The result is on disk when this
+    /// returns.
+    /// </summary>
+    /// <exception cref="IOException">A file cannot be moved.</exception>
+    public static void MoveTo(string path, string folder)
+    {
+        Directory.CreateDirectory(folder);
+        foreach (var file in _suffixes.Select(suffix => path + suffix).Where(File.Exists))
+        {
+            Move(file, Path.Combine(folder, Path.GetFileName(file)));
+        }
+
+        FolderSync.Flush(folder);
+        FolderSync.Flush(Path.GetDirectoryName(folder)!);
+        FolderSync.Flush(Path.GetDirectoryName(path)!);
+    }
+
     /// <summary>Syncs SQLite's write-ahead log of a database to disk.</summary>
     /// <exception cref="IOException">It failed.</exception>
     internal static void FlushLog(string path)
@@ -146,7 +164,7 @@ internal static class DatabaseFile
 
     /// <summary>
     /// Copies what a connection's open transaction sees page by page, so that the copy returns the rows of every query in the same order.
-    /// The copy is on disk when this returns.
+    /// The copy is not synced, because no copy is used after a restart.
     /// </summary>
     /// <param name="copy">The file to create.</param>
     /// <param name="cancellationToken">Cancels within a moment.</param>
@@ -154,15 +172,13 @@ internal static class DatabaseFile
     /// <exception cref="StorageFailedException">Reading or writing failed; the copy cannot be used.</exception>
     internal static bool TryCopy(Connection source, string copy, CancellationToken cancellationToken)
     {
-        Delete(copy);
-        Backup(source, copy, cancellationToken);
-        if (cancellationToken.IsCancellationRequested)
+        foreach (var suffix in _suffixes)
         {
-            return false;
+            File.Delete(copy + suffix);
         }
 
-        DurableFile.Flush(copy);
-        return true;
+        Backup(source, copy, cancellationToken);
+        return !cancellationToken.IsCancellationRequested;
     }
 
     /// <summary>
@@ -246,6 +262,11 @@ internal static class DatabaseFile
             var code = sqlite.Open(copy, out target, Sqlite3.OpenReadWrite | Sqlite3.OpenCreate);
             if (code == Sqlite3.Ok)
             {
+                code = TurnOffSyncs(sqlite, target);
+            }
+
+            if (code == Sqlite3.Ok)
+            {
                 code = CopyPages(sqlite, source.Handle, target, cancellationToken);
             }
 
@@ -262,6 +283,18 @@ internal static class DatabaseFile
         finally
         {
             _ = sqlite.sqlite3_close_v2(target);
+        }
+    }
+
+    private static unsafe int TurnOffSyncs(Sqlite3 sqlite, nint connection)
+    {
+        var sql = "PRAGMA synchronous = OFF"u8;
+        fixed (byte* text = sql)
+        {
+            // SQLite executes this pragma when it compiles it.
+            var code = sqlite.Prepare(connection, text, sql.Length, 0, out var statement, out _);
+            _ = sqlite.sqlite3_finalize(statement);
+            return code;
         }
     }
 
@@ -285,7 +318,10 @@ internal static class DatabaseFile
                 $"The file {path} is not a DistDb database: {e.Message} Nothing was changed.",
                 e.SqliteErrorCode == Error ? SqliteErrors.NotADatabase : e.SqliteExtendedErrorCode,
                 e.Message
-            );
+            )
+            {
+                Path = path,
+            };
         }
     }
 

@@ -327,7 +327,7 @@ internal sealed class ReadPool : IDisposable
             if (_watch is { HasMoved: true })
             {
                 var reason = $"the file {_path} was deleted or replaced while this node was running";
-                throw new StorageFailedException($"The database cannot be read: {reason}.", SqliteErrors.Corrupt, reason);
+                throw new StorageFailedException($"The database cannot be read: {reason}.", SqliteErrors.Corrupt, reason) { Path = _path };
             }
         }
     }

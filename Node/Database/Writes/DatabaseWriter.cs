@@ -140,6 +140,9 @@ internal sealed class DatabaseWriter : IDisposable
     /// <summary>The index of the open entry.</summary>
     internal long OpenIndex => _entry.Index;
 
+    /// <summary>Whether the effects of an interactive transaction are present.</summary>
+    internal bool HasInteractiveTransaction => _session.IsActive;
+
     /// <summary>Whether an entry is open.</summary>
     internal bool IsBegun => _begun;
 
@@ -184,7 +187,8 @@ internal sealed class DatabaseWriter : IDisposable
         if (_connection.HasMoved)
         {
             throw new DatabaseTamperedException(
-                $"The database file {_connection.Path} was deleted or replaced while this node was running."
+                $"The database file {_connection.Path} was deleted or replaced while this node was running.",
+                _connection.Path
             );
         }
 
@@ -565,5 +569,8 @@ internal sealed class DatabaseWriter : IDisposable
             _entry.Index,
             ordinal,
             effect
-        );
+        )
+        {
+            Path = _connection.Path,
+        };
 }

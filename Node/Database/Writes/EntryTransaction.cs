@@ -53,6 +53,13 @@ internal sealed class EntryTransaction(EntryContext context, DatabaseCache datab
     /// <summary>The databases that have a transaction for the entry.</summary>
     public IReadOnlyCollection<string> BegunNames => _begun.Keys;
 
+    /// <summary>The databases other than <c>main</c> that were changed, each with the last entry that changed it.</summary>
+    public IReadOnlyDictionary<string, long> Touched => _touched;
+
+    /// <summary>The files that the commit may change or delete, apart from the query history.</summary>
+    public IEnumerable<string> AffectedNames =>
+        BegunNames.Concat(new[] { Dropped, (OperationCommand?.Operation as LoadDatabaseOperation)?.Name }.OfType<string>());
+
     /// <inheritdoc cref="DatabaseWriter.TransactionLost"/>
     public bool TransactionLost
     {

@@ -30,7 +30,7 @@ internal sealed class OperationExecutor(ReplicaState state, DatabaseRegistry reg
             case SetSchemaPolicyOperation { Policy: var policy }:
                 state.SetSchemaPolicy(policy);
                 return null;
-            case VerifyOperation or RecordReadsOperation:
+            case CompareOperation or RecordReadsOperation:
                 return null;
             case UseSqliteOperation { Fingerprint: var fingerprint }:
                 state.SetSqlite(fingerprint, entry.Index);

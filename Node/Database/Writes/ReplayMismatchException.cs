@@ -18,6 +18,9 @@ internal sealed class ReplayMismatchException(string message, long entry, int or
     /// </summary>
     public Failure? CommitFailure { get; init; }
 
+    /// <summary>The database file in which the write differed; null if SQLite rejected the commit.</summary>
+    public string? Path { get; init; }
+
     public long Entry { get; } = entry;
 
     public int Ordinal { get; } = ordinal;

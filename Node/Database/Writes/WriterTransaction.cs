@@ -48,7 +48,8 @@ internal sealed class WriterTransaction(Connection connection) : IDisposable
         if (_dataVersion is { } known && known != version)
         {
             throw new DatabaseTamperedException(
-                $"Another program changed the database file {connection.Path} while this node was running."
+                $"Another program changed the database file {connection.Path} while this node was running.",
+                connection.Path
             );
         }
 

@@ -249,14 +249,13 @@ internal sealed class RaftLoop : IDisposable
     public void Dispose() => _heartbeats.Dispose();
 
     /// <summary>
-    /// Transfers leadership to the connected follower with the most complete log, preferably one with verified content. Completes when this
+    /// Transfers leadership to the connected follower with the most complete log, preferably one with trusted content. Completes when this
     /// node is not the leader, or if there is no such follower.
     /// </summary>
-    /// <param name="onlyToVerified">Whether the follower must have verified content.</param>
-    public Task TransferLeadershipAsync(bool onlyToVerified = false)
+    public Task TransferLeadershipAsync()
     {
         var done = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        Post(new TransferInput(onlyToVerified, done));
+        Post(new TransferInput(done));
         return done.Task;
     }
 
@@ -416,12 +415,10 @@ internal sealed class RaftLoop : IDisposable
             case ReadInput { Waiter: var waiter }:
                 _reads.Add(waiter);
                 break;
-            case TransferInput { OnlyToVerified: var onlyToVerified, Done: var done }:
+            case TransferInput { Done: var done }:
                 FollowerState[] successors =
                 [
-                    .. _core.FollowerProgress.Where(f =>
-                        f.IsVoter && f.MayVote && _transport.StateOf(f.Id).IsConnected && (!onlyToVerified || _preference.IsPreferred(f.Id))
-                    ),
+                    .. _core.FollowerProgress.Where(f => f.IsVoter && f.MayVote && _transport.StateOf(f.Id).IsConnected),
                 ];
                 if (
                     successors.Length > 0
@@ -616,7 +613,7 @@ internal sealed class RaftLoop : IDisposable
 
     private sealed record ReadInput(TaskCompletionSource<LogIndex> Waiter) : Input;
 
-    private sealed record TransferInput(bool OnlyToVerified, TaskCompletionSource Done) : Input;
+    private sealed record TransferInput(TaskCompletionSource Done) : Input;
 
     private sealed record SnapshotCheckInput(ReceivedSnapshot Snapshot, TaskCompletionSource<bool> Answer) : Input;
 

@@ -1,13 +1,10 @@
 namespace DistDb.Node.Replication.Integrity;
 
-/// <summary>What is known about a replica's content, compared with the other replicas.</summary>
+/// <summary>What is known about a replica's content.</summary>
 internal enum ContentState
 {
-    /// <summary>It is the same as on a majority, or has not changed since an orderly stop.</summary>
-    Verified,
-
-    /// <summary>It must be compared first, for example after a crash or because it was copied.</summary>
-    Unverified,
+    /// <summary>Nothing is known to be wrong with it.</summary>
+    Good,
 
     /// <summary>It differs from a majority's, and an operator asked for a report only.</summary>
     Outvoted,

@@ -1,4 +1,5 @@
 using System.Globalization;
+using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
@@ -7,11 +8,10 @@ using DistDb.Node.Storage;
 namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>
-/// Keeps damaged databases in a separate folder, and records on disk that the node has no databases until a snapshot replaces them. So a
-/// restart in between neither opens the damaged files nor starts with empty ones. All databases of a node are replaced together, because a
-/// snapshot contains all of them.
+/// Keeps damaged databases in a separate folder, and records on disk that the node lacks them until a snapshot replaces them. So a restart
+/// in between neither opens the damaged files nor starts with empty ones.
 /// <code>
-/// repairing                           "time min-index quarantine-folder reason", one line
+/// repairing                           "time min-index quarantine-folder database reason", one line; the database is * for all
 /// quarantine/databases-&lt;UTC time&gt;/    the damaged files, with their -wal and -shm
 /// </code>
 /// </summary>
@@ -25,16 +25,23 @@ internal static class DatabaseQuarantine
     /// </summary>
     private const int KeptMax = 5;
 
+    private const string All = "*";
+
     /// <summary>Records a repair on disk. From here on it is completed, even after a restart.</summary>
-    public static RepairTask Begin(NodeFolder folder, string reason, LogIndex minIndex)
+    /// <param name="folder">The node's folder.</param>
+    /// <param name="reason">The problem, as a sentence.</param>
+    /// <param name="minIndex">The last entry that the copy must include.</param>
+    /// <param name="database">The damaged database; null for all. With <c>main</c>, which lists the others, all are replaced.</param>
+    public static RepairTask Begin(NodeFolder folder, string reason, LogIndex minIndex, string? database = null)
     {
+        database = database == DatabaseName.Main.Value ? null : database;
         Directory.CreateDirectory(folder.QuarantinePath);
         var now = DateTimeOffset.UtcNow;
         var name = string.Create(CultureInfo.InvariantCulture, $"databases-{now:yyyyMMdd'T'HHmmss.fff'Z'}");
-        var task = new RepairTask(reason.ReplaceLineEndings(" "), minIndex, now, Path.Combine(folder.QuarantinePath, name));
+        var task = new RepairTask(reason.ReplaceLineEndings(" "), minIndex, now, Path.Combine(folder.QuarantinePath, name), database);
         DurableFile.Write(
             MarkerPath(folder),
-            string.Create(CultureInfo.InvariantCulture, $"{now:O} {minIndex.Value} {name} {task.Reason}\n")
+            string.Create(CultureInfo.InvariantCulture, $"{now:O} {minIndex.Value} {name} {database ?? All} {task.Reason}\n")
         );
         DeleteOldest(folder);
         return task;
@@ -48,12 +55,13 @@ internal static class DatabaseQuarantine
             return null;
         }
 
-        var words = File.ReadAllText(MarkerPath(folder)).TrimEnd('\n').Split(' ', 4);
+        var words = File.ReadAllText(MarkerPath(folder)).TrimEnd('\n').Split(' ', 5);
         return new(
-            words[3],
+            words[4],
             new(long.Parse(words[1], CultureInfo.InvariantCulture)),
             DateTimeOffset.Parse(words[0], CultureInfo.InvariantCulture),
-            Path.Combine(folder.QuarantinePath, words[2])
+            Path.Combine(folder.QuarantinePath, words[2]),
+            words[3] == All ? null : words[3]
         );
     }
 

@@ -1,3 +1,4 @@
+using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Members;
@@ -40,22 +41,24 @@ internal sealed partial class DatabaseStartup(
         var repair = DatabaseQuarantine.Find(folder);
         if (repair is null)
         {
-            if (TryOpenDatabases() is not { } reason)
+            if (TryOpenDatabases(out var damaged) is not { } reason)
             {
                 return null;
             }
 
-            var applied = databases.IsOpen ? new LogIndex(databases.AppliedIndex) : LogIndex.Zero;
-            repair = DatabaseQuarantine.Begin(folder, reason, LogIndex.Max(applied, storage.BaseIndex));
+            var applied = databases.IsOpen || damaged is not null ? new LogIndex(databases.AppliedIndex) : LogIndex.Zero;
+            repair = DatabaseQuarantine.Begin(folder, reason, LogIndex.Max(applied, storage.BaseIndex), damaged);
         }
 
-        databases.MoveAside(repair.QuarantineFolder);
+        databases.MoveAside(repair.QuarantineFolder, repair.Database);
         return repair;
     }
 
     /// <summary>Returns null if the databases are open and usable, otherwise the problem.</summary>
-    private string? TryOpenDatabases()
+    /// <param name="damaged">The database with the problem, if <c>main</c> is usable; otherwise null.</param>
+    private string? TryOpenDatabases(out string? damaged)
     {
+        damaged = null;
         string reason;
         try
         {
@@ -86,7 +89,9 @@ internal sealed partial class DatabaseStartup(
         }
         catch (StorageFailedException e) when (e.IsDamage && directory.Peers.Count > 0)
         {
-            return $"A database in {databases.Folder} is damaged: {e.Reason}.";
+            var name = databases.NameOf(e.Path);
+            damaged = name != DatabaseName.Main.Value && databases.AppliedIndex <= storage.LastIndex.Value ? name : null;
+            return databases.DescribeDamage(e);
         }
 
         return directory.Peers.Count > 0

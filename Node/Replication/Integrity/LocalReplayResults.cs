@@ -84,8 +84,8 @@ internal sealed class LocalReplayResults(AppliedIndexWaiter applied)
     {
         lock (_lock)
         {
-            return _since is not { } since || index <= since ? null
-                : index == _disagreement?.Index ? _disagreement.Effect
+            return index == _disagreement?.Index ? _disagreement.Effect
+                : _since is not { } since || index <= since ? null
                 : index <= applied.Index ? _overruled.GetValueOrDefault(index.Value, AsRecorded)
                 : null;
         }

@@ -11,7 +11,7 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>
-/// Reacts to problems with this replica's content: starts verifications, replaces bad content with a copy from another node, and transfers
+/// Reacts to problems with this replica's content: replaces bad content with a copy from another node, and transfers
 /// leadership to a healthy node. <see cref="ReplicaHealth"/> decides what the replica may do in the meantime.
 /// </summary>
 internal sealed partial class RepairCoordinator(
@@ -22,13 +22,11 @@ internal sealed partial class RepairCoordinator(
     HealthMonitor health,
     MemberDirectory directory,
     IPeerTransport transport,
-    LeaderPreference preference,
     RaftLoop raft,
     WriteLoop writes,
     SnapshotReceiver receiver,
     SnapshotSender sender,
     ReplicaVerifier verifier,
-    VerificationSchedule schedule,
     DivergenceResolver resolver,
     NodeInstruments instruments,
     ILogger logger
@@ -40,10 +38,9 @@ internal sealed partial class RepairCoordinator(
     private const long DonorTimeoutMs = 2000;
     private const long TransferAgainMs = 1000;
 
-    // Longer than a verification of a small database takes. A peer that needs a copy requests one every second.
-    private const long CopyRefusedTimeoutMs = 3000;
-    private const long CopyRefusedAgainMs = 15_000;
+    // A peer that needs a copy requests one every second.
     private const long CopyAskedAgainMs = 2000;
+    private const long CopyRefusedAgainMs = 15_000;
 
     /// <summary>Votes arrive at once if all nodes are up, so only longer waits are logged.</summary>
     private const long UndecidedTimeoutMs = 2000;
@@ -54,7 +51,7 @@ internal sealed partial class RepairCoordinator(
 
     private NodeId? _donor;
     private long _transferAtMs;
-    private long _copyRefusedSinceMs;
+    private volatile bool _lacksEntries;
     private long _copyRefusedAtMs;
     private volatile IReadOnlyList<NodeId> _unfitDonors = [];
     private LogIndex? _undecidedLogged;
@@ -71,29 +68,14 @@ internal sealed partial class RepairCoordinator(
         }
     }
 
-    /// <summary>Whether this node may send a copy of its content to a peer; see <see cref="ReplicaHealth.MayBeCopied"/>.</summary>
-    public bool MayGiveSnapshotTo(NodeId peer)
-    {
-        NodeId[] voters = [.. directory.Membership.Voters];
-        var connected = voters.Count(v => v != peer && (v == self || transport.StateOf(v).IsConnected));
-        return health.Current.MayBeCopied(canBeVerified: connected > voters.Length / 2);
-    }
-
     /// <summary>
-    /// Whether a peer has needed a copy for a while that this node must not send. The peer's vote may be needed to find out which content
-    /// is right, but while this node leads, the peer cannot get the entries that another node may still have.
+    /// Whether a peer needs a copy that this node must not send, because a verification found no majority. The peer's vote would decide,
+    /// but while this node leads, the peer cannot get the entries that another node may still have.
     /// </summary>
-    private bool BlocksPeer
-    {
-        get
-        {
-            var now = Environment.TickCount64;
-            return !health.Current.IsVerified
-                && now - Interlocked.Read(ref _copyRefusedAtMs) < CopyAskedAgainMs
-                && now - Interlocked.Read(ref _copyRefusedSinceMs) > CopyRefusedTimeoutMs
-                && now - _transferAtMs > CopyRefusedAgainMs;
-        }
-    }
+    private bool BlocksPeer =>
+        Environment.TickCount64 - Interlocked.Read(ref _copyRefusedAtMs) < CopyAskedAgainMs
+        && Environment.TickCount64 - _transferAtMs > CopyRefusedAgainMs
+        && (verifier.Last?.Outcome == VerificationOutcome.NoMajority || health.Current.IsDisputed);
 
     /// <summary>
     /// Whether a divergence is so new that it will probably be resolved in a moment, so that an election is not worthwhile.
@@ -102,60 +84,92 @@ internal sealed partial class RepairCoordinator(
         health.Current is { State: not ContentState.BeingReplaced, Divergence.Since: var since }
         && (DateTimeOffset.UtcNow - since).TotalMilliseconds < UndecidedTimeoutMs;
 
-    /// <summary>A peer requested a copy that this node must not send.</summary>
-    public void NoteCopyRefused()
+    /// <summary>Sends a peer the copy that it requests, or has the content compared first. The peer asks again.</summary>
+    public Task OfferSnapshotAsync(NodeId peer, SnapshotRequest request)
     {
-        var now = Environment.TickCount64;
-        if (now - Interlocked.Exchange(ref _copyRefusedAtMs, now) > CopyAskedAgainMs)
+        // If this node has no such database, the peer gets all of them.
+        var database = request.Database is { } name && databases.Names.Contains(name) ? name : null;
+        NodeId[] voters = [.. directory.Membership.Voters];
+        var canBeCompared = voters.Count(v => v != peer && (v == self || transport.StateOf(v).IsConnected)) > voters.Length / 2;
+        if (health.Current.MayBeCopied(verifier.IsConfirmed(database), canBeCompared))
         {
-            Interlocked.Exchange(ref _copyRefusedSinceMs, now);
+            return sender.OfferAsync(peer, request.MinIndex, database);
         }
+
+        if (database is null)
+        {
+            Interlocked.Exchange(ref _copyRefusedAtMs, Environment.TickCount64);
+            verifier.Hurry();
+        }
+        else
+        {
+            verifier.Suspect(database);
+        }
+
+        return Task.CompletedTask;
     }
 
+    /// <summary>The leader no longer has the entries that this node needs next.</summary>
+    public void OnSnapshotWanted(NodeId leader, LogIndex minIndex)
+    {
+        _lacksEntries = true;
+        receiver.Want(leader, minIndex);
+    }
+
+    /// <summary>Why this node will not take part in a comparison soon, as a clause; null if it may.</summary>
+    /// <param name="database">The database, if it is the only one in the comparison.</param>
+    public string? FindObstacle(string? database) =>
+        (health.Current, writes.Repair) switch
+        {
+            ({ Divergence: { } divergence }, _) => $"it waits for the voters' decision about entry {divergence.Index}",
+            ({ State: ContentState.BeingReplaced }, { } repair) when repair.Database is null || repair.Database == database =>
+                "its data is being replaced",
+            _ when _lacksEntries && receiver.IsBusy => "it is receiving a copy of all databases",
+            _ => null,
+        };
+
     /// <summary>Called every few dozen milliseconds.</summary>
-    /// <param name="isReady">Whether this node serves clients.</param>
-    /// <param name="verify">Starts a verification on all nodes.</param>
-    public void Sweep(bool isReady, Action verify)
+    /// <param name="isUpToDate">Whether this node knows a leader, and has nearly caught up.</param>
+    public void Sweep(bool isUpToDate)
     {
         ResolveDivergences();
         SweepRepair();
-        SweepVerification(isReady, verify);
+
+        // If a verification without repair found this replica bad, the operator decides.
+        verifier.Sweep(isUpToDate && health.Current.IsSound ? raft.Leadership.Leader : null);
     }
 
-    /// <summary>A verification has finished.</summary>
-    /// <param name="repairReason">Why this node's content must be replaced; null if it is fine.</param>
-    public void OnVerified(VerificationResult result, string? repairReason)
+    /// <summary>A verification has ended, or has compared a database alone.</summary>
+    /// <param name="result">The result.</param>
+    /// <param name="isOfContent">Whether it is about this node's current content.</param>
+    public void OnVerified(VerificationResult result, bool isOfContent)
     {
-        if (
-            result.Nodes.FirstOrDefault(n => n.Node == self) is { Health: NodeHealth.Differs or NodeHealth.Damaged }
-            && result.Nodes.Any(n => n.Health == NodeHealth.Healthy)
-        )
+        if (result.Database is { } database)
         {
-            health.Update(h => h.FoundDifferent());
-            sender.Discard();
-            verifier.Invalidate();
+            OnCompared(result, database, isOfContent);
+            return;
+        }
+
+        if (isOfContent && result.Scope == VerificationScope.All && result.HealthOf(self) == NodeHealth.Healthy)
+        {
+            health.Update(h => h.FoundEqual());
         }
 
         instruments.Verified(result.OutcomeName, result.Duration);
         var healthyCount = result.Nodes.Count(n => n.Health == NodeHealth.Healthy);
-        switch (result.Outcome)
+        LogVerified(result.DatabaseCount, result.Index, (long)result.Duration.TotalMilliseconds, healthyCount, result.Nodes.Count);
+        if (result.Nodes.FirstOrDefault(n => n.Node == self)?.Problem is { } problem)
         {
-            case VerificationOutcome.Equal or VerificationOutcome.Incomplete when result.Nodes.All(n => n.Damage is null):
-                LogVerified(result.Index, (long)result.Duration.TotalMilliseconds, healthyCount, result.Nodes.Count);
-                break;
-            case VerificationOutcome.NoMajority:
-                LogNoMajority(result.Index, Describe(result));
-                break;
-            default:
-                LogDifferences(result.Index, Describe(result));
-                break;
+            LogUnchecked(problem);
         }
+    }
 
-        if (repairReason is not null)
-        {
-            health.Update(h => h.MustBeReplaced(repairReason, DateTimeOffset.UtcNow));
-            writes.DiscardDatabase(repairReason);
-        }
+    /// <summary>Marks the content as bad, and has it replaced. Thread safe.</summary>
+    /// <inheritdoc cref="WriteLoop.DiscardDatabase" path="/param"/>
+    private void Discard(string reason, string? database)
+    {
+        health.Update(h => h.MustBeReplaced(reason, DateTimeOffset.UtcNow));
+        writes.DiscardDatabase(reason, database);
     }
 
     /// <summary>Called on the write loop's thread before the databases are discarded.</summary>
@@ -169,7 +183,7 @@ internal sealed partial class RepairCoordinator(
         health.Update(h => h.MustBeReplaced(reason, DateTimeOffset.UtcNow));
         LogRepairBegins(reason);
         sender.Discard();
-        verifier.ReleaseSnapshots();
+        verifier.Forget();
         if (raft.Leadership.IsLeader)
         {
             LogTransfers();
@@ -178,13 +192,18 @@ internal sealed partial class RepairCoordinator(
     }
 
     /// <summary>A snapshot has replaced the content.</summary>
-    public void OnContentReplaced()
+    /// <param name="isOfAll">Whether it has replaced all databases, not just one.</param>
+    public void OnContentReplaced(bool isOfAll)
     {
-        // The sender's content may be unverified, and the clean shutdown of this node no longer says anything about the files.
-        var wasBad = health.Current.State == ContentState.BeingReplaced;
-        verifier.Invalidate();
-        health.Update(h => h.Replaced(mustCompare: options.VerifyInterval > TimeSpan.Zero));
-        schedule.Restart();
+        var wasBad = health.Current.State != ContentState.Good;
+        if (wasBad || options.VerifyInterval > TimeSpan.Zero)
+        {
+            verifier.Forget();
+            verifier.Demand();
+        }
+
+        health.Update(h => h.Replaced(isOfAll));
+        _lacksEntries = false;
         _unfitDonors = [];
         if (wasBad)
         {
@@ -206,7 +225,7 @@ internal sealed partial class RepairCoordinator(
         else
         {
             // There is no other node, so the result recorded in the log decides.
-            writes.DiscardDatabase(divergence.Reason);
+            writes.DiscardDatabase(divergence.Reason, divergence.Database);
         }
     }
 
@@ -214,7 +233,7 @@ internal sealed partial class RepairCoordinator(
     public void OnOverruled(Divergence divergence)
     {
         LogOverruled(divergence.Index);
-        schedule.Demand(Environment.TickCount64);
+        verifier.Demand();
     }
 
     /// <summary>The node starts without databases, because the existing ones cannot be used.</summary>
@@ -227,7 +246,11 @@ internal sealed partial class RepairCoordinator(
     /// <summary>The bad files were moved aside.</summary>
     public void OnMovedAside(RepairTask task)
     {
-        LogMovedAside(task.QuarantineFolder, task.MinIndex);
+        LogMovedAside(
+            task.Database is { } name ? $"the database \"{name}\" was" : "all databases were",
+            task.QuarantineFolder,
+            task.MinIndex
+        );
         if (health.Current.IsBeyondRepair)
         {
             LogGivesUp(_beyondRepair, task.Reason);
@@ -241,7 +264,7 @@ internal sealed partial class RepairCoordinator(
             {
                 NodeHealth.Damaged => $"node {n.Node} is damaged ({n.Damage})",
                 NodeHealth.Differs => $"node {n.Node} differs",
-                NodeHealth.Silent => $"node {n.Node} did not report",
+                NodeHealth.Silent => $"node {n.Node} was not compared ({n.Problem})",
                 NodeHealth.Undecided => $"node {n.Node} is undecided",
                 _ => $"node {n.Node} is healthy",
             }
@@ -250,6 +273,40 @@ internal sealed partial class RepairCoordinator(
             d.Keys.Count == 0 ? $"table {d.Table}: {d.Detail}" : $"table {d.Table}: {d.Detail}, {string.Join("; ", d.Keys)}"
         );
         return string.Join("; ", nodes.Concat(tables));
+    }
+
+    /// <summary>Nodes as text, such as <c>nodes 1 and 2</c>.</summary>
+    internal static string Names(IReadOnlyList<NodeId> nodes) =>
+        nodes.Count == 1 ? $"node {nodes[0]}" : $"nodes {string.Join(", ", nodes.SkipLast(1))} and {nodes[^1]}";
+
+    private void OnCompared(VerificationResult result, string database, bool isOfContent)
+    {
+        if (result.Outcome == VerificationOutcome.NoMajority)
+        {
+            LogNoMajority(database, result.Index, Describe(result));
+        }
+        else if (result.HasFindings)
+        {
+            LogDifferences(database, result.Index, Describe(result));
+        }
+
+        // A single node has no healthy peer, and stops.
+        NodeId[] healthy = [.. result.Nodes.Where(n => n.Health == NodeHealth.Healthy).Select(n => n.Node)];
+        if (!isOfContent || result.HealthOf(self) < NodeHealth.Differs || (healthy.Length == 0 && result.Nodes.Count > 1))
+        {
+            return;
+        }
+
+        health.Update(h => h.FoundDifferent());
+        sender.Discard();
+        if (result.Repairs)
+        {
+            var what = result.Nodes.Single(n => n.Node == self).Damage is { } damage
+                ? $"is damaged ({damage})"
+                : $"differs from the majority ({Names(healthy)})";
+            _unfitDonors = [.. result.Nodes.Where(n => n.Health >= NodeHealth.Differs).Select(n => n.Node)];
+            Discard($"At entry {result.Index}, this node's database \"{database}\" {what}.", database);
+        }
     }
 
     private void SweepRepair()
@@ -272,7 +329,7 @@ internal sealed partial class RepairCoordinator(
             }
 
             // Repeated while a snapshot arrives, so that a sender that stopped responding is replaced.
-            receiver.Want(asked, repair.MinIndex);
+            receiver.Want(asked, repair.MinIndex, _lacksEntries ? null : repair.Database);
         }
 
         if (donor is null && _donor is not null)
@@ -283,7 +340,7 @@ internal sealed partial class RepairCoordinator(
         _donor = donor;
     }
 
-    /// <summary>Transfers leadership if this leader cannot do its work, or another node can do it sooner.</summary>
+    /// <summary>Transfers leadership if this leader cannot do its work.</summary>
     private void SweepLeadership()
     {
         if (!raft.Leadership.IsLeader || Environment.TickCount64 - _transferAtMs <= TransferAgainMs)
@@ -292,52 +349,22 @@ internal sealed partial class RepairCoordinator(
         }
 
         // This node was elected because its log is complete, but it can neither execute writes nor send snapshots.
-        var isUseless = (!health.Current.IsSound && !WillResolveSoon) || BlocksPeer;
-        if (isUseless || (preference.HasLowPriority && health.Current is { CanServe: true, IsDisputed: false }))
+        if ((!health.Current.IsSound && !WillResolveSoon) || BlocksPeer)
         {
-            // An unverified node can lead once it is verified. So only a verified node may take over, or leadership would go round in
-            // circles.
             _transferAtMs = Environment.TickCount64;
-            _ = raft.TransferLeadershipAsync(onlyToVerified: !isUseless);
+            _ = raft.TransferLeadershipAsync();
         }
     }
 
     /// <summary>
     /// Connected peers that may have a good copy, the best first: those that a verification found healthy, then the leader.
     /// </summary>
-    private IEnumerable<NodeId> FindDonors()
-    {
-        var verdicts = verifier.Last?.Nodes.ToDictionary(n => n.Node, n => n.Health) ?? [];
-        return directory
-            .Peers.Where(p =>
-                transport.StateOf(p).IsConnected
-                && !_unfitDonors.Contains(p)
-                && verdicts.GetValueOrDefault(p) is not (NodeHealth.Differs or NodeHealth.Damaged)
-            )
-            .OrderByDescending(p => verdicts.TryGetValue(p, out var health) && health == NodeHealth.Healthy)
+    private IEnumerable<NodeId> FindDonors() =>
+        directory
+            .Peers.Where(p => transport.StateOf(p).IsConnected && !_unfitDonors.Contains(p))
+            .OrderByDescending(p => verifier.Last?.HealthOf(p) == NodeHealth.Healthy)
             .ThenByDescending(p => p == raft.Leadership.Leader)
             .ThenBy(p => p);
-    }
-
-    private void SweepVerification(bool isReady, Action verify)
-    {
-        // If a verification without repair found this replica bad, the operator decides.
-        var current = health.Current;
-        if (
-            current.IsSound
-            && schedule.IsDue(
-                Environment.TickCount64,
-                isReady,
-                raft.Leadership.IsLeader,
-                current.State == ContentState.Unverified,
-                verifier
-            )
-        )
-        {
-            // The result is known when the entry is applied. If the request is lost, it is repeated.
-            verify();
-        }
-    }
 
     private void ResolveDivergences()
     {
@@ -368,15 +395,14 @@ internal sealed partial class RepairCoordinator(
 
         var majority = question.Majority!.Value;
         var what = majority == LocalReplayResults.AsRecorded ? "the result that the leader recorded" : "a different result";
-        var difference =
-            writes.ReplayResults.Divergence is { } divergence && divergence.Index == question.Index
-                ? divergence.Reason
-                : $"The data in {databases.Folder} is wrong: entry {question.Index} had a different result on this "
-                    + "node than on other nodes.";
-        var reason = $"{difference} A majority of the voters observed {what}: {question.Votes.Describe()}.";
+        var divergence = writes.ReplayResults.Divergence is { } own && own.Index == question.Index ? own : null;
+        var difference = divergence?.Reason
+            ?? $"The data in {databases.Folder} is wrong: entry {question.Index} had a different result on this node than on other nodes.";
         _unfitDonors = question.Votes.Opponents(majority);
-        health.Update(h => h.MustBeReplaced(reason, DateTimeOffset.UtcNow));
-        writes.DiscardDatabase(reason);
+
+        // If the majority overrules the leader, it records that in main.
+        var database = majority == LocalReplayResults.AsRecorded ? divergence?.Database : null;
+        Discard($"{difference} A majority of the voters observed {what}: {question.Votes.Describe()}.", database);
     }
 
     /// <summary>Logs each undecided entry once.</summary>
@@ -418,19 +444,23 @@ internal sealed partial class RepairCoordinator(
     [LoggerMessage(
         EventId = 420,
         Level = LogLevel.Information,
-        Message = "Verified at entry {Index} in {Ms} ms: {Healthy} of {Count} nodes have identical data."
+        Message = "Verified {Databases} databases up to entry {Index} in {Ms} ms: {Healthy} of {Count} nodes have identical data."
     )]
-    private partial void LogVerified(LogIndex index, long ms, int healthy, int count);
+    private partial void LogVerified(int databases, LogIndex index, long ms, int healthy, int count);
 
-    [LoggerMessage(EventId = 421, Level = LogLevel.Error, Message = "Verification at entry {Index}: {Findings}.")]
-    private partial void LogDifferences(LogIndex index, string findings);
+    [LoggerMessage(EventId = 421, Level = LogLevel.Error, Message = "Comparison of \"{Database}\" at entry {Index}: {Findings}.")]
+    private partial void LogDifferences(string database, LogIndex index, string findings);
 
     [LoggerMessage(
         EventId = 422,
         Level = LogLevel.Error,
-        Message = "Verification at entry {Index} found no majority of nodes with identical data, so nothing was changed: {Findings}."
+        Message = "The comparison of \"{Database}\" at entry {Index} found no majority of nodes with identical data, so nothing was "
+            + "changed: {Findings}."
     )]
-    private partial void LogNoMajority(LogIndex index, string findings);
+    private partial void LogNoMajority(string database, LogIndex index, string findings);
+
+    [LoggerMessage(EventId = 434, Level = LogLevel.Information, Message = "This node was not compared completely, because {Problem}.")]
+    private partial void LogUnchecked(string problem);
 
     [LoggerMessage(
         EventId = 424,
@@ -448,9 +478,9 @@ internal sealed partial class RepairCoordinator(
     [LoggerMessage(
         EventId = 426,
         Level = LogLevel.Information,
-        Message = "Repair: the bad file was moved to {File}; a copy up to entry {MinIndex} or later is required."
+        Message = "Repair: {What} moved to {File}; a copy up to entry {MinIndex} or later is required."
     )]
-    private partial void LogMovedAside(string file, LogIndex minIndex);
+    private partial void LogMovedAside(string what, string file, LogIndex minIndex);
 
     [LoggerMessage(
         EventId = 427,
@@ -465,7 +495,7 @@ internal sealed partial class RepairCoordinator(
     [LoggerMessage(
         EventId = 429,
         Level = LogLevel.Information,
-        Message = "Repair: the copy is installed, and this node accepts requests again; strong reads wait until the copy is verified."
+        Message = "Repair: the copy is installed, and this node accepts requests again."
     )]
     private partial void LogRepaired();
 

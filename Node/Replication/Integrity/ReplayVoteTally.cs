@@ -42,7 +42,7 @@ internal sealed class ReplayVoteTally
         )
         {
             NodeId[] nodes = [.. group];
-            var (has, names) = (nodes.Length == 1 ? "has" : "have", ReplicaVerifier.Names(nodes));
+            var (has, names) = (nodes.Length == 1 ? "has" : "have", RepairCoordinator.Names(nodes));
             parts.Add(
                 group.Key switch
                 {

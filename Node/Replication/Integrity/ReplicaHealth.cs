@@ -10,7 +10,7 @@ internal sealed record ReplicaHealth
     public const int RepairCountMax = 3;
 
     /// <summary>What is known about the content.</summary>
-    public ContentState State { get; private init; } = ContentState.Verified;
+    public ContentState State { get; private init; }
 
     /// <summary>Why the content is being replaced, as a sentence; otherwise null.</summary>
     public string? Reason { get; private init; }
@@ -26,7 +26,7 @@ internal sealed record ReplicaHealth
     /// </summary>
     public bool IsDisputed { get; private init; }
 
-    /// <summary>The copies that have replaced bad content since a verification last found this replica equal.</summary>
+    /// <summary>The copies of all databases that have replaced bad content since a verification last found this replica equal.</summary>
     public int RepairCount { get; private init; }
 
     /// <summary>Whether the content is bad again after several repairs, so that this process requests no more copies.</summary>
@@ -35,27 +35,23 @@ internal sealed record ReplicaHealth
     /// <summary>Whether clients are served at all.</summary>
     public bool CanServe => State != ContentState.BeingReplaced && Divergence is null;
 
-    /// <summary>Whether the content is good enough for strong reads, and to execute writes as the leader.</summary>
-    public bool IsVerified => CanServe && State == ContentState.Verified && !IsDisputed;
-
     /// <summary>Whether nothing is known to be wrong with the content.</summary>
-    public bool IsSound => CanServe && State != ContentState.Outvoted;
+    public bool IsSound => State == ContentState.Good && Divergence is null;
+
+    /// <summary>Whether the content is good enough for strong reads, and to execute writes as the leader.</summary>
+    public bool IsTrusted => IsSound && !IsDisputed;
 
     /// <summary>
-    /// Whether the content may be copied to another node. Not if it is bad. Also not if it is unverified and could be verified without the
-    /// receiver, because the copy would then count as independent confirmation.
+    /// Whether the content may be copied to another node. Not if it is bad. Also not before a comparison, if one is possible without the
+    /// receiver: bad content and its copy would be a majority.
     /// </summary>
-    /// <param name="canBeVerified">Whether a majority of the voters is connected, not counting the receiver.</param>
-    public bool MayBeCopied(bool canBeVerified) => IsSound && (IsVerified || !canBeVerified);
-
-    /// <summary>The replica starts with the content of an earlier process.</summary>
-    /// <param name="mustCompare">Whether it must be compared with the others' first.</param>
-    public static ReplicaHealth Started(bool mustCompare) =>
-        new() { State = mustCompare ? ContentState.Unverified : ContentState.Verified };
+    /// <param name="isConfirmed">Whether it was found equal to a majority's since the node's start or its last copy.</param>
+    /// <param name="canBeCompared">Whether a majority of the voters is connected, not counting the receiver.</param>
+    public bool MayBeCopied(bool isConfirmed, bool canBeCompared) => IsSound && ((IsTrusted && isConfirmed) || !canBeCompared);
 
     /// <summary>A verification found the content equal to a majority's.</summary>
     public ReplicaHealth FoundEqual() =>
-        State == ContentState.BeingReplaced ? this : this with { State = ContentState.Verified, RepairCount = 0 };
+        State == ContentState.BeingReplaced ? this : this with { State = ContentState.Good, RepairCount = 0 };
 
     /// <summary>A verification found the content different from a majority's.</summary>
     public ReplicaHealth FoundDifferent() => State == ContentState.BeingReplaced ? this : this with { State = ContentState.Outvoted };
@@ -66,12 +62,12 @@ internal sealed record ReplicaHealth
         State == ContentState.BeingReplaced ? this : this with { State = ContentState.BeingReplaced, Reason = reason, Since = now };
 
     /// <summary>A copy of another replica's content is in place.</summary>
-    /// <param name="mustCompare">Whether every copy must be compared. One that replaced unverified or bad content always is.</param>
-    public ReplicaHealth Replaced(bool mustCompare) =>
+    /// <param name="isOfAll">Whether it has replaced all databases, not just one.</param>
+    public ReplicaHealth Replaced(bool isOfAll) =>
         this with
         {
-            State = mustCompare || State != ContentState.Verified ? ContentState.Unverified : ContentState.Verified,
-            RepairCount = RepairCount + (State == ContentState.BeingReplaced ? 1 : 0),
+            State = ContentState.Good,
+            RepairCount = RepairCount + (isOfAll && State == ContentState.BeingReplaced ? 1 : 0),
             Reason = null,
             Divergence = null,
         };

@@ -1,682 +1,392 @@
+using System.Diagnostics;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
-using DistDb.Node.Database.Comparison;
 using DistDb.Node.Raft;
+using DistDb.Node.Replication.Writes;
+using DistDb.Node.Telemetry;
 using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>
-/// Compares this node's content with its peers'. A log entry defines the state to compare: the write loop takes a read snapshot there
-/// (<see cref="Begin"/>), and the rest happens concurrently. Each node reads all its data, sends a digest to all others, and judges by
-/// itself. If there are differences, one node (all nodes agree on which) requests the rows from the others and reports the keys that
-/// differ. Thread safe.
-/// <para>A node knows its own result as soon as a majority of the voters has the same digest. The overall result waits for all connected
-/// nodes.</para>
+/// Compares this node's content with its peers' in the background (ADR 9). The leader coordinates the regular verifications, and those that
+/// nodes need after a start or a copy. Any node coordinates those for its operator, and those of a single database. Thread safe.
 /// </summary>
-internal sealed class ReplicaVerifier(
-    NodeId self,
-    DatabaseSet databases,
-    Func<Membership> members,
-    Func<NodeId, bool> isReachable,
-    Action<NodeId, PeerMessage> send
-) : IDisposable
+internal sealed class ReplicaVerifier : IDisposable
 {
-    /// <summary>Maximum number of rows that are listed to find differing keys: a few megabytes.</summary>
-    private const int ListedRowsMax = 100_000;
+    /// <summary>Clients can raise a suspicion at will. After each comparison for one, the next waits this many times as long.</summary>
+    private const int SuspicionPauseFactor = 20;
 
-    /// <summary>
-    /// Maximum number of concurrent verifications. Each one holds a read snapshot, which prevents SQLite from resetting its write-ahead
-    /// log.
-    /// </summary>
-    private const int PinsMax = 8;
-
-    /// <summary>Number of verifications to remember, so that slower peers still get an answer.</summary>
-    private const int RoundsMax = 16;
-
-    /// <summary>Maximum size of a report, which must fit into one message. Enough for some ten thousand tables.</summary>
-    private const int ReportBytesMax = 32 << 20;
-
-    /// <summary>How long to wait for a peer that is not connected, because it may be reconnecting.</summary>
-    private const long UnreachableTimeoutMs = 1000;
-
-    /// <summary>How long to keep a read snapshot for slower peers.</summary>
-    private const long ReportTimeoutMs = 60_000;
-
-    private const long KeysTimeoutMs = 5000;
-    private const long ResendMs = 500;
-
-    private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(100);
+    private readonly NodeId _self;
+    private readonly DatabaseSet _databases;
+    private readonly Func<Membership> _members;
+    private readonly Func<LogIndex> _applied;
+    private readonly Func<CompareOperation, Task<WriteResult>> _submit;
+    private readonly IPeerTransport _transport;
+    private readonly ILogger _logger;
+    private readonly LocalComparisons _local;
+    private readonly ComparisonClient _client;
+    private readonly SemaphoreSlim _operatorTurn = new(1);
+    private readonly CancellationTokenSource _stop = new();
 
     private readonly Lock _lock = new();
-    private readonly SortedDictionary<long, VerificationRound> _rounds = [];
-    private readonly List<Task> _running = [];
-    private readonly SemaphoreSlim _digestTurn = new(1);
-    private CancellationTokenSource _stop = new();
-    private volatile bool _isVerified;
-    private VerificationResult? _last;
-    private bool _isDisposed;
-    private long _lastBegunAtMs = Environment.TickCount64;
+    private readonly VerificationSchedule _schedule;
 
-    /// <summary>Called when this node's content is the same as on a majority.</summary>
-    public Action Verified { get; init; } = () => { };
+    // Databases that were found equal alone while the others were not confirmed yet.
+    private readonly HashSet<string> _confirmed = [];
+    private readonly HashSet<string> _damagedEverywhere = [];
+    private readonly HashSet<string> _suspects = [];
+    private Task _suspicion = Task.CompletedTask;
+    private long _suspicionAtMs;
+    private (VerificationRun Run, Task Task)? _scheduled;
+    private VerificationResult? _lastOfAll;
+    private volatile VerificationRun? _requested;
+    private volatile VerificationResult? _last;
+
+    /// <param name="self">This node.</param>
+    /// <param name="options">The intervals.</param>
+    /// <param name="databases">This node's databases.</param>
+    /// <param name="members">Returns the members.</param>
+    /// <param name="applied">Returns the last applied entry.</param>
+    /// <param name="findObstacle">See <see cref="LocalComparisons"/>.</param>
+    /// <param name="submit">Appends a comparison to the log.</param>
+    /// <param name="transport">Reaches the peers.</param>
+    /// <param name="problem">Called with problems that an operator should know about.</param>
+    /// <param name="logger">Logs failures of background work.</param>
+    public ReplicaVerifier(
+        NodeId self,
+        MaintenanceOptions options,
+        DatabaseSet databases,
+        Func<Membership> members,
+        Func<LogIndex> applied,
+        Func<string?, string?> findObstacle,
+        Func<CompareOperation, Task<WriteResult>> submit,
+        IPeerTransport transport,
+        Action<string> problem,
+        ILogger logger
+    )
+    {
+        (_self, _databases, _members, _applied, _submit, _transport, _logger) = (
+            self,
+            databases,
+            members,
+            applied,
+            submit,
+            transport,
+            logger
+        );
+        _schedule = new(self, options, Environment.TickCount64, DateTimeOffset.UtcNow);
+        _local = new(databases, applied, findObstacle, Send, problem);
+        _client = new(node => node == self || transport.StateOf(node).IsConnected, Send);
+    }
 
     /// <summary>
-    /// Called with the reason when this node's content differs from a majority's and must be replaced. The content is still being read.
+    /// Called with the result for a single database, and with that of a whole verification. The flag says whether it is about this node's
+    /// current content.
     /// </summary>
-    public Action<string> RepairNeeded { get; init; } = _ => { };
+    public required Action<VerificationResult, bool> Finished { get; init; }
 
-    /// <summary>
-    /// Called when a verification has finished and its content is no longer read. The text says why this node must be repaired, or is null.
-    /// </summary>
-    public Action<VerificationResult, string?> Finished { get; init; } = (_, _) => { };
+    /// <summary>The last verification, or a later comparison that found something; null if there was none.</summary>
+    public VerificationResult? Last => _last;
 
-    /// <summary>Called with problems that an operator should know about.</summary>
-    public Action<string> Problem { get; init; } = _ => { };
-
-    /// <summary>The last finished verification, or null.</summary>
-    public VerificationResult? Last => Volatile.Read(ref _last);
-
-    /// <summary>Whether this node's content was the same as on a majority, since its start or since <see cref="Invalidate"/>.</summary>
-    public bool IsVerified => _isVerified;
-
-    /// <summary>
-    /// Whether the newest verification is in progress here. Older ones from the log do not count: they may wait for nodes that have
-    /// forgotten them.
-    /// </summary>
-    public bool IsBusy
+    /// <summary>How far the verification that this node coordinates has come, preferably an operator's; null if there is none.</summary>
+    public VerificationProgress? Progress
     {
         get
         {
+            VerificationRun? run;
             lock (_lock)
             {
-                return _rounds.Count > 0 && _rounds.Values.Last().IsUnderWay;
+                run = _requested ?? Scheduled;
             }
+
+            return run?.Progress;
         }
     }
 
-    /// <summary>When the last verification began, or this node started.</summary>
-    public long LastBegunAtMs => Interlocked.Read(ref _lastBegunAtMs);
+    /// <summary>The running verification that this node began by itself, or null. The caller holds the lock.</summary>
+    private VerificationRun? Scheduled => _scheduled is { Task.IsCompleted: false, Run: var run } ? run : null;
 
-    /// <summary>The content must be verified (again).</summary>
-    public void Invalidate() => _isVerified = false;
-
-    /// <summary>
-    /// Releases all read snapshots, because the content is about to be replaced. Returns when the content is no longer read.
-    /// </summary>
-    public void ReleaseSnapshots()
+    /// <summary>Whether a database was found equal to a majority's since this node's start or its last copy.</summary>
+    /// <param name="database">Its name; null for all.</param>
+    public bool IsConfirmed(string? database)
     {
-        Task[] running;
-        CancellationTokenSource stopped;
         lock (_lock)
         {
-            (stopped, _stop) = (_stop, new());
-            running = [.. _running];
+            return _schedule.IsConfirmed || (database is not null && _confirmed.Contains(database));
         }
-
-        stopped.Cancel();
-        Task.WaitAll(running);
-        stopped.Dispose();
-
-        // A verification may have finished at this moment.
-        Invalidate();
     }
 
-    /// <summary>Starts a verification at the entry that was just applied. Called by the write loop between two entries.</summary>
-    /// <exception cref="DatabaseTamperedException">A database file was replaced by another one.</exception>
-    /// <exception cref="StorageFailedException">The file is damaged.</exception>
-    public void Begin(LogIndex index, VerifyOperation operation)
+    /// <summary>Whether the last comparison of a database alone found the same damage on a majority.</summary>
+    public bool IsDamagedEverywhere(string database)
     {
         lock (_lock)
         {
-            if (Find(index) is not { } round)
+            return _damagedEverywhere.Contains(database);
+        }
+    }
+
+    /// <inheritdoc cref="LocalComparisons.Begin"/>
+    public void Begin(LogIndex index, CompareOperation operation) => _local.Begin(index, operation);
+
+    /// <summary>Has a database compared soon, with its indexes.</summary>
+    public void Suspect(string database)
+    {
+        lock (_lock)
+        {
+            _suspects.Add(database);
+        }
+    }
+
+    /// <summary>Has all databases compared without pauses, because a peer waits for a copy.</summary>
+    public void Hurry()
+    {
+        lock (_lock)
+        {
+            _schedule.Hurry(Environment.TickCount64);
+        }
+    }
+
+    /// <summary>Has all databases compared soon.</summary>
+    public void Demand()
+    {
+        lock (_lock)
+        {
+            _schedule.Demand(Environment.TickCount64);
+        }
+    }
+
+    /// <summary>Forgets what is known about the content, because it is being replaced.</summary>
+    public void Forget()
+    {
+        _local.Forget();
+        lock (_lock)
+        {
+            _schedule.Doubt();
+            _confirmed.Clear();
+        }
+    }
+
+    /// <summary>Compares all databases and their indexes without pauses, after the operator's earlier requests.</summary>
+    /// <param name="repairs">Whether nodes that differ from a majority, or have damaged files, replace their content.</param>
+    /// <param name="cancellationToken">Cancels the wait, and the verification unless it has begun.</param>
+    /// <exception cref="OperationCanceledException">Cancelled, or the node stops.</exception>
+    public async Task<VerifyAnswer> VerifyAsync(bool repairs, CancellationToken cancellationToken)
+    {
+        await _operatorTurn.WaitAsync(cancellationToken).ConfigureAwait(false);
+        var running = RunAsync();
+        _ = running.LogFailureAsync(_logger, "A verification");
+        return await running.WaitAsync(cancellationToken).ConfigureAwait(false);
+
+        async Task<VerifyAnswer> RunAsync()
+        {
+            try
             {
-                // An old entry of the log, which the other nodes no longer compare.
-                return;
+                var run = _requested = Create(PlanAll(checksIndexes: true, repairs));
+                run.Hurry();
+                return await Start(run).ConfigureAwait(false);
             }
-
-            if (_rounds.Values.Count(r => r.Pin is not null) < PinsMax)
+            finally
             {
-                try
-                {
-                    round.Pin = databases.Pin();
-                }
-                catch (StorageFailedException e) when (!e.IsDamage)
-                {
-                    Problem($"The data at entry {index} cannot be compared with other nodes: {e.Message}");
-                }
+                _requested = null;
+                _operatorTurn.Release();
             }
-
-            round.Repairs = operation.Repairs;
-            round.Members = members();
-            round.BegunAtMs = Environment.TickCount64;
-            Interlocked.Exchange(ref _lastBegunAtMs, round.BegunAtMs.Value);
-            var token = _stop.Token;
-            RunApart(index, () => RunAsync(round, token));
         }
     }
 
-    /// <summary>Waits for the result of the verification at an entry.</summary>
-    /// <exception cref="OperationCanceledException">The token was cancelled, or this node's content was replaced.</exception>
-    public Task<VerificationResult> WaitForAsync(LogIndex index, CancellationToken cancellationToken)
-    {
-        lock (_lock)
-        {
-            return Find(index)?.Completion.Task.WaitAsync(cancellationToken) ?? Task.FromCanceled<VerificationResult>(new(canceled: true));
-        }
-    }
-
-    /// <summary>Processes a peer's message about a verification.</summary>
-    public void Receive(NodeId from, PeerMessage message)
+    /// <summary>Processes a message about a verification.</summary>
+    public void Receive(NodeId from, VerificationMessage message)
     {
         switch (message)
         {
-            case VerifyReport report:
-                TakeReport(from, report);
+            case ComparisonRequest request:
+                _local.Answer(from, request);
                 break;
-            case VerifyKeysRequest request:
-                AnswerKeys(from, request);
+            case DetailRequest request:
+                _local.Answer(from, request);
                 break;
-            case VerifyKeys keys:
-                Take(keys.Index, round => round.Keys[(from, keys.Database, keys.Table)] = ContentCodec.DecodeKeys(keys.Keys.Span));
+            case ComparisonEnd end:
+                // Closing files must not delay the connection's thread.
+                _ = Task.Run(() => _local.End(end.Index)).LogFailureAsync(_logger, "Ending a comparison");
                 break;
-            case VerifyFindings findings:
-                Take(findings.Index, round => round.Findings = VerificationCodec.Decode(findings.Differences.Span));
+            case ComparisonReply reply:
+                _client.Receive(from, reply);
+                break;
+            case DetailReply reply:
+                _client.Receive(reply);
+                break;
+            case VerificationRequest request:
+                OnRequest(from, request);
+                break;
+            case VerificationNotice notice:
+                OnResult(VerificationCodec.DecodeResult(notice.Result.Span, DateTimeOffset.UtcNow));
                 break;
             default:
-                throw new System.Diagnostics.UnreachableException(message.GetType().Name);
+                throw new UnreachableException(message.GetType().Name);
         }
     }
+
+    /// <summary>Begins or requests the verifications that are due. Called every few dozen milliseconds.</summary>
+    /// <param name="leader">The leader; null if this node should not ask for verifications now.</param>
+    public void Sweep(NodeId? leader)
+    {
+        _local.Sweep();
+        if (leader is null)
+        {
+            return;
+        }
+
+        VerificationRequest? request;
+        lock (_lock)
+        {
+            var now = Environment.TickCount64;
+            request = _schedule.TakeRequest(now, _applied());
+            if (leader == _self && request is null && Scheduled is null && _schedule.TakeRegular(now))
+            {
+                Schedule(PlanRegular());
+            }
+
+            if (_suspects.Count > 0 && _suspicion.IsCompleted && now >= _suspicionAtMs)
+            {
+                var name = _suspects.First();
+                _suspects.Remove(name);
+                _suspicion = ExamineAsync(name).LogFailureAsync(_logger, "Comparing a database");
+            }
+        }
+
+        if (request is not null)
+        {
+            Send(leader.Value, request);
+        }
+    }
+
+    /// <summary>Ends the verifications that this node coordinates, now and later.</summary>
+    public void Stop() => _stop.Cancel();
 
     public void Dispose()
     {
-        lock (_lock)
-        {
-            if (_isDisposed)
-            {
-                return;
-            }
-
-            _isDisposed = true;
-        }
-
-        ReleaseSnapshots();
-        lock (_lock)
-        {
-            foreach (var round in _rounds.Values)
-            {
-                round.Dispose();
-            }
-
-            _rounds.Clear();
-        }
-
-        _digestTurn.Dispose();
-        _stop.Dispose();
+        Stop();
+        _local.Forget();
     }
 
-    /// <summary>The round of an index, created if necessary; null if it ended long ago. The caller holds the lock.</summary>
-    private VerificationRound? Find(LogIndex index)
+    private void Send(NodeId to, PeerMessage message)
     {
-        if (_rounds.TryGetValue(index.Value, out var known))
+        if (to == _self)
         {
-            return known;
+            Receive(to, (VerificationMessage)message);
         }
-
-        while (_rounds.Count >= RoundsMax && _rounds.Values.FirstOrDefault(r => !r.IsUnderWay) is { } oldest)
+        else
         {
-            if (oldest.Index > index)
-            {
-                return null;
-            }
-
-            oldest.Completion.TrySetCanceled();
-            _rounds.Remove(oldest.Index.Value);
-        }
-
-        return _rounds[index.Value] = new(index);
-    }
-
-    private void Take(LogIndex index, Action<VerificationRound> take)
-    {
-        lock (_lock)
-        {
-            if (Find(index) is { } round)
-            {
-                take(round);
-                round.Changed.Release();
-            }
+            _transport.Send(to, message);
         }
     }
 
-    private void TakeReport(NodeId from, VerifyReport report)
+    private void OnRequest(NodeId from, VerificationRequest request)
     {
-        ReadOnlyMemory<byte>? own = null;
-        var isVerified = false;
-        Take(report.Index, round =>
+        VerificationResult? missed;
+        lock (_lock)
         {
-            round.Reports[from] = ContentCodec.DecodeDigests(report.Digests.Span);
-            own = round.OwnReport;
+            missed = _lastOfAll is { Repairs: true } last && last.FirstIndex > request.After ? last : null;
+            if (missed is null && Scheduled is null)
+            {
+                Schedule(PlanAll(checksIndexes: false, repairs: true));
+            }
 
-            // A peer with a large database may take longer than this node waited.
-            isVerified =
-                own is not null
-                && round.Completion.Task.IsCompleted
-                && new VerificationTally(
-                    round.Members,
-                    new Dictionary<NodeId, IReadOnlyList<DatabaseDigest>>(round.Reports)
-                ).Healthy.Contains(self);
-        });
-        if (isVerified)
-        {
-            BecomeVerified();
+            if (request.IsUrgent)
+            {
+                Scheduled?.Hurry();
+            }
         }
 
-        if (report.WantsAnswer && own is { } digests)
+        if (missed is not null)
         {
-            send(from, new VerifyReport(report.Index, WantsAnswer: false, digests));
+            Send(from, new VerificationNotice(VerificationCodec.Encode(missed)));
         }
     }
 
-    private void AnswerKeys(NodeId from, VerifyKeysRequest request)
+    private void OnResult(VerificationResult result)
     {
+        var isOfContent = _local.HasContentOf(result.FirstIndex);
         lock (_lock)
         {
-            if (_rounds.TryGetValue(request.Index.Value, out var round) && round.Pin is not null)
+            if (result.Database is not { } name)
             {
-                var token = _stop.Token;
-                RunApart(request.Index, async () =>
+                _schedule.OnResult(result, isOfContent, Environment.TickCount64);
+                if (result.Index == _lastOfAll?.Index)
                 {
-                    var buckets = request.Buckets.ToArray().Select(b => (int)b).ToHashSet();
-                    if (await ListAsync(round, request.Database, request.Table, buckets, token).ConfigureAwait(false) is { } keys)
-                    {
-                        send(from, new VerifyKeys(request.Index, request.Database, request.Table, ContentCodec.Encode(keys)));
-                    }
-                });
-            }
-        }
-    }
-
-    /// <summary>
-    /// Runs work concurrently with the write loop. An error affects only the verification, so it is logged and the node continues. The
-    /// caller holds the lock.
-    /// </summary>
-    private void RunApart(LogIndex index, Func<Task> work)
-    {
-        _running.RemoveAll(t => t.IsCompleted);
-        _running.Add(
-            Task.Run(
-                async () =>
-                {
-                    try
-                    {
-                        await work().ConfigureAwait(false);
-                    }
-                    catch (Exception e)
-                    {
-                        var isExpected = e is StorageFailedException or DatabaseTamperedException or InvalidDataException;
-                        Problem(
-                            $"The verification at entry {index} failed on this node: {(isExpected ? e.Message : $"internal error, {e}")}"
-                        );
-                    }
-                },
-                CancellationToken.None
-            )
-        );
-    }
-
-    private async Task RunAsync(VerificationRound round, CancellationToken cancellationToken)
-    {
-        try
-        {
-            await DigestAsync(round, cancellationToken).ConfigureAwait(false);
-            var tally = await GatherAsync(round, cancellationToken).ConfigureAwait(false);
-            var differences = tally.FindDifferences();
-            if (differences.Count > 0)
-            {
-                differences = await FindKeysAsync(round, tally, differences, cancellationToken).ConfigureAwait(false);
-            }
-
-            await UnpinAsync(round).ConfigureAwait(false);
-            Finish(round, tally, differences);
-        }
-        catch (OperationCanceledException)
-        {
-            // The content is replaced, or the node stops.
-        }
-        finally
-        {
-            // Complete the round in every case, or waiting clients would hang and no other verification could start.
-            try
-            {
-                await UnpinAsync(round).ConfigureAwait(false);
-            }
-            finally
-            {
-                round.Completion.TrySetCanceled(CancellationToken.None);
-            }
-        }
-    }
-
-    /// <summary>Reads all content and sends its digest to all nodes.</summary>
-    private async Task DigestAsync(VerificationRound round, CancellationToken cancellationToken)
-    {
-        if (round.Pin is not { } pin)
-        {
-            return;
-        }
-
-        IReadOnlyList<DatabaseDigest> digests;
-        await _digestTurn.WaitAsync(cancellationToken).ConfigureAwait(false);
-        await round.PinTurn.WaitAsync(CancellationToken.None).ConfigureAwait(false);
-        try
-        {
-            digests = pin.Digest(cancellationToken);
-        }
-        finally
-        {
-            round.PinTurn.Release();
-            _digestTurn.Release();
-        }
-
-        foreach (var digest in digests.Where(d => d.IsCheckIncomplete))
-        {
-            Problem(
-                $"The integrity check of the database \"{digest.Database}\" ended early, because a generated column or an indexed "
-                    + "expression fails or is too slow. Its rows are still compared. Simplify the expression, so that indexes are checked."
-            );
-        }
-
-        var report = ContentCodec.Encode(digests);
-        if (report.Length > ReportBytesMax)
-        {
-            Problem($"The data at entry {round.Index} cannot be compared with other nodes: there are too many tables.");
-            return;
-        }
-
-        lock (_lock)
-        {
-            round.Reports[self] = digests;
-            round.OwnReport = report;
-            round.OwnReportAtMs = Environment.TickCount64;
-        }
-
-        SendReport(round, report);
-    }
-
-    private void SendReport(VerificationRound round, ReadOnlyMemory<byte> report, bool onlyWhereMissing = false)
-    {
-        foreach (var peer in round.Members.Members.Select(m => m.Id).Where(m => m != self))
-        {
-            bool isMissing;
-            lock (_lock)
-            {
-                isMissing = !round.Reports.ContainsKey(peer);
-            }
-
-            if (isMissing || !onlyWhereMissing)
-            {
-                send(peer, new VerifyReport(round.Index, WantsAnswer: isMissing, report));
-            }
-        }
-    }
-
-    /// <summary>Waits for the reports of all connected nodes.</summary>
-    private async Task<VerificationTally> GatherAsync(VerificationRound round, CancellationToken cancellationToken)
-    {
-        var isVerdictKnown = false;
-        var sentAt = Environment.TickCount64;
-        while (true)
-        {
-            VerificationTally tally;
-            bool isComplete;
-            lock (_lock)
-            {
-                tally = new(round.Members, new Dictionary<NodeId, IReadOnlyList<DatabaseDigest>>(round.Reports));
-                isComplete = IsComplete(round);
-            }
-
-            if (!isVerdictKnown && round.OwnReport is not null && (tally.Healthy.Count > 0 || isComplete))
-            {
-                isVerdictKnown = true;
-                TakeOwnVerdict(round, tally);
-            }
-
-            if (isComplete)
-            {
-                return tally;
-            }
-
-            await round.Changed.WaitAsync(_pollInterval, cancellationToken).ConfigureAwait(false);
-            if (round.OwnReport is { } report && Environment.TickCount64 - sentAt > ResendMs)
-            {
-                sentAt = Environment.TickCount64;
-                SendReport(round, report, onlyWhereMissing: true);
-            }
-        }
-    }
-
-    private bool IsComplete(VerificationRound round)
-    {
-        var now = Environment.TickCount64;
-        var begun = round.BegunAtMs!.Value;
-        return now - Math.Max(begun, round.OwnReportAtMs) > ReportTimeoutMs
-            || round.Members.Members.All(m =>
-                m.Id == self || round.Reports.ContainsKey(m.Id) || (now - begun > UnreachableTimeoutMs && !isReachable(m.Id))
-            );
-    }
-
-    private void TakeOwnVerdict(VerificationRound round, VerificationTally tally)
-    {
-        if (tally.Healthy.Contains(self))
-        {
-            BecomeVerified();
-        }
-        else if (WhyUnhealthy(round, tally, []) is { } reason)
-        {
-            Invalidate();
-            if (round.Repairs)
-            {
-                RepairNeeded(reason);
-            }
-        }
-    }
-
-    private void BecomeVerified()
-    {
-        _isVerified = true;
-        Verified();
-    }
-
-    /// <summary>Why this node must be repaired; null if it need not, or if there is no majority.</summary>
-    private string? WhyUnhealthy(VerificationRound round, VerificationTally tally, IReadOnlyList<TableDifference> differences)
-    {
-        var verdict = tally.VerdictOf(self);
-        var where = string.Join(
-            ", ",
-            differences
-                .Where(d => d.Nodes.Contains(self))
-                .Select(d =>
-                    d.Keys.Count == 0 ? $"table {d.Table} ({d.Detail})" : $"table {d.Table} ({d.Detail}; {string.Join("; ", d.Keys)})"
-                )
-        );
-        var tail = where.Length == 0 ? "." : $": {where}.";
-        return verdict.Health switch
-        {
-            NodeHealth.Differs => $"At entry {round.Index} this node's data differs from the majority ({Names(tally.Healthy)}){tail}",
-
-            // A single node has no healthy peer. The caller decides what to do.
-            NodeHealth.Damaged when tally.Healthy.Count > 0 || round.Members.Members.Count == 1 =>
-                $"At entry {round.Index} SQLite found this node's database file damaged ({verdict.Damage}){tail}",
-            _ => null,
-        };
-    }
-
-    /// <summary>Nodes as text, such as <c>nodes 1 and 2</c>.</summary>
-    internal static string Names(IReadOnlyList<NodeId> nodes) =>
-        nodes.Count == 1 ? $"node {nodes[0]}" : $"nodes {string.Join(", ", nodes.SkipLast(1))} and {nodes[^1]}";
-
-    /// <summary>Finds the rows that differ, or receives them from the node that does this for all.</summary>
-    private async Task<List<TableDifference>> FindKeysAsync(
-        VerificationRound round,
-        VerificationTally tally,
-        List<TableDifference> differences,
-        CancellationToken cancellationToken
-    )
-    {
-        var deadline = Deadline.After(TimeSpan.FromMilliseconds(KeysTimeoutMs));
-        if (tally.Reference != self)
-        {
-            // A little longer than that node waits itself.
-            var timeout = deadline.Plus(TimeSpan.FromMilliseconds(ResendMs));
-            await WaitAsync(round, () => round.Findings is not null, timeout, cancellationToken).ConfigureAwait(false);
-            lock (_lock)
-            {
-                return round.Findings is { } findings ? [.. findings] : differences;
-            }
-        }
-
-        List<TableDifference> found = [];
-        foreach (var difference in differences)
-        {
-            found.Add(
-                difference with
-                {
-                    Keys = await FindKeysAsync(round, tally, difference, deadline, cancellationToken).ConfigureAwait(false),
-                }
-            );
-        }
-
-        var message = new VerifyFindings(round.Index, VerificationCodec.Encode(found));
-        foreach (var peer in round.Members.Members.Select(m => m.Id).Where(m => m != self))
-        {
-            send(peer, message);
-        }
-
-        return found;
-    }
-
-    private async Task<IReadOnlyList<string>> FindKeysAsync(
-        VerificationRound round,
-        VerificationTally tally,
-        TableDifference difference,
-        Deadline deadline,
-        CancellationToken cancellationToken
-    )
-    {
-        var buckets = tally.DifferingBuckets(difference);
-        if (buckets.Count == 0)
-        {
-            return [];
-        }
-
-        NodeId[] asked = [.. difference.Nodes.Where(n => tally.Has(n, difference))];
-        var request = new VerifyKeysRequest(round.Index, difference.Database, difference.Table, buckets.Select(b => (byte)b).ToArray());
-        if (await ListAsync(round, difference.Database, difference.Table, buckets, cancellationToken).ConfigureAwait(false) is not { } own)
-        {
-            return [];
-        }
-
-        var missing = asked;
-        while (missing.Length > 0 && !deadline.HasPassed)
-        {
-            // Repeated, because messages may be lost.
-            foreach (var node in missing)
-            {
-                send(node, request);
-            }
-
-            await WaitAsync(
-                    round,
-                    () =>
-                        (missing = [.. asked.Where(n => !round.Keys.ContainsKey((n, difference.Database, difference.Table)))]).Length == 0,
-                    deadline.Earlier(Deadline.After(TimeSpan.FromMilliseconds(ResendMs))),
-                    cancellationToken
-                )
-                .ConfigureAwait(false);
-        }
-
-        lock (_lock)
-        {
-            return
-            [
-                .. asked
-                    .Select(n => round.Keys.GetValueOrDefault((n, difference.Database, difference.Table)))
-                    .OfType<RowKeyList>()
-                    .SelectMany(its => KeyComparison.FirstDiffering(own, its, VerificationResult.KeysMax))
-                    .Distinct()
-                    .Take(VerificationResult.KeysMax),
-            ];
-        }
-    }
-
-    private async Task WaitAsync(VerificationRound round, Func<bool> condition, Deadline deadline, CancellationToken cancellationToken)
-    {
-        while (!deadline.HasPassed)
-        {
-            lock (_lock)
-            {
-                if (condition())
-                {
+                    // This node's request has crossed the result.
                     return;
                 }
+
+                _lastOfAll = result.Scope == VerificationScope.All ? result : _lastOfAll;
             }
-
-            await round.Changed.WaitAsync(_pollInterval, cancellationToken).ConfigureAwait(false);
-        }
-    }
-
-    /// <summary>This node's rows of a table; null if the read snapshot was released.</summary>
-    private static async Task<RowKeyList?> ListAsync(
-        VerificationRound round,
-        string database,
-        string table,
-        IReadOnlySet<int> buckets,
-        CancellationToken cancellationToken
-    )
-    {
-        try
-        {
-            await round.PinTurn.WaitAsync(cancellationToken).ConfigureAwait(false);
-            try
+            else if (isOfContent)
             {
-                return round
-                    .Pin?.Databases.FirstOrDefault(d => d.Name == database)
-                    ?.ListKeys(table, buckets, ListedRowsMax, cancellationToken);
+                Note(name, result);
             }
-            finally
-            {
-                round.PinTurn.Release();
-            }
+
+            _last = result.Database is null || result.HasFindings ? result : _last;
         }
-        catch (Exception e) when (e is OperationCanceledException or StorageFailedException)
+
+        Finished(result, isOfContent);
+    }
+
+    /// <summary>Notes what a comparison says about this node's copy of a database. The caller holds the lock.</summary>
+    private void Note(string name, VerificationResult result)
+    {
+        var verdict = result.Nodes.FirstOrDefault(n => n.Node == _self);
+        _ = verdict is { Health: NodeHealth.Healthy, Damage: not null } ? _damagedEverywhere.Add(name) : _damagedEverywhere.Remove(name);
+        if (verdict?.Health == NodeHealth.Healthy)
         {
-            // The requesting node continues without the keys.
-            return null;
+            _confirmed.Add(name);
+        }
+        else if (result.HasFindings && verdict is { Health: not NodeHealth.Silent })
+        {
+            _confirmed.Remove(name);
+            _schedule.Doubt();
         }
     }
 
-    private static async Task UnpinAsync(VerificationRound round)
+    private VerificationPlan PlanAll(bool checksIndexes, bool repairs) =>
+        new(VerificationScope.All, _databases.AppliedIndex, _databases.Names, _ => checksIndexes, repairs);
+
+    /// <summary>The caller holds the lock.</summary>
+    private VerificationPlan PlanRegular()
     {
-        await round.PinTurn.WaitAsync().ConfigureAwait(false);
-        round.Pin?.Dispose();
-        round.Pin = null;
-        round.PinTurn.Release();
+        var listedAt = _databases.AppliedIndex;
+        var isScrubbed = _schedule.FindScrubbed(DateTimeOffset.UtcNow);
+        var names = _databases.FindChangedAfter(_schedule.ComparedUpTo).Union(_databases.Names.Where(isScrubbed));
+        return new(VerificationScope.Changed, listedAt, [.. names.Order(_databases.Names.KeyComparer)], isScrubbed, Repairs: true);
     }
 
-    private void Finish(VerificationRound round, VerificationTally tally, List<TableDifference> differences)
+    /// <summary>The caller holds the lock.</summary>
+    private void Schedule(VerificationPlan plan)
     {
-        var result = new VerificationResult(
-            round.Index,
-            DateTimeOffset.UtcNow,
-            TimeSpan.FromMilliseconds(Environment.TickCount64 - round.BegunAtMs!.Value),
-            round.Repairs,
-            tally.Outcome,
-            [.. round.Members.Members.Select(m => tally.VerdictOf(m.Id))],
-            differences
-        );
-        Volatile.Write(ref _last, result);
-        round.Completion.TrySetResult(result);
-        Finished(result, round.Repairs ? WhyUnhealthy(round, tally, differences) : null);
+        var run = Create(plan);
+        _scheduled = (run, Start(run).LogFailureAsync(_logger, "A verification"));
+    }
+
+    private async Task ExamineAsync(string name)
+    {
+        var started = Environment.TickCount64;
+        await Start(Create(new(VerificationScope.One, _databases.AppliedIndex, [name], _ => true, Repairs: true))).ConfigureAwait(false);
+        lock (_lock)
+        {
+            var now = Environment.TickCount64;
+            _suspicionAtMs = now + (SuspicionPauseFactor * (now - started));
+        }
+    }
+
+    private VerificationRun Create(VerificationPlan plan) => new(plan, _members(), _submit, _client, _local, Publish);
+
+    private Task<VerifyAnswer> Start(VerificationRun run) => Task.Run(() => run.RunAsync(_databases.ByteCount, _stop.Token));
+
+    private void Publish(VerificationResult result)
+    {
+        var notice = new VerificationNotice(VerificationCodec.Encode(result));
+        foreach (var node in _members().Members.Select(m => m.Id).Union([_self]).OrderBy(node => node == _self))
+        {
+            Send(node, notice);
+        }
     }
 }

@@ -1,65 +1,122 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Database.Comparison;
 using DistDb.Node.Raft;
 
 namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>
-/// Encodes differences for other nodes.
+/// Encodes reports and results for other nodes. Texts in brackets are optional.
 /// <code>
-/// differences  count, count x (database: text, table: text, nodes: count, count x signed, keys: count, count x text, detail: text)
+/// reports     count, count x (hash: 16 bytes, [damage], has all rows: bool, [problem])
+/// result      index, duration in ms, repairs: bool, outcome: byte, count, count x verdict, count, count x difference,
+///             scope: byte, [database], first index, listed at, database count
+/// verdict     node, health: byte, [damage], [problem]
+/// difference  database: text, table: text, count, count x node, keys: count, count x text, detail: text
 /// </code>
 /// </summary>
 internal static class VerificationCodec
 {
-    public static byte[] Encode(IReadOnlyList<TableDifference> differences)
+    private delegate T ReadItem<T>(ref WireReader reader);
+
+    public static byte[] Encode(IReadOnlyList<DatabaseReport> reports)
     {
         var writer = new WireWriter();
-        writer.WriteUnsigned((ulong)differences.Count);
-        foreach (var difference in differences)
+        WriteList(writer, reports, report =>
         {
-            writer.WriteText(difference.Database);
-            writer.WriteText(difference.Table);
-            writer.WriteUnsigned((ulong)difference.Nodes.Count);
-            foreach (var node in difference.Nodes)
-            {
-                writer.WriteSigned(node.Value);
-            }
-
-            writer.WriteUnsigned((ulong)difference.Keys.Count);
-            foreach (var key in difference.Keys)
-            {
-                writer.WriteText(key);
-            }
-
-            writer.WriteText(difference.Detail);
-        }
-
+            ContentCodec.WriteHash(writer, report.Hash);
+            writer.WriteOptionalText(report.Damage);
+            writer.WriteBool(report.HasAllRows);
+            writer.WriteOptionalText(report.Problem);
+        });
         return writer.ToArray();
     }
 
     /// <exception cref="InvalidDataException">The bytes are damaged.</exception>
-    public static IReadOnlyList<TableDifference> Decode(ReadOnlySpan<byte> bytes)
+    public static IReadOnlyList<DatabaseReport> DecodeReports(ReadOnlySpan<byte> bytes)
     {
         var reader = new WireReader(bytes);
-        var differences = new TableDifference[reader.ReadCount()];
-        for (var i = 0; i < differences.Length; i++)
+        return ReadList<DatabaseReport>(ref reader, (ref r) =>
+            new(ContentCodec.ReadHash(ref r), r.ReadOptionalText(), r.ReadBool(), r.ReadOptionalText())
+        );
+    }
+
+    public static byte[] Encode(VerificationResult result)
+    {
+        var writer = new WireWriter();
+        writer.WriteSigned(result.Index.Value);
+        writer.WriteSigned((long)result.Duration.TotalMilliseconds);
+        writer.WriteBool(result.Repairs);
+        writer.WriteByte((byte)result.Outcome);
+        WriteList(writer, result.Nodes, verdict =>
         {
-            var (database, table) = (reader.ReadText(), reader.ReadText());
-            var nodes = new NodeId[reader.ReadCount()];
-            for (var n = 0; n < nodes.Length; n++)
-            {
-                nodes[n] = new(reader.ReadInt32());
-            }
+            writer.WriteSigned(verdict.Node.Value);
+            writer.WriteByte((byte)verdict.Health);
+            writer.WriteOptionalText(verdict.Damage);
+            writer.WriteOptionalText(verdict.Problem);
+        });
+        WriteList(writer, result.Differences, difference =>
+        {
+            writer.WriteText(difference.Database);
+            writer.WriteText(difference.Table);
+            WriteList(writer, difference.Nodes, node => writer.WriteSigned(node.Value));
+            writer.WriteTexts(difference.Keys);
+            writer.WriteText(difference.Detail);
+        });
+        writer.WriteByte((byte)result.Scope);
+        writer.WriteOptionalText(result.Database);
+        writer.WriteSigned(result.FirstIndex.Value);
+        writer.WriteSigned(result.ListedAt);
+        writer.WriteSigned(result.DatabaseCount);
+        return writer.ToArray();
+    }
 
-            var keys = new string[reader.ReadCount()];
-            for (var k = 0; k < keys.Length; k++)
-            {
-                keys[k] = reader.ReadText();
-            }
+    /// <param name="bytes">The encoded result.</param>
+    /// <param name="at">When it arrived. The sender's clock may be different.</param>
+    /// <exception cref="InvalidDataException">The bytes are damaged.</exception>
+    public static VerificationResult DecodeResult(ReadOnlySpan<byte> bytes, DateTimeOffset at)
+    {
+        var reader = new WireReader(bytes);
+        return new(
+            new(reader.ReadSigned()),
+            at,
+            TimeSpan.FromMilliseconds(reader.ReadSigned()),
+            reader.ReadBool(),
+            (VerificationOutcome)reader.ReadByte(),
+            ReadList<NodeVerdict>(ref reader, (ref r) =>
+                new(ReadNode(ref r), (NodeHealth)r.ReadByte(), r.ReadOptionalText(), r.ReadOptionalText())
+            ),
+            ReadList<TableDifference>(ref reader, (ref r) =>
+                new(r.ReadText(), r.ReadText(), ReadList(ref r, ReadNode), r.ReadTexts(), r.ReadText())
+            )
+        )
+        {
+            Scope = (VerificationScope)reader.ReadByte(),
+            Database = reader.ReadOptionalText(),
+            FirstIndex = new(reader.ReadSigned()),
+            ListedAt = reader.ReadSigned(),
+            DatabaseCount = reader.ReadInt32(),
+        };
+    }
 
-            differences[i] = new(database, table, nodes, keys, reader.ReadText());
+    private static NodeId ReadNode(ref WireReader reader) => new(reader.ReadInt32());
+
+    private static void WriteList<T>(WireWriter writer, IReadOnlyList<T> items, Action<T> write)
+    {
+        writer.WriteUnsigned((ulong)items.Count);
+        foreach (var item in items)
+        {
+            write(item);
+        }
+    }
+
+    private static T[] ReadList<T>(ref WireReader reader, ReadItem<T> read)
+    {
+        var items = new T[reader.ReadCount()];
+        for (var i = 0; i < items.Length; i++)
+        {
+            items[i] = read(ref reader);
         }
 
-        return differences;
+        return items;
     }
 }

@@ -2,9 +2,10 @@ using DistDb.Node.Raft;
 
 namespace DistDb.Node.Replication.Integrity;
 
-/// <summary>The result of a verification: whether all replicas had the same content at one log entry.</summary>
-/// <param name="At">When it finished on this node.</param>
-/// <param name="Duration">Time from applying the entry to the result, on this node.</param>
+/// <summary>The result of a verification, or of one of its comparisons: whether all replicas had the same content.</summary>
+/// <param name="Index">The entry of its last comparison.</param>
+/// <param name="At">When this node got it.</param>
+/// <param name="Duration">How long it took.</param>
 /// <param name="Repairs">Whether nodes that are not healthy replace their content.</param>
 /// <param name="Nodes">All members of the cluster, by id.</param>
 /// <param name="Differences">Tables that differ; at most <see cref="DifferencesMax"/>.</param>
@@ -24,6 +25,24 @@ internal sealed record VerificationResult(
     /// <summary>Maximum number of differing keys of a table.</summary>
     public const int KeysMax = 10;
 
+    /// <summary>Which databases it covers.</summary>
+    public VerificationScope Scope { get; init; } = VerificationScope.One;
+
+    /// <summary>The database, if this is the result for a single one; otherwise null.</summary>
+    public string? Database { get; init; }
+
+    /// <summary>The number of compared databases.</summary>
+    public int DatabaseCount { get; init; } = 1;
+
+    /// <summary>The entry of its first comparison.</summary>
+    public LogIndex FirstIndex { get; init; }
+
+    /// <inheritdoc cref="VerificationPlan.ListedAt"/>
+    public long ListedAt { get; init; }
+
+    /// <summary>Whether nodes differ, or have damaged files.</summary>
+    public bool HasFindings => Outcome >= VerificationOutcome.Differs || Nodes.Any(n => n.Damage is not null);
+
     /// <summary>The outcome's name in the API and in metrics.</summary>
     public string OutcomeName =>
         Outcome switch
@@ -33,45 +52,67 @@ internal sealed record VerificationResult(
             VerificationOutcome.Differs => "differs",
             _ => "no_majority",
         };
+
+    /// <summary>The result for a node, which need not be a member.</summary>
+    public NodeHealth HealthOf(NodeId node) => Nodes.FirstOrDefault(n => n.Node == node)?.Health ?? NodeHealth.Silent;
+
+    /// <summary>
+    /// Adds the result of a later comparison of the same nodes. The worst outcome counts, and the worst result of each node.
+    /// </summary>
+    public VerificationResult Merge(VerificationResult later) =>
+        this with
+        {
+            Index = later.Index,
+            At = later.At,
+            Outcome = Outcome > later.Outcome ? Outcome : later.Outcome,
+            Nodes =
+            [
+                .. Nodes.Zip(later.Nodes, (one, other) =>
+                    (other.Health, other.Damage is not null).CompareTo((one.Health, one.Damage is not null)) > 0 ? other : one
+                ),
+            ],
+            Differences = [.. Differences.Concat(later.Differences).Take(DifferencesMax)],
+        };
 }
 
-/// <summary>The overall result of a verification.</summary>
+/// <summary>The overall result of a verification, from the best to the worst.</summary>
 internal enum VerificationOutcome
 {
     /// <summary>All nodes have the same content.</summary>
     Equal,
 
-    /// <summary>A majority reported the same content; other nodes did not report.</summary>
+    /// <summary>No differences were found, but some nodes could not check their content.</summary>
     Incomplete,
 
     /// <summary>A majority has the same content; other nodes have different content.</summary>
     Differs,
 
-    /// <summary>No majority of the voters has the same content, so it is unknown which is right.</summary>
+    /// <summary>Nodes differ or are damaged, and no majority of the voters has the same content.</summary>
     NoMajority,
 }
 
 /// <summary>The result for one node.</summary>
 /// <param name="Damage">What SQLite found wrong with its files, or null.</param>
-internal sealed record NodeVerdict(NodeId Node, NodeHealth Health, string? Damage);
+/// <param name="Problem">Why it could not check its content, as a clause; otherwise null.</param>
+internal sealed record NodeVerdict(NodeId Node, NodeHealth Health, string? Damage, string? Problem);
 
-/// <summary>The state of a node's content.</summary>
+/// <summary>The state of a node's content, from the best to the worst.</summary>
 internal enum NodeHealth
 {
     /// <summary>The same as on the majority.</summary>
     Healthy,
+
+    /// <summary>There is no majority to compare it with.</summary>
+    Undecided,
+
+    /// <summary>It did not report, or could not check its content.</summary>
+    Silent,
 
     /// <summary>Different from the majority.</summary>
     Differs,
 
     /// <summary>SQLite found damage in its files.</summary>
     Damaged,
-
-    /// <summary>It did not report in time.</summary>
-    Silent,
-
-    /// <summary>There is no majority to compare it with.</summary>
-    Undecided,
 }
 
 /// <summary>A table that differs between nodes.</summary>

@@ -16,8 +16,11 @@ internal sealed class PeerReports(IPeerTransport transport)
     public ReadOnlyMemory<byte>? StatusOf(NodeId peer) =>
         _reports.TryGetValue(peer, out var report) ? report.Status : default(ReadOnlyMemory<byte>?);
 
-    /// <summary>Whether a peer is connected and reports that its content is verified.</summary>
-    public bool IsVerified(NodeId peer) =>
+    /// <summary>Whether a peer's last report says that its content is in doubt.</summary>
+    public bool IsDoubted(NodeId peer) => _reports.GetValueOrDefault(peer) is { IsTrusted: false };
+
+    /// <summary>Whether a peer is connected and reports that its content is not in doubt.</summary>
+    public bool IsTrusted(NodeId peer) =>
         transport.StateOf(peer) is { IsConnected: true } link
-        && (_reports.TryGetValue(peer, out var report) ? report.IsVerified : link.Identity is { IsVerified: true });
+        && (_reports.TryGetValue(peer, out var report) ? report.IsTrusted : link.Identity is { IsTrusted: true });
 }

@@ -61,7 +61,7 @@ internal sealed class ReadService(
         await writes.Pacer.CatchUpAsync().ConfigureAwait(false);
         var isTooOld = consistency.StalenessMax is { } max && !(staleness.Measure(raft.MajorityContact) <= max);
         var (isStrong, minIndex) = (consistency.IsStrong || isTooOld, LogIndex.Max(consistency.MinIndex, applied.Answered));
-        if (isStrong && await WaitUntilVerifiedAsync(deadline, cancellationToken).ConfigureAwait(false) is { } distrust)
+        if (isStrong && await WaitUntilTrustedAsync(deadline, cancellationToken).ConfigureAwait(false) is { } distrust)
         {
             return new QueryResult.NotDone(distrust);
         }
@@ -306,11 +306,11 @@ internal sealed class ReadService(
     }
 
     /// <summary>Waits until this node's files have all writes that it has answered. Returns null, or why that is not possible.</summary>
-    /// <param name="isStrong">Whether they must also have the writes that other nodes have answered, and be verified.</param>
+    /// <param name="isStrong">Whether they must also have the writes that other nodes have answered, and not be in doubt.</param>
     public async Task<Failure?> CatchUpAsync(bool isStrong, Deadline deadline, CancellationToken cancellationToken)
     {
         await writes.Pacer.CatchUpAsync().ConfigureAwait(false);
-        return (isStrong ? await WaitUntilVerifiedAsync(deadline, cancellationToken).ConfigureAwait(false) : null)
+        return (isStrong ? await WaitUntilTrustedAsync(deadline, cancellationToken).ConfigureAwait(false) : null)
             ?? await WaitForFreshnessAsync(isStrong, applied.Answered, deadline, cancellationToken).ConfigureAwait(false);
     }
 
@@ -369,10 +369,10 @@ internal sealed class ReadService(
         }
     }
 
-    /// <summary>Waits until this node's content is verified. Returns null, or why it is not.</summary>
-    private async Task<Failure?> WaitUntilVerifiedAsync(Deadline deadline, CancellationToken cancellationToken)
+    /// <summary>Waits until this node's content is not in doubt. Returns null, or why it is not.</summary>
+    private async Task<Failure?> WaitUntilTrustedAsync(Deadline deadline, CancellationToken cancellationToken)
     {
-        if (health.Current.IsVerified)
+        if (health.Current.IsTrusted)
         {
             return null;
         }
@@ -380,7 +380,7 @@ internal sealed class ReadService(
         using var timeout = availability.Limit(deadline, cancellationToken);
         try
         {
-            await health.WaitForAsync(h => h.IsVerified || !h.CanServe, timeout.Token).ConfigureAwait(false);
+            await health.WaitForAsync(h => h.IsTrusted || !h.CanServe, timeout.Token).ConfigureAwait(false);
             return health.Current.CanServe ? null : availability.Unavailable();
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
@@ -393,9 +393,8 @@ internal sealed class ReadService(
                         ? "Nodes disagree about the result of a log entry, and no majority confirmed this node's "
                             + "result in time; see \"repair\" in GET /status of the other nodes. Use consistency "
                             + "\"local\" to read this node's data."
-                        : "This node's data has not been verified against a majority since the node started, which "
-                            + "strong reads require; see \"verification\" in GET /status. Use another node, or "
-                            + "consistency \"local\" to read this node's data."
+                        : "A verification found that this node's data differs from the majority's; see \"verification\" in GET /status. "
+                            + "Use another node, and run distdb verify --repair."
                 );
         }
     }
@@ -503,9 +502,9 @@ internal sealed class ReadService(
                 return DatabaseWriter.Damaged(e);
             }
 
-            var reason = $"A query found damage in a database in {databases.Folder}: {e.Reason}.";
+            var reason = $"A query found damage. {databases.DescribeDamage(e)}";
             health.Update(h => h.MustBeReplaced(reason, DateTimeOffset.UtcNow));
-            writes.DiscardDatabase(reason);
+            writes.DiscardDatabase(reason, databases.NameOf(e.Path));
         }
 
         return null;

@@ -9,6 +9,9 @@ namespace DistDb.Node.Replication.Snapshots;
 /// <param name="Index">The last entry that it includes.</param>
 internal sealed record ReceivedSnapshot(string Folder, LogIndex Index, Term Term)
 {
+    /// <summary>The only database in it; null if it has all.</summary>
+    public string? Database { get; init; }
+
     /// <summary>The file of <c>main</c>.</summary>
     public string MainPath => DatabaseFile.PathIn(Folder, DatabaseName.Main.Value);
 

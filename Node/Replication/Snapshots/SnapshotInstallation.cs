@@ -40,13 +40,12 @@ internal static class SnapshotInstallation
     }
 
     /// <summary>Completes an interrupted installation when a node starts, before its databases are opened.</summary>
-    /// <returns>Whether there was one, so that the databases are now a peer's.</returns>
     /// <exception cref="RaftStorageException">The log cannot be written.</exception>
-    public static bool Recover(NodeFolder folder, RaftStorage storage)
+    public static void Recover(NodeFolder folder, RaftStorage storage)
     {
         if (!File.Exists(MarkerPath(folder)))
         {
-            return false;
+            return;
         }
 
         var words = File.ReadAllText(MarkerPath(folder)).TrimEnd('\n').Split(' ', 4);
@@ -59,7 +58,6 @@ internal static class SnapshotInstallation
         // Before the marker is deleted: a start that found only the repair's marker would move these good databases to quarantine.
         DatabaseQuarantine.End(folder);
         End(folder);
-        return true;
     }
 
     private static string Text(Membership? membership) =>

@@ -51,13 +51,28 @@ internal sealed class SnapshotReceiver(
         }
     }
 
+    /// <summary>Whether a snapshot was just requested, or is being fetched or installed.</summary>
+    public bool IsBusy
+    {
+        get
+        {
+            lock (_lock)
+            {
+                return _isHandedOn || _transfer is not null || NowMs - _requestedAtMs < 2 * SilenceMs;
+            }
+        }
+    }
+
     // Monotonic, not the time of day.
     private long NowMs => (long)_time.GetElapsedTime(0).TotalMilliseconds;
 
     /// <summary>
-    /// Requests a snapshot, because the leader's log no longer contains what this node needs. Called repeatedly until one is installed.
+    /// Requests a snapshot, for a repair or because the leader's log lacks what this node needs. Called repeatedly until one is installed.
     /// </summary>
-    public void Want(NodeId from, LogIndex minIndex)
+    /// <param name="from">The node to ask.</param>
+    /// <param name="minIndex">The last entry that it must include.</param>
+    /// <param name="database">The only database that is needed; null for all.</param>
+    public void Want(NodeId from, LogIndex minIndex, string? database = null)
     {
         lock (_lock)
         {
@@ -77,7 +92,7 @@ internal sealed class SnapshotReceiver(
             _sender = (from, partCountOf(from));
         }
 
-        send(from, new SnapshotRequest(minIndex));
+        send(from, new SnapshotRequest(minIndex, database));
     }
 
     public void OnOffer(NodeId from, SnapshotOffer offer)
@@ -266,7 +281,7 @@ internal sealed class SnapshotReceiver(
                 // Only after the files are closed: closing them later would release SQLite's POSIX locks on the same files.
                 FolderSync.Flush(transfer.Folder);
                 instruments?.SnapshotReceived(TimeSpan.FromMilliseconds(NowMs - transfer.BegunAtMs));
-                received(new(transfer.Folder, transfer.Offer.Index, transfer.Offer.Term));
+                received(new(transfer.Folder, transfer.Offer.Index, transfer.Offer.Term) { Database = transfer.Offer.Database });
                 return;
             }
 

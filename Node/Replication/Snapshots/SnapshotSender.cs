@@ -10,9 +10,9 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication.Snapshots;
 
 /// <summary>
-/// Provides snapshots for peers that need entries which the log no longer contains. It makes a consistent copy of all databases while they
-/// are in use, and sends the chunks that a peer requests. All peers share the copy. It is deleted after a minute without requests, or if it
-/// forces this node to keep too much of its log. Thread safe.
+/// Provides snapshots for peers that repair a database, or need entries which the log no longer contains. It makes a consistent copy of one
+/// or all databases while they are in use, and sends the chunks that a peer requests. All peers share a copy. It is deleted after a minute
+/// without requests, or if it forces this node to keep too much of its log. Thread safe.
 /// </summary>
 /// <param name="folder">The folder for the copies.</param>
 /// <param name="termAt">Returns the term of an entry.</param>
@@ -40,9 +40,14 @@ internal sealed class SnapshotSender(
 
     private static readonly TimeSpan _keptUnused = TimeSpan.FromMinutes(1);
 
-    private readonly SemaphoreSlim _turn = new(1);
     private readonly Lock _lock = new();
-    private Snapshot? _current;
+    private readonly List<Snapshot> _current = [];
+
+    // Deleted by the next sweep, because thousands of files take too long for other threads.
+    private readonly List<Snapshot> _discarded = [];
+
+    // The databases that are being copied, with null for all of them.
+    private readonly HashSet<string?> _making = [];
     private LogIndex? _makingFrom;
     private int _generation;
 
@@ -55,15 +60,11 @@ internal sealed class SnapshotSender(
     {
         lock (_lock)
         {
-            if (_current is { } snapshot && logBytes > Math.Max(keptLogBytes, snapshot.ByteCount))
-            {
-                _current = null;
-                snapshot.Delete();
-            }
+            Discard(s => s.Database is null && logBytes > Math.Max(keptLogBytes, s.ByteCount));
 
             // A copy in progress fails if the log is truncated after its index, and is started again.
-            var making = _makingFrom is not null && logBytes > Math.Max(keptLogBytes, databases.TotalByteCount) ? null : _makingFrom;
-            return _current is { Index: var kept } && (making is not { } from || kept < from) ? kept : making;
+            var making = _makingFrom is not null && logBytes > keptLogBytes && logBytes > databases.TotalByteCount ? null : _makingFrom;
+            return _current.Find(s => s.Database is null) is { Index: var kept } && (making is not { } from || kept < from) ? kept : making;
         }
     }
 
@@ -76,25 +77,41 @@ internal sealed class SnapshotSender(
         }
     }
 
-    /// <summary>Discards the copy, because the databases that it was made from are bad.</summary>
+    /// <summary>Discards the copies, because the databases that they were made from are bad.</summary>
     public void Discard()
     {
         lock (_lock)
         {
             _generation++;
-            _current?.Delete();
-            _current = null;
+            Discard(_ => true);
         }
     }
 
-    /// <summary>Offers a snapshot to a peer. Makes a new one if the current one is too old.</summary>
-    public async Task OfferAsync(NodeId to, LogIndex minIndex)
+    /// <summary>Offers a snapshot to a peer. Makes a new one if the current one is too old, unless that is in progress.</summary>
+    /// <param name="to">The peer, which repeats its request.</param>
+    /// <param name="minIndex">The last entry that it must include.</param>
+    /// <param name="database">The only database to include; null for all.</param>
+    public async Task OfferAsync(NodeId to, LogIndex minIndex, string? database = null)
     {
-        await _turn.WaitAsync().ConfigureAwait(false);
+        var snapshot = Find(s => s.Database == database && s.Index >= minIndex);
+        lock (_lock)
+        {
+            if (snapshot is null && !_making.Add(database))
+            {
+                return;
+            }
+        }
+
         try
         {
-            var snapshot = Find(s => s.Index >= minIndex) ?? await Task.Run(Make).ConfigureAwait(false);
-            send(to, new SnapshotOffer(snapshot.Id, snapshot.Index, snapshot.Term, snapshot.CreatedIn, snapshot.Parts, snapshot.Sha256));
+            snapshot ??= await Task.Run(() => Make(database)).ConfigureAwait(false);
+            send(
+                to,
+                new SnapshotOffer(snapshot.Id, snapshot.Index, snapshot.Term, snapshot.CreatedIn, snapshot.Parts, snapshot.Sha256)
+                {
+                    Database = database,
+                }
+            );
         }
         catch (Exception e)
             when (e
@@ -111,10 +128,6 @@ internal sealed class SnapshotSender(
             // the copy. This node continues without a copy; the peer retries, here or with another node.
             problem(e.Message);
         }
-        finally
-        {
-            _turn.Release();
-        }
     }
 
     /// <summary>Sends a chunk, or an empty one if the snapshot no longer exists.</summary>
@@ -126,7 +139,7 @@ internal sealed class SnapshotSender(
         {
             (bytes, isLast) = await ReadChunkAsync(request).ConfigureAwait(false);
         }
-        catch (ObjectDisposedException)
+        catch (IOException) when (Find(s => s.Id == request.Id) is null)
         {
             // It was discarded at this moment.
         }
@@ -151,7 +164,12 @@ internal sealed class SnapshotSender(
             {
                 var (part, offset) = snapshot.Locate(request.Offset + count);
                 var wanted = buffer.AsMemory(count, (int)Math.Min(buffer.Length - count, snapshot.Parts[part].ByteCount - offset));
-                var read = await RandomAccess.ReadAsync(snapshot.Files[part], wanted, offset).ConfigureAwait(false);
+                using var file = File.OpenHandle(
+                    DatabaseFile.PathIn(snapshot.Folder, snapshot.Parts[part].Name),
+                    share: FileShare.Read | FileShare.Delete,
+                    options: FileOptions.Asynchronous
+                );
+                var read = await RandomAccess.ReadAsync(file, wanted, offset).ConfigureAwait(false);
                 count += read > 0 ? read : throw new EndOfStreamException($"{snapshot.Folder} was truncated.");
             }
 
@@ -161,120 +179,113 @@ internal sealed class SnapshotSender(
         return default;
     }
 
-    /// <summary>Deletes the snapshot if no peer needs it any longer. Called regularly.</summary>
+    /// <summary>Deletes the snapshots that no peer needs any longer. Called regularly.</summary>
     public void Sweep()
     {
+        List<Snapshot> discarded;
         lock (_lock)
         {
-            if (_current is { } snapshot && Environment.TickCount64 - snapshot.UsedAtMs > _keptUnused.TotalMilliseconds)
-            {
-                _current = null;
-                snapshot.Delete();
-            }
+            Discard(s => Environment.TickCount64 - s.UsedAtMs > _keptUnused.TotalMilliseconds);
+            discarded = [.. _discarded];
+            _discarded.Clear();
         }
+
+        discarded.ForEach(snapshot => Delete(snapshot.Folder));
     }
 
     public void Dispose()
     {
         Discard();
-        _turn.Dispose();
+        Sweep();
     }
 
-    private Snapshot? Find(Func<Snapshot, bool> isIt)
+    private static void Delete(string path)
     {
-        lock (_lock)
+        if (Directory.Exists(path))
         {
-            if (_current is { } snapshot && isIt(snapshot))
-            {
-                snapshot.UsedAtMs = Environment.TickCount64;
-                return snapshot;
-            }
-
-            return null;
+            Directory.Delete(path, recursive: true);
         }
     }
 
-    private Snapshot Make()
+    /// <summary>The caller holds the lock.</summary>
+    private void Discard(Predicate<Snapshot> isOver)
+    {
+        var over = _current.FindAll(isOver);
+        _current.RemoveAll(over.Contains);
+        _discarded.AddRange(over);
+    }
+
+    private Snapshot? Find(Predicate<Snapshot> isIt)
     {
         lock (_lock)
         {
-            _makingFrom = new(databases.AppliedIndex);
+            var snapshot = _current.Find(isIt);
+            snapshot?.UsedAtMs = Environment.TickCount64;
+            return snapshot;
+        }
+    }
+
+    private Snapshot Make(string? database)
+    {
+        lock (_lock)
+        {
+            _makingFrom = database is null ? new(databases.AppliedIndex) : _makingFrom;
         }
 
         var started = Stopwatch.GetTimestamp();
+        var id = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8));
+        var path = Path.Combine(folder, $"outgoing-{id:x16}");
         try
         {
-            var snapshot = MakeAndKeep();
+            var generation = Volatile.Read(ref _generation);
+            var snapshot = Copy(id, path, database);
+            lock (_lock)
+            {
+                if (generation != _generation)
+                {
+                    throw new InvalidOperationException("The databases were found to be damaged while they were copied for another node.");
+                }
+
+                Discard(s => s.Database == database);
+                _current.Add(snapshot);
+            }
+
             instruments?.SnapshotMade(started);
             return snapshot;
+        }
+        catch
+        {
+            // Especially if the disk is full. The next attempt starts from the beginning.
+            Delete(path);
+            throw;
         }
         finally
         {
             lock (_lock)
             {
-                _makingFrom = null;
+                _making.Remove(database);
+                _makingFrom = database is null ? null : _makingFrom;
             }
         }
     }
 
-    private Snapshot MakeAndKeep()
+    private Snapshot Copy(ulong id, string path, string? database)
     {
-        var id = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8));
-        var path = Path.Combine(folder, $"outgoing-{id:x16}");
-        Snapshot snapshot;
-        var generation = Volatile.Read(ref _generation);
-        try
+        Directory.CreateDirectory(path);
+        using var content = databases.Pin(database is null ? null : [database]);
+        if (content is not { Names.Count: > 0 })
         {
-            Directory.CreateDirectory(path);
-            LogIndex index;
-            string[] files;
-            using (
-                var content = databases.Pin()
-                    ?? throw new InvalidOperationException("This node is still replaying its log and cannot send a snapshot yet.")
-            )
-            {
-                content.CopyTo(path);
-                index = new(content.Index);
-                files = [.. content.Databases.Select(d => DatabaseFile.PathIn(path, d.Name))];
-            }
-
-            // Read after the copy was made: everything in the copy was committed in this term or earlier.
-            var createdIn = currentTerm();
-            snapshot = new(
-                id,
-                index,
-                termAt(index),
-                createdIn,
-                [.. files.Select(f => new SnapshotPart(Path.GetFileNameWithoutExtension(f), new FileInfo(f).Length))],
-                Hash(files),
-                path,
-                [.. files.Select(f => File.OpenHandle(f, options: FileOptions.Asynchronous))]
-            );
-        }
-        catch
-        {
-            // Especially if the disk is full. The next attempt starts from the beginning.
-            if (Directory.Exists(path))
-            {
-                Directory.Delete(path, recursive: true);
-            }
-
-            throw;
+            throw new InvalidOperationException("This node cannot send a snapshot now: it is replaying its log, or dropped the database.");
         }
 
-        lock (_lock)
-        {
-            if (generation != _generation)
-            {
-                snapshot.Delete();
-                throw new InvalidOperationException("The databases were found to be damaged while they were copied for another node.");
-            }
+        // The log may be truncated beyond a single database's copy, so the term is needed now.
+        var (index, term) = (new LogIndex(content.Index), termAt(new(content.Index)));
+        content.CopyTo(name => DatabaseFile.PathIn(path, name));
+        string[] files = [.. content.Names.Select(name => DatabaseFile.PathIn(path, name))];
+        SnapshotPart[] parts = [.. content.Names.Zip(files, (name, file) => new SnapshotPart(name, new FileInfo(file).Length))];
 
-            _current?.Delete();
-            _current = snapshot;
-        }
-
-        return snapshot;
+        // Read after the copy was made: everything in the copy was committed in this term or earlier.
+        return new(id, index, database is null ? termAt(index) : term, currentTerm(), parts, Hash(files), path, database);
     }
 
     private static byte[] Hash(string[] files)
@@ -297,37 +308,28 @@ internal sealed class SnapshotSender(
         IReadOnlyList<SnapshotPart> Parts,
         byte[] Sha256,
         string Folder,
-        IReadOnlyList<Microsoft.Win32.SafeHandles.SafeFileHandle> Files
+        string? Database
     )
     {
-        public long ByteCount { get; } = Parts.Sum(p => p.ByteCount);
+        // The offset after each part. No file is empty.
+        private readonly long[] _ends = FindEnds(Parts);
+
+        public long ByteCount => _ends[^1];
 
         public long UsedAtMs { get; set; } = Environment.TickCount64;
 
         /// <summary>Returns the file and the position in it for an offset in the snapshot.</summary>
         public (int Part, long Offset) Locate(long offset)
         {
-            var part = 0;
-            for (; offset >= Parts[part].ByteCount; part++)
-            {
-                offset -= Parts[part].ByteCount;
-            }
-
-            return (part, offset);
+            var found = Array.BinarySearch(_ends, offset);
+            var part = found >= 0 ? found + 1 : ~found;
+            return (part, offset - (_ends[part] - Parts[part].ByteCount));
         }
 
-        /// <summary>Deletes the files. Open handles can still read them.</summary>
-        public void Delete()
+        private static long[] FindEnds(IReadOnlyList<SnapshotPart> parts)
         {
-            if (Directory.Exists(Folder))
-            {
-                Directory.Delete(Folder, recursive: true);
-            }
-
-            foreach (var file in Files)
-            {
-                file.Dispose();
-            }
+            long end = 0;
+            return [.. parts.Select(part => end += part.ByteCount)];
         }
     }
 }

@@ -104,22 +104,16 @@ internal sealed class AppliedState(
         }
     }
 
-    /// <summary>Reports a verification among the writes of the last entry, before the next one is applied.</summary>
-    public void AnnounceVerifications(IEnumerable<WriteCommand> writes)
-    {
-        VerifyOperation? found = null;
-        foreach (var command in writes)
-        {
-            if (command.Operation is VerifyOperation verify)
-            {
-                // One verification covers the whole entry.
-                found = new(verify.Repairs || found is { Repairs: true });
-            }
-        }
+    /// <summary>Makes reads wait for an entry that a database already includes.</summary>
+    public void HoldReadsUntil(LogIndex index) => waiter.Answer(index);
 
-        if (found is not null)
+    /// <summary>Reports a comparison in the last entry, before the next one is applied.</summary>
+    /// <param name="last">The entry's last write, which is the only one that can have an operation; null if it has none.</param>
+    public void AnnounceComparison(WriteCommand? last)
+    {
+        if (last?.Operation is CompareOperation compare)
         {
-            events.VerificationApplied(Index, found);
+            events.ComparisonApplied(Index, compare);
         }
     }
 

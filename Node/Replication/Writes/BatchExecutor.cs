@@ -60,7 +60,7 @@ internal sealed class BatchExecutor(
     public bool HasWork =>
         databases.ClusterId is null
         || Volatile.Read(ref _membership) is not null
-        || (health.Current.IsVerified ? !queue.IsEmpty || queue.HasExpiredAside || transactions.HasWork : queue.HasUrgent);
+        || (health.Current.IsTrusted ? !queue.IsEmpty || queue.HasExpiredAside || transactions.HasWork : queue.HasExpired);
 
     /// <summary>
     /// How long the next batch should wait for more writes; zero if not. Interactive transactions are never delayed. Thread safe.
@@ -108,14 +108,14 @@ internal sealed class BatchExecutor(
         else
         {
             // Read once: the batch must not contain commits of transactions that were not updated for this term.
-            var isVerified = health.Current.IsVerified;
-            if (isVerified)
+            var isTrusted = health.Current.IsTrusted;
+            if (isTrusted)
             {
                 transactions.Run(term);
             }
 
             var started = Stopwatch.GetTimestamp();
-            command = batch.Content = ExecuteWrites(batch, isVerified);
+            command = batch.Content = ExecuteWrites(batch, isTrusted);
             if (command is not null)
             {
                 instruments.BatchExecuted(batch.Succeeded.Count, started);
@@ -183,7 +183,7 @@ internal sealed class BatchExecutor(
 
         applied.ReachTerm(batch.Term);
         AnswerUnlogged(batch);
-        applied.AnnounceVerifications(batch.Succeeded.Select(s => s.Write.Command));
+        applied.AnnounceComparison(batch.Succeeded is [.., var last] ? last.Write.Command : null);
         _pacer.Committed(batch.Succeeded.Count, batch.WaitingCount, Stopwatch.GetElapsedTime(batch.BegunAt));
     }
 
@@ -248,10 +248,10 @@ internal sealed class BatchExecutor(
     }
 
     /// <summary>Executes the batch. Returns the content for the log, or null if no write succeeded.</summary>
-    private WriteBatch? ExecuteWrites(OpenBatch batch, bool isVerified)
+    private WriteBatch? ExecuteWrites(OpenBatch batch, bool isTrusted)
     {
         List<LeaderTransaction> begun = [];
-        var candidates = isVerified ? queue.TakeBatch(batch.Term, out begun) : queue.TakeUrgent(batch.Term);
+        var candidates = isTrusted ? queue.TakeBatch(batch.Term, out begun) : queue.TakeExpired(batch.Term);
 
         transactions.TurnsBegin(begun);
         if (candidates.Count == 0)
@@ -379,11 +379,10 @@ internal sealed class BatchExecutor(
                     new WriteOutcome.Failed(
                         new(
                             FailureCode.Timeout,
-                            health.Current.IsVerified
+                            health.Current.IsTrusted
                                 ? "The write exceeded its time limit while waiting for earlier writes. It was not executed; send it again."
-                                : "The leader does not accept writes until its data is verified against a majority, "
-                                    + "because it was just started or another node observed a different result. The "
-                                    + "write was not executed; send it again in a moment."
+                                : "The leader does not accept writes, because another node observed a different result and no majority has "
+                                    + "confirmed its data. The write was not executed; send it again in a moment."
                         )
                     )
                 )

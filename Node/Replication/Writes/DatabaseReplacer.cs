@@ -8,6 +8,11 @@ using DistDb.Node.Storage;
 
 namespace DistDb.Node.Replication.Writes;
 
+/// <summary>A request to replace bad databases.</summary>
+/// <param name="Reason">The problem, as a sentence.</param>
+/// <param name="Database">The bad database; null if it is unknown, or not the only one.</param>
+internal sealed record RepairRequest(string Reason, string? Database = null);
+
 /// <summary>
 /// Moves bad databases to quarantine, and installs snapshots. Used on the write loop's thread, unless stated otherwise.
 /// </summary>
@@ -27,23 +32,33 @@ internal sealed class DatabaseReplacer(
 )
 {
     private RepairTask? _repair = unfinished;
-    private string? _reason;
+    private RepairRequest? _request;
+
+    // If a database is bad for the second time, the cause may be in another one.
+    private readonly HashSet<string> _replacedAlone = [];
 
     /// <summary>Set while the databases are being replaced. Nothing is applied until a snapshot is installed. Thread safe.</summary>
     public RepairTask? Repair => Volatile.Read(ref _repair);
 
-    /// <summary>Why the databases must be replaced, as a sentence; null if they need not be.</summary>
-    public string? Reason => Volatile.Read(ref _reason);
+    /// <summary>The repair that must begin next, or null.</summary>
+    public RepairRequest? Request => Volatile.Read(ref _request);
 
-    /// <summary>Requests that the databases are replaced. Thread safe.</summary>
-    /// <param name="reason">The problem, as a sentence.</param>
-    public void Request(string reason) => Interlocked.CompareExchange(ref _reason, reason, null);
+    /// <summary>Requests a repair, unless there is a request already. Thread safe.</summary>
+    public void Add(RepairRequest request) => Interlocked.CompareExchange(ref _request, request, null);
 
-    /// <summary>Replaces the databases with a snapshot, and starts the log after it.</summary>
+    /// <summary>Replaces one database with a snapshot; or all of them, and starts the log after it.</summary>
     /// <returns>Whether it was installed.</returns>
     public bool Install(ReceivedSnapshot snapshot)
     {
         var repair = Repair;
+        if (snapshot.Database is { } name)
+        {
+            var isInstalled = repair?.Database == name && snapshot.Index >= repair.MinIndex && InstallOne(snapshot, repair);
+            Directory.Delete(snapshot.Folder, recursive: true);
+            events.SnapshotDone(snapshot, isInstalled);
+            return isInstalled;
+        }
+
         var isAhead = snapshot.Index > applied.Index;
         var isNeeded = repair is null ? isAhead : snapshot.Index >= repair.MinIndex;
         if (isNeeded && !TryReadMembership(ref snapshot))
@@ -75,7 +90,7 @@ internal sealed class DatabaseReplacer(
             catch (StorageFailedException e) when (e.IsDamage)
             {
                 // Another snapshot is needed, and this one is no longer in the way.
-                BeginRepair($"The snapshot at entry {snapshot.Index} is damaged: {e.Reason}.");
+                BeginRepair(new($"The snapshot at entry {snapshot.Index} is damaged: {e.Reason}."));
                 events.SnapshotDone(snapshot, false);
                 return false;
             }
@@ -91,7 +106,7 @@ internal sealed class DatabaseReplacer(
             }
 
             SnapshotInstallation.End(folder);
-            Volatile.Write(ref _reason, null);
+            Volatile.Write(ref _request, null);
             Volatile.Write(ref _repair, null);
             replayed.Begin(snapshot.Index, databases.ReadOverruled());
             applied.Load(snapshot.Index, databases.ClusterId);
@@ -111,6 +126,43 @@ internal sealed class DatabaseReplacer(
 
         events.SnapshotDone(snapshot, isNeeded);
         return isNeeded;
+    }
+
+    /// <summary>
+    /// Puts the copy of one database in place, and opens all of them as after a crash. The copy is ahead of the others, so it skips the
+    /// entries that it has.
+    /// </summary>
+    /// <returns>False if the others cannot be used either; then another repair has begun.</returns>
+    private bool InstallOne(ReceivedSnapshot snapshot, RepairTask repair)
+    {
+        DatabaseFile.MoveTo(DatabaseFile.PathIn(snapshot.Folder, repair.Database!), databases.Folder);
+        try
+        {
+            if (File.Exists(databases.MainPath))
+            {
+                databases.Open(log.BaseIndex.Value);
+            }
+        }
+        catch (StorageFailedException e) when (e.IsDamage)
+        {
+            BeginRepair(new(databases.DescribeDamage(e), databases.NameOf(e.Path)));
+            return false;
+        }
+
+        if (!databases.IsOpen || databases.MainIndex < repair.MinIndex.Value || databases.MainIndex > log.LastIndex.Value)
+        {
+            BeginRepair(new($"The database {databases.MainPath} is missing, or does not match the log."));
+            return false;
+        }
+
+        DatabaseQuarantine.End(folder);
+        Volatile.Write(ref _request, null);
+        Volatile.Write(ref _repair, null);
+        replayed.Begin(snapshot.Index, databases.ReadOverruled());
+        applied.Load(new(databases.AppliedIndex), log.ClusterId ?? databases.ClusterId);
+        applied.HoldReadsUntil(snapshot.Index);
+        pending.Skipped();
+        return true;
     }
 
     /// <summary>Returns false if the snapshot is not a DistDb database.</summary>
@@ -134,8 +186,10 @@ internal sealed class DatabaseReplacer(
     /// Moves the bad databases to quarantine. Nothing is executed or applied until a snapshot from a peer is installed; the log continues.
     /// Whether proposed writes are committed is decided by the log and the other nodes.
     /// </summary>
-    public void BeginRepair(string reason)
+    public void BeginRepair(RepairRequest request)
     {
+        var reason = request.Reason;
+        var database = request.Database is { } name && _replacedAlone.Add(name) ? name : null;
         batches.Discard();
         replayed.End();
         events.ReplacementBegins(reason);
@@ -145,9 +199,9 @@ internal sealed class DatabaseReplacer(
 
         // Not the last applied entry: an entry that changes no data is not recorded in any file, so no copy might ever include it.
         var reached = databases.IsOpen ? new(databases.AppliedIndex) : Repair?.MinIndex ?? LogIndex.Zero;
-        var repair = DatabaseQuarantine.Begin(folder, reason, LogIndex.Max(reached, log.BaseIndex));
+        var repair = DatabaseQuarantine.Begin(folder, reason, LogIndex.Max(reached, log.BaseIndex), database);
         Volatile.Write(ref _repair, repair);
-        databases.MoveAside(repair.QuarantineFolder);
+        databases.MoveAside(repair.QuarantineFolder, repair.Database);
         events.MovedAside(repair);
 
         // A snapshot that could not be opened was being installed.

@@ -103,7 +103,10 @@ internal sealed class EntryApplier(
     public void OnDivergence(ReplayMismatchException e)
     {
         databases.Rollback();
-        var divergence = new Divergence(new(e.Entry), e.Effect, e.Message, DateTimeOffset.UtcNow, IsOfCommit: e.CommitFailure is not null);
+        var divergence = new Divergence(new(e.Entry), e.Effect, e.Message, DateTimeOffset.UtcNow, IsOfCommit: e.CommitFailure is not null)
+        {
+            Database = databases.NameOf(e.Path),
+        };
         health.Update(h => h.Diverged(divergence));
         replayed.OnDivergence(divergence);
         events.Diverged(divergence);
@@ -206,7 +209,7 @@ internal sealed class EntryApplier(
         instruments.EntryApplied(Stopwatch.GetElapsedTime(done.Started, ended));
         Answer(done);
         applied.ReachTerm(done.Entry.Term);
-        applied.AnnounceVerifications(done.Batch.Writes.Select(w => w.Command));
+        applied.AnnounceComparison(done.Batch.Writes is [.., var last] ? last.Command : null);
     }
 
     /// <summary>Answers the clients that still wait for an entry, on any thread.</summary>

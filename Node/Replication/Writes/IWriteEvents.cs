@@ -18,8 +18,8 @@ internal interface IWriteEvents
     /// <summary>The divergent entry was applied with the effect that it has here.</summary>
     void Overruled(Divergence divergence);
 
-    /// <summary>The entry of a verification was applied, and no later one yet.</summary>
-    void VerificationApplied(LogIndex index, VerifyOperation operation);
+    /// <summary>The entry of a comparison was applied, and no later one yet.</summary>
+    void ComparisonApplied(LogIndex index, CompareOperation operation);
 
     /// <summary>
     /// The databases are bad and are about to be moved. Returns when this node is no longer the leader, if another node can lead.

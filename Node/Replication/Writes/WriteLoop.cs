@@ -36,6 +36,12 @@ internal sealed class WriteLoop : IDisposable
     /// <summary>Time between the steps of a compaction, so that they use at most a tenth of the loop's time.</summary>
     private const int CompactionPauseMs = 50;
 
+    /// <summary>A checkpoint syncs databases for this long, and then leaves as much time to other work.</summary>
+    private const int CheckpointStepMs = 10;
+
+    /// <summary>An idle node syncs its databases if more than this many have changed, so that a start need not examine them.</summary>
+    private const int IdleChangedMax = 16;
+
     private readonly DatabaseSet _databases;
     private readonly RaftStorage _log;
     private readonly RaftLoop _raft;
@@ -69,8 +75,12 @@ internal sealed class WriteLoop : IDisposable
     private bool _isDelaying;
 
     private LogIndex _checkpointTried;
+    private long _checkpointAtMs;
 
-    // The smallest size of the log since then.
+    // The last applied entry at the last look for databases to compact.
+    private LogIndex _compactedAt;
+
+    // The smallest size of the log since the last checkpoint began.
     private long _logBytesMin;
     private long _compactAtMs = Environment.TickCount64 + CompactionIntervalMs;
 
@@ -188,11 +198,12 @@ internal sealed class WriteLoop : IDisposable
         Wake();
     }
 
-    /// <summary>Discards the databases as soon as possible, and waits for a snapshot.</summary>
+    /// <summary>Discards bad content as soon as possible, and waits for a snapshot.</summary>
     /// <param name="reason">The problem, as a sentence.</param>
-    public void DiscardDatabase(string reason)
+    /// <param name="database">The bad database; null for all.</param>
+    public void DiscardDatabase(string reason, string? database)
     {
-        _replacer.Request(reason);
+        _replacer.Add(new(reason, database));
         Wake();
     }
 
@@ -361,11 +372,11 @@ internal sealed class WriteLoop : IDisposable
             }
             catch (DatabaseTamperedException e) when (work != Work.Repair)
             {
-                _replacer.BeginRepair(e.Message);
+                _replacer.BeginRepair(new(e.Message, _databases.NameOf(e.Path)));
             }
             catch (StorageFailedException e) when (e.IsDamage)
             {
-                _replacer.BeginRepair($"The database in {_databases.Folder} is damaged: {e.Reason}.");
+                _replacer.BeginRepair(new(_databases.DescribeDamage(e), _databases.NameOf(e.Path)));
             }
         }
     }
@@ -383,7 +394,7 @@ internal sealed class WriteLoop : IDisposable
         switch (work)
         {
             case Work.Repair:
-                _replacer.BeginRepair(_replacer.Reason!);
+                _replacer.BeginRepair(_replacer.Request!);
                 break;
             case Work.FlushHistory:
                 _databases.FlushHistory();
@@ -406,6 +417,18 @@ internal sealed class WriteLoop : IDisposable
             case Work.Compact:
                 var isBusy = _databases.Compact();
                 _compactAtMs = Environment.TickCount64 + (isBusy ? CompactionPauseMs : CompactionIntervalMs);
+                if (
+                    _compactedAt == Applied.Index
+                    && _databases is { IsCheckpointing: false, ChangedSinceCheckpointCount: > IdleChangedMax }
+                )
+                {
+                    Checkpoint();
+                }
+
+                _compactedAt = Applied.Index;
+                break;
+            case Work.Checkpoint:
+                Checkpoint();
                 break;
             case Work.Execute:
                 _batches.Execute(leadership.Term);
@@ -472,27 +495,38 @@ internal sealed class WriteLoop : IDisposable
 
         if (_replacer.Install(snapshot))
         {
-            _checkpointTried = snapshot.Index;
+            _checkpointTried = Applied.Index;
         }
     }
 
     /// <summary>
-    /// Syncs the databases from time to time, so that the log can be truncated. If a long read prevents it, the next attempt will succeed.
+    /// Syncs the databases from time to time, so that the log can be truncated, and a start has few of them to examine. If a long read
+    /// prevents it, the next attempt will succeed.
     /// </summary>
     private void CheckpointIfDue()
     {
-        var logBytes = _log.EntryBytes;
-        _logBytesMin = Math.Min(_logBytesMin, logBytes);
-        if (
-            Applied.Index - _checkpointTried < Math.Min(_options.Log.CheckpointEntries, _options.Log.TailEntriesMax)
-            && logBytes - _logBytesMin < LogOptions.CheckpointBytes
-        )
+        _logBytesMin = Math.Min(_logBytesMin, _log.EntryBytes);
+        var isDue =
+            Applied.Index - _checkpointTried >= Math.Min(_options.Log.CheckpointEntries, _options.Log.TailEntriesMax)
+            || _log.EntryBytes - _logBytesMin >= LogOptions.CheckpointBytes
+            || _databases.ChangedSinceCheckpointCount > Math.Max(IdleChangedMax, 2 * _databases.Options.OpenDatabasesMax);
+        if (isDue && !_databases.IsCheckpointing)
         {
-            return;
+            Checkpoint();
+        }
+    }
+
+    /// <summary>Begins or continues a checkpoint.</summary>
+    private void Checkpoint()
+    {
+        if (!_databases.IsCheckpointing)
+        {
+            (_checkpointTried, _logBytesMin) = (Applied.Index, _log.EntryBytes);
         }
 
-        (_checkpointTried, _logBytesMin) = (Applied.Index, logBytes);
-        if (_databases.Checkpoint() is { } durable)
+        var synced = _databases.Checkpoint(TimeSpan.FromMilliseconds(CheckpointStepMs));
+        _checkpointAtMs = Environment.TickCount64 + CheckpointStepMs;
+        if (synced is { } durable)
         {
             _raft.AllowTrim(_retention.KeepAfter() is { } kept ? LogIndex.Min(kept, new(durable)) : new(durable));
         }
@@ -509,6 +543,7 @@ internal sealed class WriteLoop : IDisposable
         Overrule,
         Abandon,
         Compact,
+        Checkpoint,
         Execute,
     }
 
@@ -528,9 +563,10 @@ internal sealed class WriteLoop : IDisposable
                     return work.Value;
                 }
 
-                // Writes that wait for a verification or a transaction can time out, and so can the transaction.
+                // Writes that wait for the voters' decision or a transaction can time out, and so can the transaction.
                 var waitMs = MayExecute && _batches.HasDeadlines ? ExpiryIntervalMs : long.MaxValue;
-                waitMs = Math.Min(waitMs, Math.Min(MsUntil(MayCompact ? _compactAtMs : null), MsUntil(_databases.HistoryDueAtMs)));
+                waitMs = Math.Min(waitMs, Math.Min(MsUntil(IsBetweenEntries ? _compactAtMs : null), MsUntil(_databases.HistoryDueAtMs)));
+                waitMs = Math.Min(waitMs, MsUntil(IsBetweenEntries && _databases.IsCheckpointing ? _checkpointAtMs : null));
                 timeout =
                     _isDelaying && delay.TotalMilliseconds < waitMs ? delay
                     : waitMs == long.MaxValue ? Timeout.InfiniteTimeSpan
@@ -552,7 +588,7 @@ internal sealed class WriteLoop : IDisposable
 
         if (_stopAfter is { } last)
         {
-            var mayApply = _replacer is { Repair: null, Reason: null } && ReplayResults.Divergence is null;
+            var mayApply = _replacer is { Repair: null, Request: null } && ReplayResults.Divergence is null;
 
             // After an interrupted installation of a snapshot, the files are ahead of the applied state.
             return mayApply && _databases.AppliedIndex < last.Value ? Work.Apply : Work.Stop;
@@ -563,7 +599,7 @@ internal sealed class WriteLoop : IDisposable
             return _snapshot is null ? null : Work.Install;
         }
 
-        if (_replacer.Reason is not null)
+        if (_replacer.Request is not null)
         {
             return Work.Repair;
         }
@@ -578,9 +614,14 @@ internal sealed class WriteLoop : IDisposable
             return _overruleWanted == divergence.Index ? Work.Overrule : null;
         }
 
-        if (MayCompact && Environment.TickCount64 >= _compactAtMs)
+        if (IsBetweenEntries && Environment.TickCount64 >= _compactAtMs)
         {
             return Work.Compact;
+        }
+
+        if (IsBetweenEntries && _databases.IsCheckpointing && Environment.TickCount64 >= _checkpointAtMs)
+        {
+            return Work.Checkpoint;
         }
 
         if (_committed > Applied.Index && !isDelayed)
@@ -610,7 +651,7 @@ internal sealed class WriteLoop : IDisposable
     /// <summary>Whether new entries and writes need not wake the loop.</summary>
     private bool KeepsSleeping => _isDelaying && Delay > TimeSpan.Zero;
 
-    private bool MayCompact =>
+    private bool IsBetweenEntries =>
         _batches.Open is null && !_entries.HasPrepared && _replacer.Repair is null && ReplayResults.Divergence is null && _databases.IsOpen;
 
     private bool MayExecute =>

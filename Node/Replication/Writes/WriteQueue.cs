@@ -71,16 +71,14 @@ internal sealed class WriteQueue(WriteOptions options)
         }
     }
 
-    /// <summary>
-    /// Whether there are writes to process even if this node's content is not verified: verifications, and writes that have timed out.
-    /// </summary>
-    public bool HasUrgent
+    /// <summary>Whether writes have timed out. They are answered even if this node may not execute any.</summary>
+    public bool HasExpired
     {
         get
         {
             lock (_lock)
             {
-                return _writes.Any(IsUrgent) || AnyExpiredAside();
+                return _writes.Any(IsExpired) || AnyExpiredAside();
             }
         }
     }
@@ -295,8 +293,8 @@ internal sealed class WriteQueue(WriteOptions options)
         }
     }
 
-    /// <summary>Takes the writes to process even if this node's content is not verified. None if it does not lead the term.</summary>
-    public List<QueuedWrite> TakeUrgent(Term term)
+    /// <summary>Takes the writes that have timed out. None if this node does not lead the term.</summary>
+    public List<QueuedWrite> TakeExpired(Term term)
     {
         lock (_lock)
         {
@@ -306,7 +304,7 @@ internal sealed class WriteQueue(WriteOptions options)
             }
 
             var taken = TakeExpiredAside();
-            foreach (var write in _writes.Where(IsUrgent).ToList())
+            foreach (var write in _writes.Where(IsExpired).ToList())
             {
                 _writes.Remove(write);
                 _waiting.Remove(write.Command, write.Bytes);
@@ -384,9 +382,6 @@ internal sealed class WriteQueue(WriteOptions options)
     }
 
     private static bool IsExpired(QueuedWrite write) => write.Turn is null && write.Deadline.HasPassed;
-
-    private static bool IsUrgent(QueuedWrite write) =>
-        IsExpired(write) || (write.Turn is null && write.Command.Operation is VerifyOperation);
 
     /// <summary>A transaction's turn for a database, and the writes that wait for its end.</summary>
     private sealed record Turn(Guid Transaction)

@@ -56,8 +56,8 @@ internal enum Sabotage
     /// <summary>A crash between the two steps of an installation leaves it incomplete.</summary>
     InstallationForgottenAtCrash,
 
-    /// <summary>After a crash, a node uses its content without comparing it with the other nodes'.</summary>
-    CrashedContentTrusted,
+    /// <summary>After a crash, a node sends copies of its content without comparing it with the other nodes'.</summary>
+    UncomparedContentCopied,
 
     /// <summary>
     /// One node's disk repeatedly returns to an earlier state, as if its folder were replaced by an old copy. Only guarantees that depend

@@ -294,22 +294,12 @@ internal sealed class SafetyChecker(int nodeCount, Membership initial, NodeId? r
     public void OnRead(SimulatedNode node, LogIndex index, LogIndex committed)
     {
         ReadCount++;
-        OnContentUsed(node);
         Check(index >= committed, "Linearizable reads", $"n{node.Id} reads at {index}, yet {committed} was known before it asked");
     }
 
-    /// <summary>Called when a node's content may be damaged: after a crash, or because it was copied.</summary>
-    public void OnContentUncertain(SimulatedNode node) => _views[node.Id.Value].IsContentUncertain = true;
-
-    /// <summary>Called when a majority of the voters has the same content as a node.</summary>
-    public void OnContentConfirmed(SimulatedNode node) => _views[node.Id.Value].IsContentUncertain = false;
-
-    /// <summary>Called when a strong read or a client's write uses a node's content.</summary>
-    public void OnContentUsed(SimulatedNode node)
-    {
-        Check(node.Database.Damage == 0, "Damaged content is not used", $"n{node.Id} used it");
-        Check(!_views[node.Id.Value].IsContentUncertain, "Content is verified before use", $"n{node.Id} used it before");
-    }
+    /// <summary>Called when a node sends its content to another one.</summary>
+    public void OnContentCopied(SimulatedNode node) =>
+        Check(node.Database.Damage == 0, "Damaged content is not copied", $"n{node.Id} sent it");
 
     /// <summary>Whether a node's log on disk contains the committed entries up to an index.</summary>
     public bool HasCommitted(SimulatedNode node, LogIndex index) =>
@@ -508,9 +498,6 @@ internal sealed class SafetyChecker(int nodeCount, Membership initial, NodeId? r
         public LogIndex PendingFrom { get; set; }
 
         public IReadOnlyList<Entry> PendingEntries { get; set; } = [];
-
-        /// <summary>Whether the node's content must be compared with others' before it is used.</summary>
-        public bool IsContentUncertain { get; set; }
 
         public Term Term { get; set; }
 

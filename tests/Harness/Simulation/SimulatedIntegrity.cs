@@ -26,10 +26,12 @@ internal sealed class SimulatedIntegrity(
     private readonly Dictionary<NodeId, long> _reports = [];
     private LogIndex? _comparedAt;
     private int _waitedTicks;
-    private bool _isUnchanged;
     private bool _hasRefusedCopy;
 
-    public ReplicaHealth Health { get; private set; } = ReplicaHealth.Started(mustCompare: false);
+    public ReplicaHealth Health { get; private set; } = new();
+
+    /// <summary>Whether the content was found equal to a majority's since the start or the last copy.</summary>
+    public bool IsConfirmed { get; private set; } = true;
 
     /// <summary>How often the content was damaged.</summary>
     public int DamageCount { get; private set; }
@@ -51,13 +53,8 @@ internal sealed class SimulatedIntegrity(
             return;
         }
 
-        if (!_isUnchanged)
-        {
-            checker.OnContentUncertain(node);
-        }
-
-        var isTrusted = _isUnchanged || (sabotage == Sabotage.CrashedContentTrusted && node.Life > 0);
-        var started = ReplicaHealth.Started(mustCompare: !isTrusted);
+        IsConfirmed = sabotage == Sabotage.UncomparedContentCopied;
+        var started = new ReplicaHealth();
 
         // An unfinished replacement is recorded on disk.
         Health = Health is { State: ContentState.BeingReplaced, Reason: { } reason }
@@ -70,7 +67,6 @@ internal sealed class SimulatedIntegrity(
     public void Stop(bool isOrderly)
     {
         _comparedAt = null;
-        _isUnchanged = isOrderly && Health.IsVerified;
         if (parameters.VerifiesContent && !isOrderly && !network.IsHealthy && random.Next(3) == 0 && CanBeSpared)
         {
             Damage("is damaged by the crash");
@@ -90,8 +86,8 @@ internal sealed class SimulatedIntegrity(
             Discard();
         }
 
-        node.Core!.HasLowPriority = !Health.IsVerified && Reachable.Any(n => n.Integrity.Health.IsVerified);
-        if (Health.IsVerified || ++_waitedTicks < parameters.Options.ElectionTimeoutTicksMin)
+        node.Core!.HasLowPriority = !Health.IsTrusted && Reachable.Any(n => n.Integrity.Health.IsTrusted);
+        if ((Health.IsTrusted && IsConfirmed) || ++_waitedTicks < parameters.Options.ElectionTimeoutTicksMin)
         {
             return;
         }
@@ -126,13 +122,18 @@ internal sealed class SimulatedIntegrity(
     }
 
     /// <summary>
-    /// Whether the node may send its content to another one. If it is damaged and not compared yet, the copy could outvote the good
+    /// Whether the node may send its content to another one. If it is damaged and cannot be compared, the copy could outvote the good
     /// content; this takes a second fault at the same time, which is not simulated.
     /// </summary>
     public bool MayGiveSnapshotTo(NodeId peer)
     {
-        var canBeVerified = 1 + Reachable.Count(n => n.Id != peer) > node.Cluster.Count / 2;
-        var mayGive = !parameters.VerifiesContent || (Health.MayBeCopied(canBeVerified) && node.Database.Damage == 0);
+        var canBeCompared = 1 + Reachable.Count(n => n.Id != peer) > node.Cluster.Count / 2;
+        var mayGive = Health.MayBeCopied(IsConfirmed, canBeCompared) && (canBeCompared || node.Database.Damage == 0);
+        if (mayGive)
+        {
+            checker.OnContentCopied(node);
+        }
+
         _hasRefusedCopy |= !mayGive;
         return mayGive;
     }
@@ -141,11 +142,8 @@ internal sealed class SimulatedIntegrity(
     public void OnReplaced()
     {
         _comparedAt = null;
-        Health = Health.Replaced(mustCompare: parameters.VerifiesContent);
-        if (parameters.VerifiesContent)
-        {
-            checker.OnContentUncertain(node);
-        }
+        Health = Health.Replaced(isOfAll: true);
+        IsConfirmed = !parameters.VerifiesContent;
     }
 
     /// <summary>Another node compares its content as of an entry.</summary>
@@ -170,8 +168,7 @@ internal sealed class SimulatedIntegrity(
     {
         trace.Add("is restored", node.Id);
         node.Database.Damage = 0;
-        Health = ReplicaHealth.Started(mustCompare: true);
-        checker.OnContentUncertain(node);
+        (Health, IsConfirmed) = (new(), false);
     }
 
     private void Damage(string how)
@@ -191,12 +188,12 @@ internal sealed class SimulatedIntegrity(
     }
 
     /// <summary>
-    /// A leader with bad content cannot do its work. If it is only unverified, a verified node can do it at once. And if it must not send a
-    /// copy to a node that needs one, another leader may still have the entries.
+    /// A leader with bad content cannot do its work. And if it must not send a copy to a node that needs one, another leader may still have
+    /// the entries.
     /// </summary>
     private void TransferLeadership(RaftNode core)
     {
-        SimulatedNode[] successors = [.. Reachable.Where(n => !Health.IsSound || _hasRefusedCopy || n.Integrity.Health.IsVerified)];
+        SimulatedNode[] successors = [.. Reachable.Where(_ => !Health.IsSound || _hasRefusedCopy)];
         _hasRefusedCopy = false;
         if (successors.Length > 0)
         {
@@ -228,8 +225,7 @@ internal sealed class SimulatedIntegrity(
         if (damage == node.Database.Damage)
         {
             trace.Add("is verified", node.Id);
-            checker.OnContentConfirmed(node);
-            Health = Health.FoundEqual();
+            (Health, IsConfirmed) = (Health.FoundEqual(), true);
         }
         else
         {

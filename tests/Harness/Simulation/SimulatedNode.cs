@@ -431,13 +431,9 @@ internal sealed class SimulatedNode(
 
         // The real server executes a command before it proposes it, so there is only one at a time.
         while (
-            _pending.Count > 0
-            && _installing is null
-            && Integrity.Health.IsVerified
-            && (parameters.IsPipelined || Core.LastIndex == Applied)
+            _pending.Count > 0 && _installing is null && Integrity.Health.IsTrusted && (parameters.IsPipelined || Core.LastIndex == Applied)
         )
         {
-            checker.OnContentUsed(this);
             var command = _pending.Peek();
             var data = new byte[sizeof(long) + random.Next(100)];
             BinaryPrimitives.WriteInt64LittleEndian(data, command);
@@ -511,8 +507,8 @@ internal sealed class SimulatedNode(
 
         foreach (var read in ready.Reads)
         {
-            // If the content is not verified, the client must try again.
-            if (_reads.Remove(read.Context, out var committed) && Integrity.Health.IsVerified)
+            // If the content is in doubt, the client must try again.
+            if (_reads.Remove(read.Context, out var committed) && Integrity.Health.IsTrusted)
             {
                 trace.Add("reads at", id, number: read.Index.Value);
                 checker.OnRead(this, read.Index, committed);
@@ -554,12 +550,17 @@ internal sealed class SimulatedNode(
 
     /// <summary>
     /// Compacts the log up to a random index that the state machine has durably applied. Must not run while a write is in progress. As long
-    /// as the content is not verified, the other nodes may need the entries before they can be compared.
+    /// as the content is not confirmed, the entries are kept: without them, only an operator could break a tie.
     /// </summary>
     private void CutLog()
     {
         var limit = sabotage == Sabotage.LogCutBeyondDurable ? Applied : Database.Durable;
-        if (_installing is null && Integrity.Health.IsVerified && limit > Disk.BaseIndex && random.Next(1000) < parameters.CutPermille)
+        if (
+            _installing is null
+            && Integrity is { IsConfirmed: true, Health.IsTrusted: true }
+            && limit > Disk.BaseIndex
+            && random.Next(1000) < parameters.CutPermille
+        )
         {
             Disk.CutTo(new(random.NextInt64(Disk.BaseIndex.Value + 1, limit.Value + 1)));
             LogFile?.Log.Trim(Disk.BaseIndex, tailEntriesMax: 0, tailBytesMax: 0);

@@ -445,7 +445,7 @@ public sealed class PointInTimeTests : IDisposable
         var path = Path.Combine(Place("made"), $"backup-{++_made}.db");
         using (var pin = _set.Pin([name])!)
         {
-            pin.Databases.Single().CopyTo(path + ".copy");
+            pin.Open(name).CopyTo(path + ".copy");
             BackupFile.Write(path + ".copy", path, new(name, pin.Index, pin.TimeMs, cluster ?? _cluster, _set.HasForeignKeys(name)));
         }
 

@@ -212,7 +212,7 @@ public sealed partial class DatabaseSetTests
         {
             LogOperation(load);
             Do(target, "INSERT INTO t VALUES (4)");
-            pin.Digest(default).Select(Content).Should().Equal(before);
+            pin.Digest().Select(Content).Should().Equal(before);
         }
 
         File.Exists(PathOf(target) + "-wal").Should().BeTrue();

@@ -91,12 +91,12 @@ public sealed partial class DatabaseSetTests
         Log("main", "CREATE TABLE t(a)");
         using var pin = _set.Pin()!;
         LogOperation(_useBundled);
-        pin.Invoking(p => p.Digest(default))
+        pin.Invoking(p => p.Digest())
             .Should()
             .Throw<StorageFailedException>()
-            .WithMessage("*is changing to another version of SQLite*try again*");
+            .WithMessage("*changes to another version of SQLite*try again*");
         using var next = _set.Pin()!;
-        next.Digest(default).Should().OnlyContain(d => d.Damage == null);
+        next.Digest().Should().OnlyContain(d => d.Damage == null);
     }
 
     private void BeginWithInstalledSqlite()

@@ -84,7 +84,7 @@ public sealed partial class DatabaseSetTests : IDisposable
         Directory.CreateDirectory(copy);
         using (var pin = _set.Pin()!)
         {
-            pin.CopyTo(copy);
+            pin.CopyTo(name => DatabaseFile.PathIn(copy, name));
         }
 
         DatabaseFile.SealFolder(copy);
@@ -359,7 +359,7 @@ public sealed partial class DatabaseSetTests : IDisposable
 
         using (var pin = _set.Pin()!)
         {
-            pin.Digest(default).Should().OnlyContain(d => d.Damage == null);
+            pin.Digest().Should().OnlyContain(d => d.Damage == null);
         }
 
         Do("d0", "INSERT INTO t VALUES (1)");
@@ -472,11 +472,11 @@ public sealed partial class DatabaseSetTests : IDisposable
         Drop("a");
         pin.Index.Should().Be(_set.AppliedIndex - 2);
         using var copy = new DatabaseSet(_folder.CreateSubdirectory("copy").FullName, new());
-        pin.CopyTo(copy.Folder);
+        pin.CopyTo(name => DatabaseFile.PathIn(copy.Folder, name));
         copy.Open(pin.Index);
         copy.AppliedIndex.Should().Be(pin.Index);
         using var copied = copy.Pin()!;
-        copied.Digest(default).Select(Content).Should().Equal(wanted);
+        copied.Digest().Select(Content).Should().Equal(wanted);
     }
 
     [Fact]
@@ -615,11 +615,11 @@ public sealed partial class DatabaseSetTests : IDisposable
     private string[] Digests()
     {
         using var pin = _set.Pin()!;
-        return [.. pin.Digest(default).Select(Content)];
+        return [.. pin.Digest().Select(Content)];
     }
 
     private static string Content(DatabaseDigest digest) =>
-        $"{digest.Database} {digest.Damage} {string.Join(", ", digest.Tables.Select(t => $"{t.Name} {t.RowCount} {t.Hash}"))}";
+        $"{digest.Damage} {string.Join(", ", digest.Tables.Select(t => $"{t.Name} {t.RowCount} {t.Hash}"))}";
 
     private long Rows(string database) => ReadAsync(database, "SELECT count(*) FROM t").GetAwaiter().GetResult();
 

@@ -93,7 +93,7 @@ public sealed class DatabaseSnapshotTests : IDisposable
         var before = Digest();
         _database.Do("UPDATE t SET a = 0 WHERE id = 4321");
         using var pinned = Pin();
-        var after = pinned.Digest(default);
+        var after = pinned.Digest();
         var (a, b) = (Table(before), Table(after));
         int[] buckets = [.. a.FindDifferingBuckets(b)];
         buckets.Should().ContainSingle();
@@ -109,10 +109,10 @@ public sealed class DatabaseSnapshotTests : IDisposable
     public void Snapshot_is_unaffected_by_later_writes()
     {
         using var pinned = Pin();
-        var before = pinned.Digest(default);
+        var before = pinned.Digest();
         _database.Do("DELETE FROM t", "CREATE TABLE later(a)");
-        pinned.Digest(default).HasSameContentAs(before).Should().BeTrue();
-        Digest().HasSameContentAs(before).Should().BeFalse();
+        pinned.Digest().Hash.Should().Be(before.Hash);
+        Digest().Hash.Should().NotBe(before.Hash);
     }
 
     [Fact]
@@ -122,7 +122,7 @@ public sealed class DatabaseSnapshotTests : IDisposable
         using var empty = new TestDatabase();
         empty.Do("CREATE TABLE one (a)", "INSERT INTO one VALUES (1)");
         using var pinned = DatabaseSnapshot.Open("empty", empty.Path, empty.Writer.AppliedIndex);
-        ContentCodec.Encode([pinned.Digest(default)]).Length.Should().BeLessThan(2048);
+        ContentCodec.Encode(pinned.Digest().Tables).Length.Should().BeLessThan(2048);
     }
 
     [Fact]
@@ -131,9 +131,9 @@ public sealed class DatabaseSnapshotTests : IDisposable
         var copy = _database.Path + ".copy";
         Pin().CopyTo(copy);
         using var pinned = DatabaseSnapshot.Open("main", copy, _database.Writer.AppliedIndex);
-        var digest = pinned.Digest(default);
-        digest.HasSameContentAs(Digest()).Should().BeTrue();
-        ContentCodec.DecodeDigests(ContentCodec.Encode([digest])).Single().Should().BeEquivalentTo(digest);
+        var digest = pinned.Digest();
+        digest.Hash.Should().Be(Digest().Hash);
+        ContentCodec.DecodeTables(ContentCodec.Encode(digest.Tables)).Should().Equal(digest.Tables);
         var keys = pinned.ListKeys("n", Enumerable.Range(0, TableDigest.BucketCount).ToHashSet(), 1000, default);
         ContentCodec.DecodeKeys(ContentCodec.Encode(keys)).Should().BeEquivalentTo(keys);
     }
@@ -158,13 +158,13 @@ public sealed class DatabaseSnapshotTests : IDisposable
         _database.Writer.Dispose();
         FilePages.Overwrite(_database.Path, "row 4321");
         using var pinned = DatabaseSnapshot.Open("main", _database.Path, index);
-        var digest = pinned.Digest(default);
+        var digest = pinned.Digest();
         digest.Damage.Should().NotBeNull();
         digest.Tables.Where(t => t.IsDamaged).Select(t => t.Name).Should().Equal("t");
         var keys = pinned.ListKeys("t", Enumerable.Range(0, TableDigest.BucketCount).ToHashSet(), 10_000, default);
         keys.End.Should().Be(ListEnd.Damage);
         keys.Keys.Should().HaveCountGreaterThan(1000).And.HaveCountLessThan(4321);
-        ContentCodec.DecodeDigests(ContentCodec.Encode([digest])).Single().Should().BeEquivalentTo(digest);
+        ContentCodec.DecodeTables(ContentCodec.Encode(digest.Tables)).Should().Equal(digest.Tables);
     }
 
     /// <summary>
@@ -190,7 +190,7 @@ public sealed class DatabaseSnapshotTests : IDisposable
             "WITH RECURSIVE c(n) AS (SELECT 10 UNION ALL SELECT n + 1 FROM c WHERE n < 50000) INSERT INTO t SELECT n, n, 'row ' || n FROM c"
         );
         using var pinned = Pin();
-        this.Invoking(_ => pinned.Digest(new(canceled: true))).Should().Throw<OperationCanceledException>();
+        this.Invoking(_ => pinned.Digest(cancellationToken: new(canceled: true))).Should().Throw<OperationCanceledException>();
     }
 
     [Fact]
@@ -216,7 +216,7 @@ public sealed class DatabaseSnapshotTests : IDisposable
     private DatabaseDigest Digest()
     {
         using var pinned = Pin();
-        return pinned.Digest(default);
+        return pinned.Digest();
     }
 
     private IReadOnlyList<RowKey> Keys(string table)

@@ -4,6 +4,7 @@ using DistDb.Node.Database.Comparison;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Reads;
 using DistDb.Node.Database.Writes;
+using DistDb.Tests.Support;
 using DistDb.Tests.Support.Sql;
 
 namespace DistDb.Tests.Integration.Database;
@@ -136,7 +137,7 @@ public sealed class HistoryBufferTests : IDisposable
             {
                 using var snapshot = _delayed.Pin();
                 snapshot.Should().NotBeNull();
-                snapshot!.Digest(default).SelectMany(d => d.Tables).Single(t => t.Name == "queries").RowCount.Should().Be(snapshot.Index);
+                snapshot!.Digest().SelectMany(d => d.Tables).Single(t => t.Name == "queries").RowCount.Should().Be(snapshot.Index);
             }
         });
         while (!pinning.IsCompleted)
@@ -228,7 +229,7 @@ public sealed class HistoryBufferTests : IDisposable
     private static List<TableDigest> Tables(DatabaseSet databases)
     {
         using var snapshot = databases.Pin()!;
-        return [.. snapshot.Digest(default).SelectMany(d => d.Tables)];
+        return [.. snapshot.Digest().SelectMany(d => d.Tables)];
     }
 
     private DatabaseSet OpenDelayed()

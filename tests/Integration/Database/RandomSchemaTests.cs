@@ -50,6 +50,6 @@ public sealed class RandomSchemaTests(ITestOutputHelper output)
     private static DatabaseDigest Digest(TestDatabase database)
     {
         using var content = DatabaseSnapshot.Open("main", database.Path, database.Writer.AppliedIndex);
-        return content.Digest(CancellationToken.None);
+        return content.Digest();
     }
 }

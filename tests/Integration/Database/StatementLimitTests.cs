@@ -108,7 +108,7 @@ public sealed class StatementLimitTests : IDisposable
     {
         _db.Do("ALTER TABLE t ADD COLUMN g TEXT AS (zeroblob(200000000 + a))");
         using var snapshot = DatabaseSnapshot.Open("main", _db.Path, index: null);
-        snapshot.Digest(CancellationToken.None).Should().BeEquivalentTo(new { Damage = (string?)null, IsCheckIncomplete = true });
+        snapshot.Digest().Should().BeEquivalentTo(new { Damage = (string?)null, IsCheckIncomplete = true });
     }
 
     [Fact]
@@ -121,7 +121,7 @@ public sealed class StatementLimitTests : IDisposable
             "ALTER TABLE slow ADD COLUMN g TEXT AS (length(hex(zeroblob(10000000 + a))))"
         );
         using var snapshot = DatabaseSnapshot.Open("main", _db.Path, index: null, new() { BusyTimeout = TimeSpan.Zero });
-        var digest = snapshot.Digest(CancellationToken.None);
+        var digest = snapshot.Digest();
         digest.Should().BeEquivalentTo(new { Damage = (string?)null, IsCheckIncomplete = true });
         digest.Tables.Should().Contain(t => t.Name == "slow" && t.RowCount == 20_000);
     }

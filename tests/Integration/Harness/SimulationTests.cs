@@ -134,8 +134,7 @@ public sealed class SimulationTests
     [InlineData(nameof(Sabotage.VoterForgetsAndVotes), "Learners hold only committed entries")]
     [InlineData(nameof(Sabotage.AbstainersCounted), "Committed entries stay on a majority's disks")]
     [InlineData(nameof(Sabotage.LostLogsCounted), "Leader completeness")]
-    [InlineData(nameof(Sabotage.CrashedContentTrusted), "Damaged content is not used")]
-    [InlineData(nameof(Sabotage.CrashedContentTrusted), "Content is verified before use")]
+    [InlineData(nameof(Sabotage.UncomparedContentCopied), "Damaged content is not copied")]
     public void Deliberate_faults_are_detected(string sabotage, string property)
     {
         const int SeedsMax = 2000;

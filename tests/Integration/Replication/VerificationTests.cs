@@ -10,7 +10,7 @@ using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Integration.Replication;
 
-/// <summary>Damaged or modified replicas are detected, reported and repaired, and clients never read wrong data.</summary>
+/// <summary>Damaged or modified replicas are detected, reported and repaired, while the cluster stays available.</summary>
 public sealed class VerificationTests
 {
     private static readonly ReplicationOptions _verified = InProcessCluster.Options with
@@ -74,146 +74,188 @@ public sealed class VerificationTests
     }
 
     [Fact]
-    public async Task An_unverified_leader_transfers_leadership_to_a_verified_node()
+    public async Task After_a_crash_of_all_nodes_nothing_waits_for_a_comparison()
     {
         await using var cluster = await InProcessCluster.StartAsync(_ => _verified);
         await InsertAsync(cluster, 0, "x", 3);
-        await cluster.UntilAsync(() => cluster[1].Verification?.Outcome == VerificationOutcome.Equal, "node 1 is verified");
         await cluster.SettleAsync();
-        await cluster.CrashAsync(2);
-        var held = cluster.Network.Hold(letter => letter.Message is VerifyReport && letter.To == 2);
-        await cluster.StartAsync(2);
-        await cluster.UntilAsync(() => cluster[2].IsReady && held.Count >= 2, "node 2 is up and others have reported to it");
-        await cluster.ElectAsync(2);
-        await cluster.CrashAsync(0);
-        var write = cluster.InsertAsync(1, "at once");
-        await cluster.UntilAsync(() => write.IsCompleted, "the write is done, though node 1 has told nothing of itself since they met");
-        (cluster[1].Role, cluster[2].Role).Should().Be((Role.Leader, Role.Follower));
+        foreach (var node in (int[])[0, 1, 2])
+        {
+            await cluster.CrashAsync(node);
+        }
 
-        // No other node is verified either, so the leader stays, and the write waits for its verification.
-        await cluster.CrashAsync(1);
+        var held = cluster.Network.Hold(letter => letter.Message is VerificationMessage);
         await cluster.StartAsync(0);
-        await cluster.ElectAsync(2);
-        var waiting = cluster.InsertAsync(2, "later");
-        cluster[0].Report(default);
-        await cluster.UntilAsync(
-            () => cluster.Network.Delivered.Any(l => l is { From: 0, To: 2, Message: NodeReport { IsVerified: false } }),
-            "node 0 is not better"
-        );
-        held.Release();
-        await cluster.UntilAsync(() => waiting.IsCompleted, "the write is done");
         await cluster.StartAsync(1);
+        await cluster.ElectAsync(0, 1);
+        await InsertAsync(cluster, 1, "later", 1);
+        (await cluster.TokensAsync(0, isStrong: true)).Should().HaveCount(4);
+        await cluster.UntilAsync(() => cluster[0].IsReady && cluster[1].IsReady, "both are ready");
+
+        held.Release();
+        await cluster.StartAsync(2);
+        await WaitUntilAllAreEqualAsync(cluster);
         await cluster.CheckAsync();
     }
 
-    /// <summary>Two of three nodes start and cannot compare their content.</summary>
-    /// <param name="isStopped">Whether they were stopped gracefully; otherwise they crashed.</param>
-    /// <param name="isChanged">Whether another program modified a file of each node in the meantime.</param>
-    /// <param name="counts">Whether they accept writes without a verification.</param>
-    [Theory]
-    [InlineData(true, false, true)]
-    [InlineData(true, true, false)]
-    [InlineData(false, false, false)]
-    public async Task Unchanged_files_after_a_clean_shutdown_are_trusted(bool isStopped, bool isChanged, bool counts)
+    [Fact]
+    public async Task A_leader_that_was_changed_while_stopped_is_repaired_and_the_others_are_kept()
     {
-        await using var cluster = await InProcessCluster.StartAsync(_ => _verified with { RequestTimeout = TimeSpan.FromSeconds(2) });
+        await using var cluster = await InProcessCluster.StartAsync(_ => _verified);
         await InsertAsync(cluster, 0, "x", 3);
-        await cluster.UntilAsync(
-            () => Enumerable.Range(0, 3).All(n => cluster[n].Verification?.Outcome == VerificationOutcome.Equal),
-            "all are verified"
-        );
         await cluster.SettleAsync();
-        foreach (var node in (int[])[2, 1, 0])
+        await cluster.CrashAsync(0);
+        cluster.Tamper(0, "UPDATE w SET token = 'wrong' WHERE token = 'x1'");
+        await cluster.StartAsync(0);
+        await cluster.ElectAsync(0);
+
+        await WaitUntilHealedAsync(cluster, 0);
+
+        await InsertAsync(cluster, 0, "late", 2);
+        cluster.QuarantineFiles(1).Concat(cluster.QuarantineFiles(2)).Should().BeEmpty();
+        await cluster.CheckAsync();
+    }
+
+    [Theory]
+    [InlineData("changed")]
+    [InlineData("deleted")]
+    [InlineData("changed, and the node crashes during the repair")]
+    public async Task Only_the_bad_database_is_copied_while_writes_continue(string fault)
+    {
+        await using var cluster = await StartWithTenantsAsync(_verified, count: 3);
+        await cluster.CrashAsync(2);
+        if (fault == "deleted")
         {
-            await (isStopped ? cluster.StopAsync(node) : cluster.CrashAsync(node));
-            if (isChanged)
+            cluster.DeleteDatabase(2, "tenant1");
+        }
+        else
+        {
+            cluster.Tamper(2, "UPDATE t SET a = 'wrong'", "tenant1");
+        }
+
+        using (cluster.Network.Drop(letter => letter.Message is SnapshotRequest))
+        {
+            await cluster.StartAsync(2);
+            await cluster.UntilAsync(() => cluster[2].Repair?.QuarantineFolder is not null, "the repair begins");
+            foreach (var database in (string[])["tenant0", "tenant1", "tenant2", "tenant1"])
             {
-                cluster.Tamper(node, "UPDATE w SET k = 5 WHERE token = 'x1'");
+                await DoAsync(cluster, database, "INSERT INTO t VALUES (random())");
+            }
+
+            if (fault.Contains("crashes", StringComparison.Ordinal))
+            {
+                await cluster.CrashAsync(2);
+                await cluster.StartAsync(2);
             }
         }
 
-        using (cluster.Network.Drop(letter => letter.Message is VerifyReport))
+        await WaitUntilHealedAsync(cluster, 2);
+        await DoAsync(cluster, "tenant1", "INSERT INTO t VALUES (random())");
+        (await VerifyAsync(cluster, 2)).Outcome.Should().Be(VerificationOutcome.Equal);
+        cluster
+            .QuarantineFiles(2)
+            .Select(Path.GetFileName)
+            .Where(file => !file!.StartsWith("tenant1.db", StringComparison.Ordinal))
+            .Should()
+            .BeEmpty();
+        Sent<SnapshotOffer>(cluster).SelectMany(offer => offer.Parts).Select(part => part.Name).Distinct().Should().Equal("tenant1");
+    }
+
+    [Fact]
+    public async Task A_database_that_is_dropped_during_its_repair_needs_a_copy_of_all()
+    {
+        await using var cluster = await StartWithTenantsAsync(_verified, count: 2);
+        await cluster.CrashAsync(2);
+        cluster.Tamper(2, "UPDATE t SET a = 'wrong'", "tenant1");
+        using (cluster.Network.Drop(letter => letter.Message is SnapshotRequest))
         {
-            await cluster.StartAsync(0);
-            await cluster.StartAsync(1);
-            await cluster.ElectAsync(0, 1);
-            var write = await cluster.InsertAsync(1, "later");
-            (write is WriteResult.Done).Should().Be(counts, $"{write}");
+            await cluster.StartAsync(2);
+            await cluster.UntilAsync(() => cluster[2].Repair?.QuarantineFolder is not null, "the repair begins");
+            await DoAsync(cluster, "tenant1", "INSERT INTO t VALUES (2)");
+            await ChangeAsync(cluster, new DropDatabaseOperation("tenant1", IfExists: false));
         }
 
-        await cluster.StartAsync(2);
-        await cluster.UntilAsync(
-            () => Enumerable.Range(0, 3).All(n => cluster[n].Verification?.Outcome == VerificationOutcome.Equal),
-            "all are compared nevertheless"
-        );
-        File.Exists(cluster.FolderOf(0).CleanShutdownMarkerPath).Should().BeFalse("it holds for one start");
-        await cluster.CheckAsync();
-    }
-
-    [Fact]
-    public async Task Installed_snapshots_must_be_verified_even_after_a_clean_shutdown()
-    {
-        await using var cluster = await InProcessCluster.StartAsync(_ => _shortLogs);
-        await InsertAsync(cluster, 0, "x", 3);
-        await cluster.UntilAsync(
-            () => Enumerable.Range(0, 3).All(n => cluster[n].Verification?.Outcome == VerificationOutcome.Equal),
-            "all are verified"
-        );
-        await cluster.SettleAsync();
-        await cluster.StopAsync(2);
-        await InsertAsync(cluster, 0, "y", 100);
-        await cluster.UntilAsync(
-            () => cluster[0].FirstLogIndex > new LogIndex(20) && cluster[1].FirstLogIndex > new LogIndex(20),
-            "the logs are cut"
-        );
-        var held = cluster.Network.Hold(letter => letter.Message is VerifyReport && letter.To == 2);
-        await cluster.StartAsync(2);
-        await cluster.UntilAsync(
-            () => cluster[2].IsReady && cluster[2].AppliedIndex >= cluster[0].FirstLogIndex && held.Count >= 2,
-            "the copy is there, and others have reported"
-        );
-
-        var strong = cluster.TokensAsync(2, isStrong: true);
-        cluster[2].Report(default);
-        await cluster.UntilAsync(
-            () => cluster.Network.Sent.Any(l => l is { From: 2, Message: NodeReport }),
-            "node 2 has said whether it counts"
-        );
-        cluster
-            .Network.Sent.Where(l => l.From == 2)
-            .Select(l => l.Message)
-            .OfType<NodeReport>()
-            .Should()
-            .OnlyContain(report => !report.IsVerified);
-        strong.IsCompleted.Should().BeFalse();
-
-        held.Release();
-        await cluster.UntilAsync(() => strong.IsCompleted, "the read is answered");
-        (await strong).Should().HaveCount(103);
-        await cluster.CheckAsync();
-    }
-
-    [Fact]
-    public async Task Only_strong_reads_wait_until_the_node_is_verified()
-    {
-        await using var cluster = await InProcessCluster.StartAsync(_ => _verified);
-        await InsertAsync(cluster, 0, "x", 3);
-        await cluster.SettleAsync();
-        await cluster.CrashAsync(2);
-        cluster.Tamper(2, "UPDATE w SET token = 'wrong' WHERE token = 'x1'");
-        var held = cluster.Network.Hold(letter => letter.Message is VerifyReport && letter.To == 2);
-        await cluster.StartAsync(2);
-        await cluster.UntilAsync(() => cluster[2].IsReady && held.Count >= 2, "the node is up and others have reported to it");
-        (await cluster.TokensAsync(2)).Should().Contain("wrong", "local reads do not contact other nodes");
-        var strong = cluster.TokensAsync(2, isStrong: true);
-        strong.IsCompleted.Should().BeFalse();
-        held.Release();
-        await cluster.UntilAsync(() => strong.IsCompleted, "the read is answered");
-
-        // The read must not return wrong rows: it fails, or waits for the repair.
-        (await Record.ExceptionAsync(() => strong))?.Message.Should().Contain("NotDone");
         await WaitUntilHealedAsync(cluster, 2);
-        (await cluster.TokensAsync(2, isStrong: true)).Should().Equal("x0", "x1", "x2");
+        (await VerifyAsync(cluster, 2)).Outcome.Should().Be(VerificationOutcome.Equal);
+    }
+
+    [Fact]
+    public async Task Equal_databases_cost_one_hash_each_and_details_are_only_sent_for_others()
+    {
+        await using var cluster = await StartWithTenantsAsync(InProcessCluster.Options, count: 40);
+        var equal = await VerifyAsync(cluster, 0);
+        (equal.Outcome, equal.DatabaseCount).Should().Be((VerificationOutcome.Equal, 42));
+        Sent<ComparisonReply>(cluster).Should().OnlyContain(reply => reply.Reports.Length < 20 * VerificationPlan.DatabasesMax);
+        Sent<DetailRequest>(cluster).Should().BeEmpty();
+
+        await cluster.CrashAsync(1);
+        cluster.Tamper(1, "DELETE FROM t", "tenant7");
+        cluster.Tamper(1, "DROP TABLE t", "tenant39");
+        await cluster.StartAsync(1);
+        await cluster.SettleAsync();
+
+        var result = await VerifyAsync(cluster, 0);
+        result
+            .Differences.Select(d => (d.Database, d.Table))
+            .Should()
+            .BeEquivalentTo([("tenant39", "sqlite_schema"), ("tenant39", "t"), ("tenant7", "t")]);
+        await cluster.UntilAsync(() => !cluster[1].IsReady, "the node that differs is not ready");
+        cluster[1].ProblemWith(ReadinessAspect.Content).Should().Contain("differs from the majority");
+
+        await VerifyAsync(cluster, 0, repairs: true);
+        await Wait.UntilAsync("both are repaired", async () => (await VerifyAsync(cluster, 0)).Outcome == VerificationOutcome.Equal);
+    }
+
+    [Fact]
+    public async Task Regular_verifications_skip_unchanged_databases()
+    {
+        var often = _verified with
+        {
+            Maintenance = new() { VerifyInterval = TimeSpan.FromMilliseconds(200), ScrubInterval = TimeSpan.Zero },
+        };
+        await using var cluster = await StartWithTenantsAsync(often, count: 5);
+        await WaitForEmptyVerificationAsync();
+        var before = cluster[0].AppliedIndex;
+
+        await DoAsync(cluster, "tenant3", "INSERT INTO t VALUES (2)");
+        await WaitForEmptyVerificationAsync();
+
+        Sent<RaftPeerMessage>(cluster)
+            .Select(m => m.Message)
+            .OfType<AppendEntries>()
+            .SelectMany(m => m.Entries)
+            .Where(entry => entry.Index > before && entry.Kind == EntryKind.Command)
+            .SelectMany(entry => ((WriteBatch)LogCommandCodec.Decode(entry.Data.Span)).Writes)
+            .SelectMany(write => (write.Command.Operation as CompareOperation)?.Databases ?? [])
+            .Where(name => name != "history_query")
+            .Distinct()
+            .Should()
+            .Equal("tenant3");
+
+        Task WaitForEmptyVerificationAsync()
+        {
+            var after = cluster[0].AppliedIndex;
+            return cluster.UntilAsync(
+                () => cluster[0].Verification is { Scope: VerificationScope.Changed, DatabaseCount: 0 } last && last.FirstIndex > after + 1,
+                "nothing is left to compare"
+            );
+        }
+    }
+
+    [Fact]
+    public async Task A_node_that_cannot_read_a_database_does_not_differ()
+    {
+        await using var cluster = await StartWithTenantsAsync(InProcessCluster.Options, count: 1);
+        await cluster.CrashAsync(2);
+        await cluster.StartAsync(2);
+        await cluster.SettleAsync();
+        using var fault = DiskFault.Arm(cluster.FolderOf(2).DatabasePath("tenant0"), FaultyCall.Read);
+
+        var result = await VerifyAsync(cluster, 0, repairs: true);
+
+        result.Outcome.Should().Be(VerificationOutcome.Incomplete);
+        result.Nodes[2].Problem.Should().Contain("could not read \"tenant0\"");
+        cluster[2].Repair.Should().BeNull();
     }
 
     [Fact]
@@ -587,53 +629,35 @@ public sealed class VerificationTests
     }
 
     [Fact]
-    public async Task A_starting_cluster_runs_at_most_two_verifications()
+    public async Task Nodes_that_start_together_share_one_verification()
     {
         await using var cluster = await InProcessCluster.StartAsync(_ => _verified, size: 5);
-        await cluster.UntilAsync(() => Enumerable.Range(0, 5).All(n => cluster[n].Verification is not null), "all have a result");
-        (await cluster.TokensAsync(4, isStrong: true)).Should().BeEmpty();
-        cluster
-            .Network.Sent.Where(l => l.Message is VerifyReport)
-            .Select(l => ((VerifyReport)l.Message).Index)
-            .Distinct()
-            .Should()
-            .HaveCountLessThanOrEqualTo(2);
-    }
-
-    [Fact]
-    public async Task An_unverified_leader_rejects_writes()
-    {
-        await using var cluster = await InProcessCluster.StartAsync(_ => _verified with { RequestTimeout = TimeSpan.FromSeconds(1) });
-        await InsertAsync(cluster, 0, "x", 3);
-        await cluster.SettleAsync();
-        foreach (var node in (int[])[0, 1, 2])
+        await WaitUntilAllAreEqualAsync(cluster);
+        var held = cluster.Network.Hold(letter => letter.Message is VerificationRequest);
+        foreach (var node in (int[])[3, 4])
         {
             await cluster.CrashAsync(node);
+            await cluster.StartAsync(node);
         }
 
-        cluster.Tamper(1, "UPDATE w SET token = 'wrong' WHERE token = 'x1'");
-        using (cluster.Network.Drop(letter => letter.Message is VerifyReport))
-        {
-            foreach (var node in (int[])[0, 1, 2])
-            {
-                await cluster.StartAsync(node);
-            }
+        await cluster.UntilAsync(() => cluster[3].IsReady && cluster[4].IsReady && cluster[0].VerificationProgress is null, "both are up");
+        var before = cluster[0].LastLogIndex;
+        held.Release();
 
-            await cluster.ElectAsync(1);
-            (await cluster.InsertAsync(2, "early"))
-                .Should()
-                .BeOfType<WriteResult.NotDone>()
-                .Which.Failure.Detail.Should()
-                .Contain("until its data is verified against a majority");
-        }
-
-        await WaitUntilHealedAsync(cluster, 1);
-        await InsertAsync(cluster, 1, "late", 2);
-        await cluster.CheckAsync();
+        await cluster.UntilAsync(
+            () => cluster[3].Verification?.Index > before && cluster[4].Verification?.Index > before,
+            "both are compared"
+        );
+        await cluster.SettleAsync();
+        Sent<VerificationNotice>(cluster)
+            .Select(notice => VerificationCodec.DecodeResult(notice.Result.Span, default))
+            .First(result => result.FirstIndex > before)
+            .Outcome.Should()
+            .Be(VerificationOutcome.Equal);
     }
 
     [Fact]
-    public async Task An_unverified_leader_does_not_send_snapshots()
+    public async Task A_leader_sends_no_snapshots_before_it_is_compared()
     {
         // Only node 2 can decide whether 0 or 1 is right, after it has caught up. It needs log entries that node 1 no longer has, and node
         // 1 must not send a snapshot.
@@ -653,6 +677,36 @@ public sealed class VerificationTests
         await InsertAsync(cluster, 1, "after", 2);
         await cluster.CheckAsync();
     }
+
+    /// <summary>Starts a cluster with the databases tenant0 and so on, each with one row in <c>t(a)</c>.</summary>
+    private static async Task<InProcessCluster> StartWithTenantsAsync(ReplicationOptions options, int count)
+    {
+        var cluster = await InProcessCluster.StartAsync(_ => options);
+        for (var i = 0; i < count; i++)
+        {
+            await ChangeAsync(cluster, new CreateDatabaseOperation($"tenant{i}", IfNotExists: false));
+            await DoAsync(cluster, $"tenant{i}", "CREATE TABLE t AS SELECT 1 AS a");
+        }
+
+        await cluster.SettleAsync();
+        return cluster;
+    }
+
+    private static async Task ChangeAsync(InProcessCluster cluster, Operation operation) =>
+        (await cluster[0].WriteAsync(new WriteCommand { Operation = operation }, cluster[0].RequestTimeout, null, default))
+            .Should()
+            .BeOfType<WriteResult.Done>();
+
+    private static async Task DoAsync(InProcessCluster cluster, string database, string sql) =>
+        (await cluster[0].WriteAsync(database, [InProcessCluster.Sql(sql)], false, null, default)).Should().BeOfType<WriteResult.Done>();
+
+    private static List<T> Sent<T>(InProcessCluster cluster) => [.. cluster.Network.Sent.Select(letter => letter.Message).OfType<T>()];
+
+    private static Task WaitUntilAllAreEqualAsync(InProcessCluster cluster) =>
+        cluster.UntilAsync(
+            () => Enumerable.Range(0, cluster.Size).All(n => cluster[n].Verification?.Outcome == VerificationOutcome.Equal),
+            "all are compared"
+        );
 
     private static async Task<VerificationResult> VerifyAsync(InProcessCluster cluster, int node, bool repairs = false) =>
         (await cluster[node].VerifyAsync(repairs, default).WaitAsync(TimeSpan.FromSeconds(60)))

@@ -179,9 +179,9 @@ public sealed class WriteQueueTests
         queue.Enqueue(Write(1) with { RemainingMs = 0 });
         queue.Enqueue(Write(1));
         queue.TakeBatch(_term, out _).Should().BeEmpty();
-        queue.HasUrgent.Should().BeTrue();
-        queue.TakeUrgent(_term).Select(w => w.Command.Id.Sequence).Should().Equal(1);
-        queue.HasUrgent.Should().BeFalse();
+        queue.HasExpired.Should().BeTrue();
+        queue.TakeExpired(_term).Select(w => w.Command.Id.Sequence).Should().Equal(1);
+        queue.HasExpired.Should().BeFalse();
         queue.Size.Writes.Should().Be(1);
     }
 

@@ -153,9 +153,8 @@ public sealed partial class LayeringTests
         [("Node/Database/Changes", "Writes")] = "ChangeLog stores changes with the EntryContext of their write",
         [("Node/Replication/Snapshots", "Integrity")] = "an installed snapshot ends a repair (DatabaseQuarantine)",
         [("Node/Replication/Consensus", "Members")] = "LeaderPreference compares the members' reports",
-        [("Node/Replication/Consensus", "Integrity")] = "LeaderPreference prefers nodes with verified content",
-        [("Node/Replication/Integrity", "Writes")] =
-            "a repair replaces the databases of the write loop, and a requested verification is a write",
+        [("Node/Replication/Consensus", "Integrity")] = "LeaderPreference prefers nodes with trusted content",
+        [("Node/Replication/Integrity", "Writes")] = "a repair replaces the databases of the write loop, and a comparison is a write",
         [("Node/Replication/Integrity", "Reads")] = "LocalReplayResults needs the applied index (AppliedIndexWaiter)",
         [("Node/Replication/Writes", "Reads")] =
             "writes wait for the applied index (AppliedIndexWaiter), and a node catches up before it names the master",

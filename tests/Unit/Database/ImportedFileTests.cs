@@ -214,7 +214,7 @@ public sealed class ImportedFileTests : IDisposable
                 .BeOfType<WriteOutcome.Succeeded>();
             database.Commit();
             using var pin = database.Pin(["main"])!;
-            pin.Databases.Single().CopyTo(File + ".copy");
+            pin.Open("main").CopyTo(File + ".copy");
         }
 
         var description = new BackupDescription("main", 1, 5, Guid.NewGuid(), ForeignKeys: false);

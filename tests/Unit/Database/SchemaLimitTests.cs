@@ -148,6 +148,6 @@ public sealed class SchemaLimitTests : IDisposable
     private DatabaseDigest Digest()
     {
         using var content = DatabaseSnapshot.Open("main", _db.Path, _db.Writer.AppliedIndex);
-        return content.Digest(CancellationToken.None);
+        return content.Digest();
     }
 }

@@ -2,6 +2,7 @@ using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Comparison;
 using DistDb.Node.Database.Writes;
+using DistDb.Tests.Support;
 using DistDb.Tests.Support.Sql;
 
 namespace DistDb.Tests.Unit.Database;
@@ -117,7 +118,7 @@ public sealed class SharedCommitTests : IDisposable
     private static List<TableDigest> Tables(DatabaseSet databases)
     {
         using var snapshot = databases.Pin()!;
-        return [.. snapshot.Digest(default).SelectMany(d => d.Tables)];
+        return [.. snapshot.Digest().SelectMany(d => d.Tables)];
     }
 
     private DatabaseSet Open(string name)

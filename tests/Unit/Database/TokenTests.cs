@@ -80,7 +80,7 @@ public sealed class TokenTests : IDisposable
         Operation[] operations =
         [
             new PromoteOperation(1),
-            new VerifyOperation(false),
+            new CompareOperation([], ChecksIndexes: false),
             new CreateDatabaseOperation("x", false),
             new DropDatabaseOperation("x", true),
             Create("other", TokenRole.Admin),

@@ -22,7 +22,7 @@ public sealed class DivergenceResolverTests
     private readonly AppliedIndexWaiter _applied = new();
     private readonly LocalReplayResults _own;
     private readonly List<(NodeId To, ReplayVote Opinion)> _sent = [];
-    private readonly HealthMonitor _health = new(ReplicaHealth.Started(mustCompare: false));
+    private readonly HealthMonitor _health = new(new ReplicaHealth());
     private readonly DivergenceResolver _opinions;
 
     public DivergenceResolverTests()

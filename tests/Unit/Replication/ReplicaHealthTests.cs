@@ -11,7 +11,7 @@ public sealed class ReplicaHealthTests
         ["found equal"] = h => h.FoundEqual(),
         ["found different"] = h => h.FoundDifferent(),
         ["must be replaced"] = h => h.MustBeReplaced("The disk is bad.", DateTimeOffset.UnixEpoch),
-        ["replaced"] = h => h.Replaced(mustCompare: true),
+        ["replaced"] = h => h.Replaced(isOfAll: true),
     };
 
     /// <summary>The table in docs/architecture.md: state, event, next state.</summary>
@@ -57,7 +57,7 @@ public sealed class ReplicaHealthTests
         After("replaced, replaced, replaced, must be replaced").IsBeyondRepair.Should().BeFalse();
 
         static ReplicaHealth After(string events) =>
-            events.Split(", ").Aggregate(ReplicaHealth.Started(mustCompare: false), (health, name) => _events[name](health));
+            events.Split(", ").Aggregate(new ReplicaHealth(), (health, name) => _events[name](health));
     }
 
     [Fact]
@@ -65,18 +65,17 @@ public sealed class ReplicaHealthTests
         Transitions.Should().HaveCount(Enum.GetValues<ContentState>().Length * _events.Count);
 
     [Theory]
-    [InlineData(nameof(ContentState.Verified), true, true, true)]
-    [InlineData(nameof(ContentState.Unverified), true, false, true)]
+    [InlineData(nameof(ContentState.Good), true, true, true)]
     [InlineData(nameof(ContentState.Outvoted), true, false, false)]
     [InlineData(nameof(ContentState.BeingReplaced), false, false, false)]
-    public void The_state_determines_the_permissions_of_a_replica(string state, bool canServe, bool isVerified, bool isSound)
+    public void The_state_determines_the_permissions_of_a_replica(string state, bool canServe, bool isTrusted, bool isSound)
     {
         var health = In(Enum.Parse<ContentState>(state));
-        (health.CanServe, health.IsVerified, health.IsSound).Should().Be((canServe, isVerified, isSound));
-        (health.Disputed(true).CanServe, health.Disputed(true).IsVerified).Should().Be((canServe, false));
+        (health.CanServe, health.IsTrusted, health.IsSound).Should().Be((canServe, isTrusted, isSound));
+        (health.Disputed(true).CanServe, health.Disputed(true).IsTrusted).Should().Be((canServe, false));
 
         var diverged = health.Diverged(new(new(7), 1, "", DateTimeOffset.UnixEpoch, IsOfCommit: false));
-        (diverged.CanServe, diverged.IsVerified, diverged.IsSound).Should().Be((false, false, false));
+        (diverged.CanServe, diverged.IsTrusted, diverged.IsSound).Should().Be((false, false, false));
         diverged.DivergenceEnded().Should().Be(health);
     }
 
@@ -88,15 +87,22 @@ public sealed class ReplicaHealthTests
     }
 
     [Fact]
-    public void Replaced_replicas_are_verified_immediately_if_no_comparison_is_required() =>
-        In(ContentState.Verified).Replaced(mustCompare: false).IsVerified.Should().BeTrue();
+    public void Repairs_of_single_databases_are_not_counted() =>
+        In(ContentState.BeingReplaced).Replaced(isOfAll: false).Should().Match<ReplicaHealth>(h => h.IsTrusted && h.RepairCount == 0);
+
+    [Theory]
+    [InlineData(nameof(ContentState.Good), true, true, true)]
+    [InlineData(nameof(ContentState.Good), false, true, false)]
+    [InlineData(nameof(ContentState.Good), false, false, true)]
+    [InlineData(nameof(ContentState.Outvoted), true, false, false)]
+    public void Content_is_compared_before_it_is_copied_if_possible(string state, bool isConfirmed, bool canBeCompared, bool mayBeCopied) =>
+        In(Enum.Parse<ContentState>(state)).MayBeCopied(isConfirmed, canBeCompared).Should().Be(mayBeCopied);
 
     private static ReplicaHealth In(ContentState state) =>
         state switch
         {
-            ContentState.Verified => ReplicaHealth.Started(mustCompare: false),
-            ContentState.Unverified => ReplicaHealth.Started(mustCompare: true),
-            ContentState.Outvoted => ReplicaHealth.Started(mustCompare: false).FoundDifferent(),
-            _ => _events["must be replaced"](ReplicaHealth.Started(mustCompare: false)),
+            ContentState.Good => new ReplicaHealth(),
+            ContentState.Outvoted => new ReplicaHealth().FoundDifferent(),
+            _ => _events["must be replaced"](new ReplicaHealth()),
         };
 }

@@ -106,7 +106,9 @@ public sealed class SnapshotInstallationTests : IDisposable
     {
         _log.Dispose();
         _log = RaftStorage.Open(_folder.RaftLogPath, _folder.Node, new());
-        return SnapshotInstallation.Recover(_folder, _log);
+        var wasInterrupted = File.Exists(Path.Combine(_folder.SnapshotPath, "installing"));
+        SnapshotInstallation.Recover(_folder, _log);
+        return wasInterrupted;
     }
 
     /// <summary>The database's applied index, and the first and last index of the log.</summary>

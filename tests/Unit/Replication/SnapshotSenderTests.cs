@@ -95,6 +95,7 @@ public sealed class SnapshotSenderTests : IDisposable
 
         second.Index.Should().Be(new LogIndex(9));
         Kept().Should().Be(new LogIndex(9));
+        _outbox.Sweep();
         _snapshots.GetDirectories().Should().ContainSingle("the older one is gone");
         (await FetchPieceAsync(first.Id, 0)).Should().BeEmpty("its receiver must ask for the newer one");
         (await FetchPieceAsync(second.Id, second.ByteCount)).Should().BeEmpty();
@@ -108,10 +109,23 @@ public sealed class SnapshotSenderTests : IDisposable
         offer.ByteCount.Should().BeGreaterThan(KeptLogBytes);
         _outbox.KeepLogAfter(offer.ByteCount).Should().Be(new LogIndex(5));
         _outbox.KeepLogAfter(offer.ByteCount + 1).Should().BeNull();
+        _outbox.Sweep();
         _snapshots.GetDirectories().Should().BeEmpty();
         (await FetchPieceAsync(offer.Id, 0)).Should().BeEmpty("its receiver must ask for a newer one");
         WriteUpTo(7);
         (await OfferAsync(3)).Index.Should().Be(new LogIndex(7));
+    }
+
+    [Fact]
+    public async Task Snapshots_of_one_database_exist_next_to_that_of_all_and_keep_no_log()
+    {
+        var one = await OfferAsync(3, "other");
+        (one.Database, one.Parts.Single().Name, Kept()).Should().Be(("other", "other", null));
+
+        var all = await OfferAsync(3);
+
+        SHA256.HashData(await FetchAsync(one)).Should().Equal(one.Sha256.ToArray());
+        SHA256.HashData(await FetchAsync(all)).Should().Equal(all.Sha256.ToArray());
     }
 
     [Fact]
@@ -171,9 +185,9 @@ public sealed class SnapshotSenderTests : IDisposable
         }
     }
 
-    private async Task<SnapshotOffer> OfferAsync(long minIndex)
+    private async Task<SnapshotOffer> OfferAsync(long minIndex, string? database = null)
     {
-        await _outbox.OfferAsync(_peer, new(minIndex));
+        await _outbox.OfferAsync(_peer, new(minIndex), database);
         _sent.TryDequeue(out var message).Should().BeTrue(string.Join('\n', _problems));
         return message.Should().BeOfType<SnapshotOffer>().Subject;
     }

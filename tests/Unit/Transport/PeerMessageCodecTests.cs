@@ -62,7 +62,7 @@ public sealed class PeerMessageCodecTests
 
         var kinds = messages.Where(m => m.Protocol == ProtocolVersion.First).Select(m => (int)Encode([m])[0]);
 
-        kinds.Should().BeSubsetOf([.. Enumerable.Range(1, 14), .. Enumerable.Range(20, 15), 40, 41], "the first version knows only these");
+        kinds.Should().BeSubsetOf([.. Enumerable.Range(1, 14), .. Enumerable.Range(20, 18), 40, 41], "the first version knows only these");
     }
 
     private const int Kinds = 28;
@@ -97,21 +97,20 @@ public sealed class PeerMessageCodecTests
                 (a with { Bytes = default }).Should().Be(e with { Bytes = default });
                 a.Bytes.ToArray().Should().Equal(e.Bytes.ToArray());
                 break;
-            case (VerifyReport a, VerifyReport e):
-                (a with { Digests = default }).Should().Be(e with { Digests = default });
-                a.Digests.ToArray().Should().Equal(e.Digests.ToArray());
+            case (ComparisonReply a, ComparisonReply e):
+                (a with { Reports = default }).Should().Be(e with { Reports = default });
+                a.Reports.ToArray().Should().Equal(e.Reports.ToArray());
                 break;
-            case (VerifyKeysRequest a, VerifyKeysRequest e):
+            case (DetailRequest a, DetailRequest e):
                 (a with { Buckets = default }).Should().Be(e with { Buckets = default });
                 a.Buckets.ToArray().Should().Equal(e.Buckets.ToArray());
                 break;
-            case (VerifyKeys a, VerifyKeys e):
-                (a with { Keys = default }).Should().Be(e with { Keys = default });
-                a.Keys.ToArray().Should().Equal(e.Keys.ToArray());
+            case (DetailReply a, DetailReply e):
+                a.Number.Should().Be(e.Number);
+                a.Content.ToArray().Should().Equal(e.Content.ToArray());
                 break;
-            case (VerifyFindings a, VerifyFindings e):
-                a.Index.Should().Be(e.Index);
-                a.Differences.ToArray().Should().Equal(e.Differences.ToArray());
+            case (VerificationNotice a, VerificationNotice e):
+                a.Result.ToArray().Should().Equal(e.Result.ToArray());
                 break;
             case (TransactionRequest or TransactionReply, TransactionRequest or TransactionReply):
                 Encode([actual]).Should().Equal(Encode([expected]));
@@ -186,7 +185,7 @@ public sealed class PeerMessageCodecTests
             ),
             12 => new WriteDuplicate(Id(), term, Index(), random.Results()),
             13 => new RaftPeerMessage(new InstallSnapshot(_from, _to, term, Index(), new(random.Long()), random.Long())),
-            14 => new SnapshotRequest(Index()),
+            14 => new SnapshotRequest(Index(), Bool() ? random.Text() : null),
             15 => new SnapshotOffer(
                 (ulong)random.Long(),
                 Index(),
@@ -197,10 +196,19 @@ public sealed class PeerMessageCodecTests
             ),
             16 => new SnapshotChunkRequest((ulong)random.Long(), random.Long()),
             17 => new SnapshotChunk((ulong)random.Long(), random.Long(), random.Bytes(random.Next(40))),
-            18 => new VerifyReport(Index(), Bool(), random.Bytes(random.Next(40))),
-            19 => new VerifyKeysRequest(Index(), random.Text(), random.Text(), random.Bytes(random.Next(40))),
-            20 => new VerifyKeys(Index(), random.Text(), random.Text(), random.Bytes(random.Next(40))),
-            21 => new VerifyFindings(Index(), random.Bytes(random.Next(40))),
+            18 => random.Next(3) switch
+            {
+                0 => new ComparisonRequest(Index(), Bool() ? random.Text() : null),
+                1 => new ComparisonReply(Index(), (ComparisonStage)random.Next(4))
+                {
+                    Reports = random.Bytes(random.Next(40)),
+                    Problem = random.Text(),
+                },
+                _ => new ComparisonEnd(Index()),
+            },
+            19 => new DetailRequest(Index(), random.Text(), random.Bytes(random.Next(40))) { Number = random.Long() },
+            20 => new DetailReply(random.Long(), random.Bytes(random.Next(40))),
+            21 => Bool() ? new VerificationRequest(Index(), Bool()) : new VerificationNotice(random.Bytes(random.Next(40))),
             22 => new ReplayVote(Index(), (ulong)random.Long(), Bool()),
             23 => new TransactionRequest(
                 term,

@@ -14,7 +14,7 @@ import { useSession } from '../../state/session'
 
 const outcomes: Record<Verification['outcome'], { color: string; text: string }> = {
   equal: { color: 'green', text: 'all nodes have the same data' },
-  incomplete: { color: 'yellow', text: 'all nodes that responded have the same data' },
+  incomplete: { color: 'yellow', text: 'no differences were found, but not all nodes could be compared' },
   differs: { color: 'red', text: 'some nodes have different data' },
   no_majority: { color: 'red', text: 'some nodes have different data, and no majority agrees' },
 }
@@ -55,14 +55,14 @@ export function VerificationTab() {
         {shown ? (
           <Result result={shown} />
         ) : (
-          <EmptyState title="Not verified yet">Nodes compare their data every hour and after each start.</EmptyState>
+          <EmptyState title="Not verified yet">Nodes compare their data after each start, and changes every hour.</EmptyState>
         )}
       </Panel>
       {isAsking && (
         <ConfirmDialog title="Verify and repair" action="Repair" onConfirm={() => verify(true)} onClose={() => setAsking(false)}>
           <Text size="sm">
-            Nodes that differ from the majority will replace their data with a copy from another node, and reject requests until then. Their
-            old data is kept in the quarantine folder.
+            Nodes that differ from the majority will replace those databases with copies from another node, and reject requests until then.
+            The old files are kept in the quarantine folder.
           </Text>
         </ConfirmDialog>
       )}
@@ -88,7 +88,7 @@ function Result({ result }: { result: Verification }) {
             <NodeDot health={n.health === 'healthy' ? 'good' : n.health === 'silent' ? 'warn' : 'bad'} />
             <Text size="sm" component="span">
               Node {n.id}: {n.health}
-              {n.damage !== null && ` (${n.damage})`}
+              {(n.damage ?? n.problem) !== null && ` (${n.damage ?? n.problem})`}
             </Text>
           </span>
         ))}

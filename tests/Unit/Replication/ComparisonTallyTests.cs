@@ -4,7 +4,7 @@ using DistDb.Node.Replication.Integrity;
 
 namespace DistDb.Tests.Unit.Replication;
 
-public sealed class VerificationTallyTests
+public sealed class ComparisonTallyTests
 {
     [Theory]
     [InlineData("aaa", VerificationOutcome.Equal, "HHH")]
@@ -13,13 +13,13 @@ public sealed class VerificationTallyTests
     [InlineData("baa", VerificationOutcome.Differs, "DHH")]
     [InlineData("abc", VerificationOutcome.NoMajority, "UUU")]
     [InlineData("ab-", VerificationOutcome.NoMajority, "UUS")]
-    [InlineData("a--", VerificationOutcome.NoMajority, "USS")]
+    [InlineData("a--", VerificationOutcome.Incomplete, "USS")] // nodes that cannot check do not differ
     [InlineData("aaA", VerificationOutcome.Differs, "HHX")] // the same rows in a damaged file
     [InlineData("aAA", VerificationOutcome.NoMajority, "UXX")]
     [InlineData("AAA", VerificationOutcome.Equal, "HHH")] // the same damage on all nodes was replicated by the log
     [InlineData("AA-", VerificationOutcome.Incomplete, "HHS")]
     [InlineData("ABB", VerificationOutcome.Differs, "XHH")]
-    [InlineData("---", VerificationOutcome.NoMajority, "SSS")]
+    [InlineData("---", VerificationOutcome.Incomplete, "SSS")]
     [InlineData("aabb", VerificationOutcome.NoMajority, "UUUU")]
     [InlineData("ab", VerificationOutcome.NoMajority, "UU")]
     [InlineData("a", VerificationOutcome.Equal, "H")]
@@ -30,7 +30,7 @@ public sealed class VerificationTallyTests
         string.Concat(
                 Ids(contents)
                     .Select(id =>
-                        judge.VerdictOf(id).Health switch
+                        judge.Verdicts[id.Value].Health switch
                         {
                             NodeHealth.Healthy => 'H',
                             NodeHealth.Differs => 'D',
@@ -53,7 +53,7 @@ public sealed class VerificationTallyTests
             .With(new(new(4), IsVoter: false, LogId: 0, Address: ""));
         var judge = Judge("aabbb", members);
         judge.Healthy.Should().Equal([new NodeId(0), new NodeId(1)]);
-        judge.VerdictOf(new(3)).Health.Should().Be(NodeHealth.Differs);
+        judge.Verdicts[3].Health.Should().Be(NodeHealth.Differs);
     }
 
     [Fact]
@@ -76,15 +76,11 @@ public sealed class VerificationTallyTests
 
     private static IEnumerable<NodeId> Ids(string contents) => Enumerable.Range(0, contents.Length).Select(i => new NodeId(i));
 
-    private static VerificationTally Judge(string contents, Membership members) =>
-        new(
-            members,
-            contents
-                .Select((content, i) => (Node: new NodeId(i), Content: content))
-                .Where(n => n.Content != '-')
-                .ToDictionary(n => n.Node, IReadOnlyList<DatabaseDigest> (n) => [Digest(n.Content)])
-        );
+    private static ComparisonTally Judge(string contents, Membership members) =>
+        new(members, Ids(contents).ToDictionary(id => id, id => Report(contents[id.Value])));
 
-    private static DatabaseDigest Digest(char content) =>
-        new("main", char.IsUpper(content) ? "row 1 missing from index i" : null, [new("t", 1, char.ToLowerInvariant(content), [])]);
+    private static DatabaseReport Report(char content) =>
+        content == '-'
+            ? DatabaseReport.Unchecked("it has too many open files")
+            : new(char.ToLowerInvariant(content), char.IsUpper(content) ? "row 1 missing from index i" : null);
 }

@@ -1,0 +1,130 @@
+using System.Collections.Concurrent;
+using System.Threading.Channels;
+using DistDb.Node.Commands;
+using DistDb.Node.Raft;
+using DistDb.Node.Transport;
+
+namespace DistDb.Node.Replication.Integrity;
+
+/// <summary>Asks nodes for their part of a comparison (<see cref="LocalComparisons"/>), and waits for their replies. Thread safe.</summary>
+/// <param name="isConnected">Whether messages can be sent to a node.</param>
+/// <param name="send">Sends a message to a node, which may be this one.</param>
+internal sealed class ComparisonClient(Func<NodeId, bool> isConnected, Action<NodeId, PeerMessage> send)
+{
+    private const int AskAgainMs = 500;
+
+    /// <summary>How long to wait for a node that is not connected, because it may be reconnecting.</summary>
+    private const int UnreachableMaxMs = 1000;
+
+    /// <summary>How long to wait for a node that does not reply, or has not reached the entry. There is no limit while it reads.</summary>
+    private const int StalledMaxMs = 15_000;
+
+    private readonly ConcurrentDictionary<LogIndex, Channel<(NodeId From, ComparisonReply Reply)>> _replies = [];
+    private readonly ConcurrentDictionary<long, TaskCompletionSource<ReadOnlyMemory<byte>>> _details = [];
+
+    // Random, so that a reply to an earlier process does not match.
+    private long _lastNumber = Random.Shared.NextInt64(long.MaxValue / 2);
+
+    public void Receive(NodeId from, ComparisonReply reply) => _replies.GetValueOrDefault(reply.Index)?.Writer.TryWrite((from, reply));
+
+    public void Receive(DetailReply reply) => _details.GetValueOrDefault(reply.Number)?.TrySetResult(reply.Content);
+
+    /// <summary>Waits until each node has sent its reports, or is not expected to.</summary>
+    /// <returns>A reply for each node, in the stage <see cref="ComparisonStage.Done"/> or <see cref="ComparisonStage.Unable"/>.</returns>
+    public async Task<Dictionary<NodeId, ComparisonReply>> GatherAsync(
+        LogIndex index,
+        CompareOperation operation,
+        IReadOnlyList<NodeId> nodes,
+        CancellationToken cancellationToken
+    )
+    {
+        var request = new ComparisonRequest(index, operation.Databases is [var only] ? only : null);
+        var replies = _replies[index] = Channel.CreateUnbounded<(NodeId From, ComparisonReply Reply)>();
+        Dictionary<NodeId, ComparisonReply> last = [];
+
+        // In rounds, not in time, so that a pause of this process does not count against the others.
+        var stalledMs = nodes.ToDictionary(node => node, _ => 0);
+        try
+        {
+            for (; nodes.Any(IsAwaited); GiveUpStalled())
+            {
+                // Also the nodes that are done, so that they keep their state for details.
+                foreach (var node in nodes)
+                {
+                    send(node, request);
+                }
+
+                using var round = Deadline.After(TimeSpan.FromMilliseconds(AskAgainMs)).CancelAfter(cancellationToken);
+                await ReceiveAsync(round.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                cancellationToken.ThrowIfCancellationRequested();
+            }
+
+            return last;
+        }
+        finally
+        {
+            _replies.TryRemove(index, out _);
+        }
+
+        bool IsAwaited(NodeId node) => last.GetValueOrDefault(node)?.Stage is not (ComparisonStage.Done or ComparisonStage.Unable);
+
+        async Task ReceiveAsync(CancellationToken roundToken)
+        {
+            while (nodes.Any(IsAwaited))
+            {
+                var (from, reply) = await replies.Reader.ReadAsync(roundToken).ConfigureAwait(false);
+                if (stalledMs.ContainsKey(from) && IsAwaited(from))
+                {
+                    last[from] = reply;
+                    stalledMs[from] = reply.Stage == ComparisonStage.Reading ? 0 : stalledMs[from];
+                }
+            }
+        }
+
+        void GiveUpStalled()
+        {
+            foreach (var node in nodes.Where(IsAwaited))
+            {
+                var waitedMs = stalledMs[node] += AskAgainMs;
+                var reason =
+                    waitedMs >= UnreachableMaxMs && !isConnected(node) ? "it cannot be reached"
+                    : waitedMs < StalledMaxMs ? null
+                    : last.GetValueOrDefault(node)?.Stage == ComparisonStage.Behind ? "it is too far behind"
+                    : "it did not reply";
+                if (reason is not null)
+                {
+                    last[node] = new(index, ComparisonStage.Unable) { Problem = reason };
+                }
+            }
+        }
+    }
+
+    /// <summary>Asks a node for details. The request is not repeated, because the reply may be large and is not essential.</summary>
+    /// <param name="node">The node.</param>
+    /// <param name="request">The request, whose number is assigned here.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <returns>The content of the reply; empty if there is none, or the token was cancelled.</returns>
+    public async Task<ReadOnlyMemory<byte>> AskAsync(NodeId node, DetailRequest request, CancellationToken cancellationToken)
+    {
+        var number = Interlocked.Increment(ref _lastNumber);
+        var reply = _details[number] = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        using var ending = cancellationToken.Register(() => reply.TrySetResult(default));
+        if (!reply.Task.IsCompleted)
+        {
+            send(node, request with { Number = number });
+        }
+
+        var content = await reply.Task.ConfigureAwait(false);
+        _details.TryRemove(number, out _);
+        return content;
+    }
+
+    /// <summary>Lets nodes release the state that they kept for a comparison.</summary>
+    public void End(LogIndex index, IEnumerable<NodeId> nodes)
+    {
+        foreach (var node in nodes)
+        {
+            send(node, new ComparisonEnd(index));
+        }
+    }
+}

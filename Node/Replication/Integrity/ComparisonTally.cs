@@ -1,0 +1,83 @@
+using DistDb.Node.Raft;
+
+namespace DistDb.Node.Replication.Integrity;
+
+/// <summary>What a node reports about one database at the entry of a comparison.</summary>
+/// <param name="Hash">The hash of its content; 0 if the node has no such database, or cannot open it.</param>
+/// <param name="Damage">What SQLite found wrong with the file, or null.</param>
+/// <param name="HasAllRows">Whether all rows could be read.</param>
+/// <param name="Problem">Why the node could not check it, which says nothing about the content; otherwise null.</param>
+internal sealed record DatabaseReport(UInt128 Hash, string? Damage = null, bool HasAllRows = true, string? Problem = null)
+{
+    /// <summary>The report of a node that could not check the database.</summary>
+    public static DatabaseReport Unchecked(string problem) => new(0, Problem: problem);
+}
+
+/// <summary>
+/// Decides which nodes have the right content of one database: a majority of the cluster's voters with the same content, in undamaged files
+/// if there are any.
+/// </summary>
+internal sealed class ComparisonTally
+{
+    private readonly Membership _members;
+    private readonly IReadOnlyDictionary<NodeId, DatabaseReport> _reports;
+
+    // The nodes that have checked the database, sorted.
+    private readonly NodeId[] _checked;
+
+    /// <param name="members">The members at the comparison.</param>
+    /// <param name="reports">One for each member.</param>
+    public ComparisonTally(Membership members, IReadOnlyDictionary<NodeId, DatabaseReport> reports)
+    {
+        (_members, _reports) = (members, reports);
+        _checked = [.. reports.Keys.Where(n => reports[n].Problem is null).Order()];
+
+        // Disks fail independently. If all nodes report the same damage and have all rows, the log caused it, for example an index that
+        // does not match its table, and no node has a better copy.
+        NodeId[] undamaged = [.. _checked.Where(n => reports[n].Damage is null)];
+        Healthy = FindMajority(undamaged.Length > 0 ? undamaged : _checked.Where(n => reports[n].HasAllRows));
+    }
+
+    /// <summary>The nodes with the same content as a majority of the voters; empty if there is no majority.</summary>
+    public IReadOnlyList<NodeId> Healthy { get; }
+
+    /// <summary>The node that the others are compared with; null if no node has checked the database.</summary>
+    public NodeId? Reference =>
+        Healthy.Count > 0 ? Healthy[0] : _checked.OrderBy(n => _reports[n].Damage is not null).Cast<NodeId?>().FirstOrDefault();
+
+    /// <summary>The nodes whose rows or schema are not those of <see cref="Reference"/>.</summary>
+    public IReadOnlyList<NodeId> Differing => [.. _checked.Where(n => _reports[n].Hash != _reports[Reference!.Value].Hash)];
+
+    /// <summary>Whether a node has found damage, or other content than another node.</summary>
+    public bool HasFindings => Differing.Count > 0 || _checked.Any(n => _reports[n].Damage is not null);
+
+    public VerificationOutcome Outcome =>
+        Healthy.Count == 0 ? (HasFindings ? VerificationOutcome.NoMajority : VerificationOutcome.Incomplete)
+        : Healthy.Count < _checked.Length ? VerificationOutcome.Differs
+        : _checked.Length < _reports.Count ? VerificationOutcome.Incomplete
+        : VerificationOutcome.Equal;
+
+    /// <summary>The results of all members, by id.</summary>
+    public IReadOnlyList<NodeVerdict> Verdicts => [.. _reports.Keys.Order().Select(VerdictOf)];
+
+    private NodeVerdict VerdictOf(NodeId node)
+    {
+        var report = _reports[node];
+        var health =
+            report.Problem is not null ? NodeHealth.Silent
+            : Healthy.Contains(node) ? NodeHealth.Healthy
+            : report.Damage is not null ? NodeHealth.Damaged
+            : Healthy.Count == 0 ? NodeHealth.Undecided
+            : NodeHealth.Differs;
+        return new(node, health, report.Damage, report.Problem);
+    }
+
+    private NodeId[] FindMajority(IEnumerable<NodeId> candidates)
+    {
+        var quorum = Quorum.Size(_members.Voters.Count());
+        return
+        [
+            .. candidates.GroupBy(n => _reports[n]).FirstOrDefault(same => same.Count(_members.IsVoter) >= quorum)?.AsEnumerable() ?? [],
+        ];
+    }
+}

@@ -1,0 +1,299 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Database.Comparison;
+using DistDb.Node.Platform;
+using DistDb.Node.Raft;
+using DistDb.Node.Transport;
+
+namespace DistDb.Node.Replication.Integrity;
+
+/// <summary>
+/// This node's part of comparisons. At the entry of one, it keeps the state of the databases. It reads them only when the coordinator asks
+/// (<see cref="VerificationRun"/>), so old entries in the log cost nothing. Thread safe.
+/// </summary>
+/// <param name="databases">This node's databases.</param>
+/// <param name="applied">Returns the last applied entry.</param>
+/// <param name="findObstacle">Returns why this node will not reach a comparison soon, as a clause, or null. It gets the database if there
+/// is only one.</param>
+/// <param name="send">Sends a message to a node, which may be this one.</param>
+/// <param name="problem">Called with problems that an operator should know about.</param>
+internal sealed class LocalComparisons(
+    DatabaseSet databases,
+    Func<LogIndex> applied,
+    Func<string?, string?> findObstacle,
+    Action<NodeId, PeerMessage> send,
+    Action<string> problem
+)
+{
+    /// <summary>Enough for every node to coordinate one. Each prevents SQLite from resetting write-ahead logs.</summary>
+    private const int OpenMax = 8;
+
+    /// <summary>The coordinator asks twice a second, unless it waits for details.</summary>
+    private const long IdleMaxMs = 15_000;
+
+    /// <summary>Maximum number of rows that are listed to find differing keys: a few megabytes.</summary>
+    private const int ListedRowsMax = 100_000;
+
+    /// <summary>Maximum size of details, which must fit into one message. Enough for ten thousand tables.</summary>
+    private const int DetailBytesMax = 32 << 20;
+
+    private readonly Lock _lock = new();
+    private readonly SortedDictionary<LogIndex, Comparison> _open = [];
+
+    // The last request of each node that came before its entry.
+    private readonly Dictionary<NodeId, ComparisonRequest> _early = [];
+    private LogIndex? _firstRead;
+
+    /// <summary>Whether this node has had its current content since it took part in a comparison at this entry or an earlier one.</summary>
+    public bool HasContentOf(LogIndex index)
+    {
+        lock (_lock)
+        {
+            return _firstRead <= index;
+        }
+    }
+
+    /// <summary>The rows that a comparison has read so far.</summary>
+    public long CountRows(LogIndex index)
+    {
+        lock (_lock)
+        {
+            return _open.GetValueOrDefault(index)?.Read.Sum(database => database.ReadRowCount) ?? 0;
+        }
+    }
+
+    /// <summary>Keeps the state at the entry that was just applied. Called by the write loop between two entries.</summary>
+    public void Begin(LogIndex index, CompareOperation operation)
+    {
+        List<KeyValuePair<NodeId, ComparisonRequest>> waiting;
+        if (MakeRoom() && databases.Pin(operation.Databases) is { } content)
+        {
+            lock (_lock)
+            {
+                _open[index] = new(operation, content);
+            }
+        }
+
+        lock (_lock)
+        {
+            waiting = [.. _early.Where(early => early.Value.Index == index)];
+        }
+
+        waiting.ForEach(early => Answer(early.Key, early.Value));
+    }
+
+    /// <summary>Sends the reports if they are ready. Otherwise says so, and sends them when they are.</summary>
+    public void Answer(NodeId from, ComparisonRequest request)
+    {
+        var obstacle = findObstacle(request.Database);
+
+        // The write loop reports an entry as applied just before it calls Begin.
+        var isPast = applied() > request.Index;
+        ComparisonReply reply;
+        lock (_lock)
+        {
+            _early[from] = request;
+            if (_open.TryGetValue(request.Index, out var comparison))
+            {
+                comparison.UsedAtMs = Environment.TickCount64;
+                _firstRead ??= request.Index;
+                comparison.Work ??= Start(() => Read(from, request.Index, comparison));
+                reply = comparison.Reply ?? new(request.Index, ComparisonStage.Reading);
+            }
+            else
+            {
+                obstacle ??= isPast ? "it was restarted, was still catching up, or had too many comparisons" : null;
+                reply = obstacle is null ? new(request.Index, ComparisonStage.Behind) : Unable(request.Index, obstacle);
+            }
+        }
+
+        send(from, reply);
+    }
+
+    /// <summary>Sends details about a comparison of a single database, or nothing but the number if there are none.</summary>
+    public void Answer(NodeId from, DetailRequest request)
+    {
+        lock (_lock)
+        {
+            if (_open.GetValueOrDefault(request.Index) is { Digest: { } digest } comparison)
+            {
+                comparison.Work = Start(() =>
+                {
+                    var details = Describe(comparison, digest, request);
+                    comparison.UsedAtMs = Environment.TickCount64;
+                    send(from, new DetailReply(request.Number, details.Length <= DetailBytesMax ? details : []));
+                });
+                return;
+            }
+        }
+
+        send(from, new DetailReply(request.Number, default));
+    }
+
+    /// <summary>Ends a comparison, if it is still open.</summary>
+    public void End(LogIndex index) => End((at, _) => at == index);
+
+    /// <summary>Ends the comparisons whose coordinators no longer ask. Called every few dozen milliseconds.</summary>
+    public void Sweep() =>
+        End((_, c) => Environment.TickCount64 - c.UsedAtMs > IdleMaxMs + (c.Work is { IsCompleted: false } ? IdleMaxMs : 0));
+
+    /// <summary>Ends all comparisons, because the content is replaced.</summary>
+    public void Forget()
+    {
+        End((_, _) => true);
+        lock (_lock)
+        {
+            _firstRead = null;
+        }
+    }
+
+    private static ComparisonReply Unable(LogIndex index, string reason) => new(index, ComparisonStage.Unable) { Problem = reason };
+
+    /// <summary>Ends a comparison that nobody has asked for, if there are too many. Returns whether there is room for another.</summary>
+    private bool MakeRoom()
+    {
+        LogIndex[] unused;
+        lock (_lock)
+        {
+            if (_open.Count < OpenMax)
+            {
+                return true;
+            }
+
+            unused = [.. _open.Where(c => c.Value.Work is null).Select(c => c.Key).Take(1)];
+        }
+
+        Array.ForEach(unused, End);
+        return unused.Length > 0;
+    }
+
+    private void End(Func<LogIndex, Comparison, bool> isOver)
+    {
+        List<KeyValuePair<LogIndex, Comparison>> ended;
+        lock (_lock)
+        {
+            ended = [.. _open.Where(c => isOver(c.Key, c.Value))];
+            ended.ForEach(c => _open.Remove(c.Key));
+        }
+
+        ended.ForEach(c => c.Value.Content.Dispose());
+    }
+
+    private Task Start(Action work) =>
+        Task.Factory.StartNew(
+            () =>
+            {
+                try
+                {
+                    work();
+                }
+                catch (Exception e)
+                {
+                    problem($"A comparison failed on this node; the node continues. This is a bug in DistDb; please report it. {e}");
+                }
+            },
+            CancellationToken.None,
+            TaskCreationOptions.LongRunning,
+            TaskScheduler.Default
+        );
+
+    private void Read(NodeId coordinator, LogIndex index, Comparison comparison)
+    {
+        var reply = Unable(index, "an internal error occurred; see its log");
+        try
+        {
+            DatabaseReport[] reports = [.. comparison.Operation.Databases.Select(name => Read(comparison, name))];
+            reply = new(index, ComparisonStage.Done) { Reports = VerificationCodec.Encode(reports) };
+        }
+        finally
+        {
+            comparison.Reply = reply;
+            send(coordinator, reply);
+        }
+    }
+
+    private DatabaseReport Read(Comparison comparison, string name)
+    {
+        if (!comparison.Content.Names.Contains(name))
+        {
+            return new(Hash: 0);
+        }
+
+        try
+        {
+            var database = comparison.Content.Open(name);
+            lock (_lock)
+            {
+                comparison.Read.Add(database);
+            }
+
+            var digest = LowPriority.Run(() => database.Digest(comparison.Operation.ChecksIndexes));
+            if (digest.IsCheckIncomplete)
+            {
+                problem(
+                    $"The integrity check of the database \"{name}\" ended early, because a generated column or an indexed expression "
+                        + "fails or is too slow. Its rows are still compared. Simplify the expression, so that indexes are checked."
+                );
+            }
+
+            if (comparison.Operation.Databases.Count == 1)
+            {
+                comparison.Digest = digest;
+            }
+
+            return new(digest.Hash, digest.Damage, digest.HasAllRows);
+        }
+        catch (Exception e) when (e is DatabaseTamperedException or StorageFailedException { IsDamage: true })
+        {
+            return new(Hash: 0, (e as StorageFailedException)?.Reason ?? e.Message.TrimEnd('.'), HasAllRows: false);
+        }
+        catch (StorageFailedException e)
+        {
+            return DatabaseReport.Unchecked($"it could not read \"{name}\": {e.Reason.TrimEnd('.')}");
+        }
+        finally
+        {
+            if (comparison.Digest is null)
+            {
+                comparison.Content.Release(name);
+            }
+        }
+    }
+
+    private static byte[] Describe(Comparison comparison, DatabaseDigest digest, DetailRequest request)
+    {
+        if (request.Table is not { } table)
+        {
+            return ContentCodec.Encode(digest.Tables);
+        }
+
+        try
+        {
+            var database = comparison.Content.Open(comparison.Operation.Databases[0]);
+            var buckets = request.Buckets.ToArray().Select(number => (int)number).ToHashSet();
+            return ContentCodec.Encode(LowPriority.Run(() => database.ListKeys(table, buckets, ListedRowsMax, CancellationToken.None)));
+        }
+        catch (StorageFailedException)
+        {
+            // The result does not depend on the keys.
+            return [];
+        }
+    }
+
+    private sealed record Comparison(CompareOperation Operation, ContentSnapshot Content)
+    {
+        public long UsedAtMs { get; set; } = Environment.TickCount64;
+
+        /// <summary>The last work that a coordinator asked for, or null.</summary>
+        public Task? Work { get; set; }
+
+        /// <summary>The databases that were read, or are being read.</summary>
+        public List<DatabaseSnapshot> Read { get; } = [];
+
+        /// <summary>The final reply, once there is one.</summary>
+        public ComparisonReply? Reply { get; set; }
+
+        /// <summary>The digest of the only database, which then stays open for details; otherwise null.</summary>
+        public DatabaseDigest? Digest { get; set; }
+    }
+}

@@ -1,0 +1,66 @@
+using DistDb.Node.Commands;
+
+namespace DistDb.Node.Replication.Integrity;
+
+/// <summary>Which databases a verification covers.</summary>
+internal enum VerificationScope
+{
+    /// <summary>All of them.</summary>
+    All,
+
+    /// <summary>Those that have changed since the last verification, and those that are due to be scrubbed.</summary>
+    Changed,
+
+    /// <summary>A single one, possibly as a part of a larger verification.</summary>
+    One,
+}
+
+/// <summary>What a verification compares.</summary>
+/// <param name="ListedAt">The last applied entry before the databases were selected.</param>
+/// <param name="Databases">Their names, sorted.</param>
+/// <param name="ChecksIndexes">Whether a database's indexes are compared with its tables.</param>
+/// <param name="Repairs">Whether nodes that are not healthy replace their content.</param>
+internal sealed record VerificationPlan(
+    VerificationScope Scope,
+    long ListedAt,
+    IReadOnlyList<string> Databases,
+    Func<string, bool> ChecksIndexes,
+    bool Repairs
+)
+{
+    /// <summary>Databases in one comparison. In the worst case, all of them are open at once.</summary>
+    public const int DatabasesMax = 32;
+
+    /// <summary>Bytes in a comparison of several databases. If one of them differs, it is read again.</summary>
+    public const long BytesMax = 16 << 20;
+
+    /// <summary>Groups the databases into comparisons, of which there is at least one.</summary>
+    /// <param name="bytesOf">Returns the size of a database.</param>
+    public IEnumerable<CompareOperation> Split(Func<string, long> bytesOf)
+    {
+        if (Databases.Count == 0)
+        {
+            yield return new([], ChecksIndexes: false);
+        }
+
+        foreach (var kind in Databases.GroupBy(ChecksIndexes))
+        {
+            List<string> names = [];
+            long total = 0;
+            foreach (var name in kind)
+            {
+                var bytes = bytesOf(name);
+                if (names.Count == DatabasesMax || (names.Count > 0 && total + bytes > BytesMax))
+                {
+                    yield return new(names, kind.Key);
+                    (names, total) = ([], 0);
+                }
+
+                names.Add(name);
+                total += bytes;
+            }
+
+            yield return new(names, kind.Key);
+        }
+    }
+}

@@ -1,0 +1,272 @@
+using System.Diagnostics;
+using DistDb.Node.Commands;
+using DistDb.Node.Database.Comparison;
+using DistDb.Node.Raft;
+using DistDb.Node.Replication.Writes;
+using DistDb.Node.Transport;
+
+namespace DistDb.Node.Replication.Integrity;
+
+/// <summary>How far a verification has come.</summary>
+/// <param name="DatabasesDone">The databases that were compared.</param>
+/// <param name="DatabasesTotal">The databases that it covers.</param>
+/// <param name="RowsRead">The rows that the coordinator has read.</param>
+internal sealed record VerificationProgress(int DatabasesDone, int DatabasesTotal, long RowsRead);
+
+/// <summary>
+/// Coordinates one verification, as a series of comparisons. Each is a log entry that names a few databases, for which all nodes report one
+/// hash each. A database with findings is compared again alone, and only then are details exchanged and the nodes told.
+/// </summary>
+/// <param name="plan">What to compare.</param>
+/// <param name="members">The members at its start.</param>
+/// <param name="submit">Appends a comparison to the log.</param>
+/// <param name="client">Asks the members.</param>
+/// <param name="local">This node's part.</param>
+/// <param name="publish">Sends a result to all members.</param>
+internal sealed class VerificationRun(
+    VerificationPlan plan,
+    Membership members,
+    Func<CompareOperation, Task<WriteResult>> submit,
+    ComparisonClient client,
+    LocalComparisons local,
+    Action<VerificationResult> publish
+)
+{
+    /// <summary>
+    /// After each comparison, it waits this many times as long as that took. So it uses a fifth of a core and of the disk.
+    /// </summary>
+    private const int PauseFactor = 4;
+
+    private static readonly TimeSpan _pauseStep = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>Details may take this long, plus twice the time of their comparison. A repair waits for them.</summary>
+    private static readonly TimeSpan _detailsTime = TimeSpan.FromSeconds(5);
+
+    /// <summary>Enough for a new leader, or for this node to repair a database.</summary>
+    private const int AttemptsMax = 3;
+
+    private readonly long _started = Stopwatch.GetTimestamp();
+
+    // Nodes that have missed a comparison, with the reason. Waiting for them each time would take too long.
+    private readonly Dictionary<NodeId, string> _leftOut = [];
+    private VerificationResult? _result;
+    private volatile Position _position = new(0, 0, LogIndex.Zero);
+    private volatile bool _isHurried;
+
+    /// <summary>How far it has come. Thread safe.</summary>
+    public VerificationProgress Progress
+    {
+        get
+        {
+            var position = _position;
+            return new(position.Databases, plan.Databases.Count, position.Rows + local.CountRows(position.Current));
+        }
+    }
+
+    /// <summary>Ends the pauses between comparisons, because someone waits for the result. Thread safe.</summary>
+    public void Hurry() => _isHurried = true;
+
+    /// <summary>Runs the verification, and publishes its result.</summary>
+    /// <param name="bytesOf">Returns the size of a database.</param>
+    /// <param name="cancellationToken">Cancelled when the node stops.</param>
+    public async Task<VerifyAnswer> RunAsync(Func<string, long> bytesOf, CancellationToken cancellationToken)
+    {
+        var pause = TimeSpan.Zero;
+        foreach (var operation in plan.Split(bytesOf))
+        {
+            for (; pause > TimeSpan.Zero && !_isHurried; pause -= _pauseStep)
+            {
+                await Task.Delay(pause < _pauseStep ? pause : _pauseStep, cancellationToken).ConfigureAwait(false);
+            }
+
+            var started = Stopwatch.GetTimestamp();
+            if (await CompareAsync(operation, cancellationToken).ConfigureAwait(false) is { } failure)
+            {
+                if (_result is null)
+                {
+                    return new VerifyAnswer.NotDone(failure);
+                }
+
+                var report = DatabaseReport.Unchecked($"the verification ended early: {failure.Detail.TrimEnd('.')}");
+                Add(ResultOf(_result.Index, new(members, members.Members.ToDictionary(m => m.Id, _ => report))));
+                break;
+            }
+
+            pause = PauseFactor * Stopwatch.GetElapsedTime(started);
+            _position = _position with { Databases = _position.Databases + operation.Databases.Count };
+        }
+
+        var result = _result! with
+        {
+            Scope = plan.Scope,
+            Database = null,
+            DatabaseCount = _position.Databases,
+            Duration = Stopwatch.GetElapsedTime(_started),
+        };
+        if (plan.Scope != VerificationScope.One)
+        {
+            publish(result);
+        }
+
+        return new VerifyAnswer.Done(result);
+    }
+
+    /// <summary>Returns null when the databases were compared, or why no entry could be appended for that.</summary>
+    private async Task<Failure?> CompareAsync(CompareOperation operation, CancellationToken cancellationToken)
+    {
+        var written = await submit(operation).WaitAsync(cancellationToken).ConfigureAwait(false);
+        for (var attempt = 1; written is WriteResult.NotDone && _result is not null && attempt < AttemptsMax; attempt++)
+        {
+            written = await submit(operation).WaitAsync(cancellationToken).ConfigureAwait(false);
+        }
+
+        if (written is not WriteResult.Done { Index: var index })
+        {
+            return ((WriteResult.NotDone)written).Failure;
+        }
+
+        List<string> suspects;
+        try
+        {
+            _position = _position with { Current = index };
+            suspects = await JudgeAsync(index, operation, cancellationToken).ConfigureAwait(false);
+        }
+        finally
+        {
+            _position = _position with { Rows = _position.Rows + local.CountRows(index), Current = LogIndex.Zero };
+            client.End(index, members.Members.Select(m => m.Id));
+        }
+
+        foreach (var name in suspects)
+        {
+            if (await CompareAsync(operation with { Databases = [name] }, cancellationToken).ConfigureAwait(false) is { } failure)
+            {
+                return failure;
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>Adds the results of a comparison. Returns the databases that must be compared again, alone.</summary>
+    private async Task<List<string>> JudgeAsync(LogIndex index, CompareOperation operation, CancellationToken cancellationToken)
+    {
+        var started = Stopwatch.GetTimestamp();
+        NodeId[] asked = [.. members.Members.Select(m => m.Id).Where(node => !_leftOut.ContainsKey(node))];
+        Dictionary<NodeId, IReadOnlyList<DatabaseReport>> reports = [];
+        foreach (var (node, reply) in await client.GatherAsync(index, operation, asked, cancellationToken).ConfigureAwait(false))
+        {
+            if (reply.Problem is { } problem)
+            {
+                _leftOut[node] = problem;
+            }
+            else
+            {
+                reports[node] = VerificationCodec.DecodeReports(reply.Reports.Span);
+            }
+        }
+
+        // Also without databases, the result shows who took part.
+        Add(ResultOf(index, Tally(_ => new(Hash: 0))));
+        List<string> suspects = [];
+        foreach (var (position, name) in operation.Databases.Index())
+        {
+            var tally = Tally(node => reports[node][position]);
+            var result = ResultOf(index, tally) with { Database = name };
+            if (operation.Databases.Count == 1)
+            {
+                using var limit = Deadline.After(_detailsTime + (2 * Stopwatch.GetElapsedTime(started))).CancelAfter(cancellationToken);
+                result = result with { Differences = await FindDifferencesAsync(index, name, tally, limit.Token).ConfigureAwait(false) };
+                publish(result with { Duration = Stopwatch.GetElapsedTime(started) });
+            }
+            else if (tally.HasFindings)
+            {
+                suspects.Add(name);
+                continue;
+            }
+
+            Add(result);
+        }
+
+        return suspects;
+
+        ComparisonTally Tally(Func<NodeId, DatabaseReport> reportOf) =>
+            new(
+                members,
+                members.Members.ToDictionary(
+                    m => m.Id,
+                    m => _leftOut.TryGetValue(m.Id, out var problem) ? DatabaseReport.Unchecked(problem) : reportOf(m.Id)
+                )
+            );
+    }
+
+    /// <summary>Finds the tables and rows that differ, as far as the nodes tell before the token is cancelled.</summary>
+    private async Task<List<TableDifference>> FindDifferencesAsync(
+        LogIndex index,
+        string database,
+        ComparisonTally tally,
+        CancellationToken cancellationToken
+    )
+    {
+        if (tally is not { Differing.Count: > 0, Reference: { } reference })
+        {
+            return [];
+        }
+
+        Dictionary<NodeId, IReadOnlyList<TableDigest>> tables = [];
+        foreach (var node in tally.Differing.Prepend(reference))
+        {
+            if (await client.AskAsync(node, new(index), cancellationToken).ConfigureAwait(false) is { IsEmpty: false } bytes)
+            {
+                tables[node] = ContentCodec.DecodeTables(bytes.Span);
+            }
+        }
+
+        if (!tables.ContainsKey(reference) || tables.Count == 1)
+        {
+            return [new(database, DatabaseSnapshot.SchemaName, tally.Differing, [], "the tables that differ could not be determined")];
+        }
+
+        var comparison = new TableComparison(database, reference, tables);
+        List<TableDifference> differences = [];
+        foreach (var difference in comparison.FindDifferences())
+        {
+            List<string> keys = [];
+            foreach (var node in difference.Nodes)
+            {
+                if (comparison.FindDifferingBuckets(node, difference.Table) is { Length: > 0 } buckets)
+                {
+                    var request = new DetailRequest(index, difference.Table, buckets);
+                    var lists = await Task.WhenAll(
+                            client.AskAsync(reference, request, cancellationToken),
+                            client.AskAsync(node, request, cancellationToken)
+                        )
+                        .ConfigureAwait(false);
+                    if (lists is [{ IsEmpty: false } expected, { IsEmpty: false } actual])
+                    {
+                        var (one, other) = (ContentCodec.DecodeKeys(expected.Span), ContentCodec.DecodeKeys(actual.Span));
+                        keys.AddRange(KeyComparison.FirstDiffering(one, other, VerificationResult.KeysMax));
+                    }
+                }
+            }
+
+            differences.Add(difference with { Keys = [.. keys.Distinct().Take(VerificationResult.KeysMax)] });
+        }
+
+        return differences;
+    }
+
+    private VerificationResult ResultOf(LogIndex index, ComparisonTally tally) =>
+        new(index, DateTimeOffset.UtcNow, TimeSpan.Zero, plan.Repairs, tally.Outcome, tally.Verdicts, [])
+        {
+            FirstIndex = index,
+            ListedAt = plan.ListedAt,
+        };
+
+    private void Add(VerificationResult next) => _result = _result?.Merge(next) ?? next;
+
+    /// <param name="Databases">The databases that were compared.</param>
+    /// <param name="Rows">The rows that this node read for them.</param>
+    /// <param name="Current">The entry of the comparison in progress; zero if there is none.</param>
+    private sealed record Position(int Databases, long Rows, LogIndex Current);
+}

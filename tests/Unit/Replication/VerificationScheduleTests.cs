@@ -1,0 +1,123 @@
+using DistDb.Node.Raft;
+using DistDb.Node.Replication;
+using DistDb.Node.Replication.Integrity;
+using DistDb.Node.Transport;
+
+namespace DistDb.Tests.Unit.Replication;
+
+/// <summary>When verifications run, and what they cover.</summary>
+public sealed class VerificationScheduleTests
+{
+    private const long HourMs = 3_600_000;
+
+    private static readonly NodeId _self = new(1);
+    private static readonly DateTimeOffset _start = new(2026, 1, 1, 0, 0, 0, TimeSpan.Zero);
+
+    private readonly VerificationSchedule _schedule = new(_self, new(), startMs: 0, _start);
+
+    [Fact]
+    public void A_started_node_asks_until_it_is_confirmed()
+    {
+        _schedule.TakeRequest(0, new(5)).Should().Be(new VerificationRequest(new(5), IsUrgent: false));
+        _schedule.TakeRequest(100, new(6)).Should().BeNull();
+        _schedule.TakeRequest(1000, new(7)).Should().Be(new VerificationRequest(new(5), IsUrgent: false));
+
+        _schedule.OnResult(Result(first: 4, NodeHealth.Healthy), isOfContent: false, 1100);
+        _schedule.IsConfirmed.Should().BeFalse("that verification began before the start");
+
+        _schedule.OnResult(Result(first: 8, NodeHealth.Healthy), isOfContent: true, 1200);
+        _schedule.IsConfirmed.Should().BeTrue();
+        _schedule.TakeRequest(HourMs, new(9)).Should().BeNull();
+    }
+
+    [Fact]
+    public void A_node_that_cannot_check_asks_less_and_less_often()
+    {
+        List<long> askedAt = [];
+        for (long nowMs = 0; nowMs < 60_000; nowMs += 1000)
+        {
+            if (_schedule.TakeRequest(nowMs, new(nowMs)) is not null)
+            {
+                askedAt.Add(nowMs);
+                _schedule.OnResult(Result(first: nowMs + 1, NodeHealth.Silent), isOfContent: true, nowMs);
+            }
+        }
+
+        askedAt.Should().Equal(0, 5000, 15_000, 35_000);
+    }
+
+    [Fact]
+    public void Without_a_majority_it_asks_again_only_for_a_waiting_peer()
+    {
+        _schedule.TakeRequest(0, new(5));
+        _schedule.OnResult(Result(first: 6, NodeHealth.Undecided), isOfContent: true, 0);
+        _schedule.TakeRequest(60_000, new(6)).Should().BeNull();
+
+        _schedule.Hurry(60_000);
+
+        _schedule.TakeRequest(60_000, new(6)).Should().Be(new VerificationRequest(new(6), IsUrgent: true));
+    }
+
+    [Fact]
+    public void Regular_verifications_begin_where_the_last_one_ended_unless_it_found_differences()
+    {
+        _schedule.TakeRegular(HourMs - 1).Should().BeFalse();
+        _schedule.TakeRegular(HourMs).Should().BeTrue();
+        _schedule.TakeRegular(HourMs + 1).Should().BeFalse();
+
+        var result = Result(first: 20, NodeHealth.Healthy) with { Scope = VerificationScope.Changed };
+        _schedule.OnResult(result, isOfContent: true, HourMs);
+        (_schedule.ComparedUpTo, _schedule.IsConfirmed).Should().Be((19L, false));
+
+        _schedule.OnResult(result with { Outcome = VerificationOutcome.Differs }, isOfContent: true, HourMs);
+        _schedule.ComparedUpTo.Should().BeNegative();
+    }
+
+    [Fact]
+    public void Each_database_is_scrubbed_once_in_a_period_and_the_work_is_spread_out()
+    {
+        string[] names = [.. Enumerable.Range(0, 2000).Select(i => $"tenant{i}")];
+        List<string> scrubbed = [];
+        for (var hour = 1; hour <= 7 * 24; hour++)
+        {
+            var now = _start.AddHours(hour);
+            string[] due = [.. names.Where(_schedule.FindScrubbed(now))];
+            due.Length.Should().BeLessThan(40);
+            scrubbed.AddRange(due);
+            var result = Result(hour, NodeHealth.Healthy) with { Scope = VerificationScope.Changed, At = now };
+            _schedule.OnResult(result, isOfContent: true, hour * HourMs);
+        }
+
+        scrubbed.Order().Should().Equal(names.Order());
+    }
+
+    [Fact]
+    public void Without_verifications_nothing_is_due()
+    {
+        var schedule = new VerificationSchedule(_self, new MaintenanceOptions { VerifyInterval = TimeSpan.Zero }, 0, _start);
+        (schedule.IsConfirmed, schedule.TakeRegular(1000 * HourMs), schedule.TakeRequest(0, new(1))).Should().Be((true, false, null));
+    }
+
+    [Fact]
+    public void Comparisons_are_limited_in_databases_and_bytes_and_have_one_kind_of_check()
+    {
+        string[] names = ["a", "big", "c", "indexed", .. Enumerable.Range(0, 40).Select(i => $"t{i}")];
+        var plan = new VerificationPlan(VerificationScope.All, 0, names, name => name == "indexed", Repairs: true);
+
+        var comparisons = plan.Split(name => name == "big" ? VerificationPlan.BytesMax : 4096).ToList();
+
+        comparisons
+            .Select(c => (c.Databases[0], c.Databases.Count, c.ChecksIndexes))
+            .Should()
+            .Equal(("a", 1, false), ("big", 1, false), ("c", 32, false), ("t31", 9, false), ("indexed", 1, true));
+        (plan with { Databases = [] }).Split(_ => 0).Should().ContainSingle().Which.Databases.Should().BeEmpty();
+    }
+
+    private static VerificationResult Result(long first, NodeHealth health) =>
+        new(new(first), _start, TimeSpan.Zero, Repairs: true, VerificationOutcome.Equal, [new(_self, health, null, null)], [])
+        {
+            Scope = VerificationScope.All,
+            FirstIndex = new(first),
+            ListedAt = first - 1,
+        };
+}
