@@ -68,7 +68,7 @@ internal sealed class ProcessNode : IDisposable
 
     /// <summary>The names of all database files.</summary>
     public IEnumerable<string> DatabaseFiles =>
-        Directory.GetFiles(Path.Combine(Folder, "databases")).Select(f => Path.GetFileName(f)).Order(StringComparer.Ordinal);
+        Directory.GetFiles(Path.Combine(Folder, "databases"), "*.db*").Select(f => Path.GetFileName(f)).Order(StringComparer.Ordinal);
 
     /// <summary>Damaged databases that the node has moved to quarantine.</summary>
     public IEnumerable<string> QuarantineFiles =>

@@ -6,7 +6,7 @@ namespace DistDb.Node.Api.Status;
 
 /// <summary>
 /// <c>GET /health/live</c> shows that the process responds, and <c>GET /health/ready</c> whether this node serves clients. With
-/// <c>?verbose</c>, clients with read access also get the result of each check.
+/// <c>?verbose</c>, clients that may read all databases also get the result of each check.
 /// </summary>
 internal static class HealthEndpoints
 {
@@ -44,8 +44,8 @@ internal static class HealthEndpoints
         var report = await checks.CheckHealthAsync(c => c.Tags.Contains(what), context.RequestAborted).ConfigureAwait(false);
         var isGood = report.Status == HealthStatusOf.Good;
 
-        // Only clients with read access may know the reason.
-        var mayKnow = context.Features.Get<ClientAccess>() is not null;
+        // The reasons can name any database.
+        var mayKnow = context.Features.Get<ClientAccess>() is { Databases.Count: 0 };
         var problems = report.Entries.Values.Select(e => e.Description).OfType<string>().ToList();
         return Results.Json(
             new HealthStatus(

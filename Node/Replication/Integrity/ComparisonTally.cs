@@ -25,8 +25,8 @@ internal sealed class ComparisonTally
     // The nodes that have checked the database, sorted.
     private readonly NodeId[] _checked;
 
-    /// <param name="members">The members at the comparison.</param>
-    /// <param name="reports">One for each member.</param>
+    /// <param name="members">The current members, whose voters decide.</param>
+    /// <param name="reports">One for each node that should be compared.</param>
     public ComparisonTally(Membership members, IReadOnlyDictionary<NodeId, DatabaseReport> reports)
     {
         (_members, _reports) = (members, reports);

@@ -65,6 +65,14 @@ internal static class DatabaseQuarantine
         );
     }
 
+    /// <summary>Records on disk that a database is a copy up to an entry, so that this node does not vote on its effects.</summary>
+    public static void NoteCopied(NodeFolder folder, LogIndex index) =>
+        DurableFile.Write(CopiedPath(folder), LogIndex.Max(index, FindCopied(folder)).Value.ToString(CultureInfo.InvariantCulture));
+
+    /// <summary>The last entry that a copy of a single database has included; zero if there was none.</summary>
+    public static LogIndex FindCopied(NodeFolder folder) =>
+        new(File.Exists(CopiedPath(folder)) ? long.Parse(File.ReadAllText(CopiedPath(folder)), CultureInfo.InvariantCulture) : 0);
+
     /// <summary>The repair is complete.</summary>
     public static void End(NodeFolder folder)
     {
@@ -79,6 +87,9 @@ internal static class DatabaseQuarantine
             Directory.Delete(oldest, recursive: true);
         }
     }
+
+    /// <summary>Next to the databases, so that it is replaced with them.</summary>
+    private static string CopiedPath(NodeFolder folder) => Path.Combine(folder.DatabasesPath, "copied-index");
 
     private static string MarkerPath(NodeFolder folder) => Path.Combine(folder.Path, MarkerName);
 }

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Globalization;
 using DistDb.Node.Database;
 using DistDb.Node.Raft;
@@ -49,6 +50,7 @@ internal sealed partial class RepairCoordinator(
         $"This node has stopped repairing itself, because {ReplicaHealth.RepairCountMax} copies in a row were bad after their arrival. "
         + "Check its disk and memory, and whether a SQLite extension computes other results on this machine. Then restart the node.";
 
+    private readonly ConcurrentDictionary<NodeId, long> _copyRequestedAtMs = [];
     private NodeId? _donor;
     private long _transferAtMs;
     private volatile bool _lacksEntries;
@@ -90,7 +92,11 @@ internal sealed partial class RepairCoordinator(
         // If this node has no such database, the peer gets all of them.
         var database = request.Database is { } name && databases.Names.Contains(name) ? name : null;
         NodeId[] voters = [.. directory.Membership.Voters];
-        var canBeCompared = voters.Count(v => v != peer && (v == self || transport.StateOf(v).IsConnected)) > voters.Length / 2;
+        var now = _copyRequestedAtMs[peer] = Environment.TickCount64;
+
+        // Nodes that wait for a copy cannot be compared. They ask each donor in turn.
+        bool NeedsCopy(NodeId node) => _copyRequestedAtMs.TryGetValue(node, out var at) && now - at <= voters.Length * DonorTimeoutMs;
+        var canBeCompared = voters.Count(v => v == self || (transport.StateOf(v).IsConnected && !NeedsCopy(v))) > voters.Length / 2;
         if (health.Current.MayBeCopied(verifier.IsConfirmed(database), canBeCompared))
         {
             return sender.OfferAsync(peer, request.MinIndex, database);
@@ -103,7 +109,7 @@ internal sealed partial class RepairCoordinator(
         }
         else
         {
-            verifier.Suspect(database);
+            verifier.Hurry(database);
         }
 
         return Task.CompletedTask;
@@ -192,9 +198,10 @@ internal sealed partial class RepairCoordinator(
     }
 
     /// <summary>A snapshot has replaced the content.</summary>
-    /// <param name="isOfAll">Whether it has replaced all databases, not just one.</param>
-    public void OnContentReplaced(bool isOfAll)
+    /// <param name="database">The only database that it has replaced; null for all.</param>
+    public void OnContentReplaced(string? database)
     {
+        verifier.NoteReplaced(database);
         var wasBad = health.Current.State != ContentState.Good;
         if (wasBad || options.VerifyInterval > TimeSpan.Zero)
         {
@@ -202,7 +209,7 @@ internal sealed partial class RepairCoordinator(
             verifier.Demand();
         }
 
-        health.Update(h => h.Replaced(isOfAll));
+        health.Update(h => h.Replaced(isOfAll: database is null));
         _lacksEntries = false;
         _unfitDonors = [];
         if (wasBad)

@@ -36,6 +36,13 @@ internal sealed class ReplicaVerifier : IDisposable
     private readonly HashSet<string> _confirmed = [];
     private readonly HashSet<string> _damagedEverywhere = [];
     private readonly HashSet<string> _suspects = [];
+
+    // Databases that a peer waits for.
+    private readonly HashSet<string> _awaited = [];
+
+    // Databases that were found damaged on this node. A check without the indexes may not find that again.
+    private readonly HashSet<string> _damaged = [];
+    private Task _confirmation = Task.CompletedTask;
     private Task _suspicion = Task.CompletedTask;
     private long _suspicionAtMs;
     private (VerificationRun Run, Task Task)? _scheduled;
@@ -147,6 +154,25 @@ internal sealed class ReplicaVerifier : IDisposable
         }
     }
 
+    /// <summary>Has a database compared at once, because a peer waits for a copy.</summary>
+    public void Hurry(string database)
+    {
+        lock (_lock)
+        {
+            _awaited.Add(database);
+        }
+    }
+
+    /// <summary>A copy has replaced a database, or all of them (null).</summary>
+    public void NoteReplaced(string? database)
+    {
+        lock (_lock)
+        {
+            _damaged.RemoveWhere(name => database is null || name == database);
+            _suspects.UnionWith(_damaged);
+        }
+    }
+
     /// <summary>Has all databases compared soon.</summary>
     public void Demand()
     {
@@ -246,6 +272,11 @@ internal sealed class ReplicaVerifier : IDisposable
                 Schedule(PlanRegular());
             }
 
+            if (_confirmation.IsCompleted && _awaited.FirstOrDefault() is { } awaited && _awaited.Remove(awaited) && !IsConfirmed(awaited))
+            {
+                _confirmation = Start(Create(PlanOne(awaited, checksIndexes: false))).LogFailureAsync(_logger, "Comparing a database");
+            }
+
             if (_suspects.Count > 0 && _suspicion.IsCompleted && now >= _suspicionAtMs)
             {
                 var name = _suspects.First();
@@ -311,6 +342,18 @@ internal sealed class ReplicaVerifier : IDisposable
         {
             if (result.Database is not { } name)
             {
+                if (
+                    isOfContent
+                    && result is { Scope: VerificationScope.All, ChecksIndexes: true }
+                    && result.HealthOf(_self) == NodeHealth.Healthy
+                )
+                {
+                    _damaged.Clear();
+                }
+
+                _damaged.RemoveWhere(damaged => !_databases.Names.Contains(damaged));
+                isOfContent &= _damaged.Count == 0;
+                _suspects.UnionWith(_damaged);
                 _schedule.OnResult(result, isOfContent, Environment.TickCount64);
                 if (result.Index == _lastOfAll?.Index)
                 {
@@ -335,8 +378,17 @@ internal sealed class ReplicaVerifier : IDisposable
     private void Note(string name, VerificationResult result)
     {
         var verdict = result.Nodes.FirstOrDefault(n => n.Node == _self);
-        _ = verdict is { Health: NodeHealth.Healthy, Damage: not null } ? _damagedEverywhere.Add(name) : _damagedEverywhere.Remove(name);
-        if (verdict?.Health == NodeHealth.Healthy)
+        if (verdict?.Health == NodeHealth.Damaged)
+        {
+            _damaged.Add(name);
+        }
+        else if (verdict?.Health == NodeHealth.Healthy && (result.ChecksIndexes || verdict.Damage is not null))
+        {
+            _damaged.Remove(name);
+            _ = verdict.Damage is null ? _damagedEverywhere.Remove(name) : _damagedEverywhere.Add(name);
+        }
+
+        if (verdict?.Health == NodeHealth.Healthy && !_damaged.Contains(name))
         {
             _confirmed.Add(name);
         }
@@ -346,6 +398,9 @@ internal sealed class ReplicaVerifier : IDisposable
             _schedule.Doubt();
         }
     }
+
+    private VerificationPlan PlanOne(string name, bool checksIndexes) =>
+        new(VerificationScope.One, _databases.AppliedIndex, [name], _ => checksIndexes, Repairs: true);
 
     private VerificationPlan PlanAll(bool checksIndexes, bool repairs) =>
         new(VerificationScope.All, _databases.AppliedIndex, _databases.Names, _ => checksIndexes, repairs);
@@ -369,7 +424,7 @@ internal sealed class ReplicaVerifier : IDisposable
     private async Task ExamineAsync(string name)
     {
         var started = Environment.TickCount64;
-        await Start(Create(new(VerificationScope.One, _databases.AppliedIndex, [name], _ => true, Repairs: true))).ConfigureAwait(false);
+        await Start(Create(PlanOne(name, checksIndexes: true))).ConfigureAwait(false);
         lock (_lock)
         {
             var now = Environment.TickCount64;
@@ -377,7 +432,7 @@ internal sealed class ReplicaVerifier : IDisposable
         }
     }
 
-    private VerificationRun Create(VerificationPlan plan) => new(plan, _members(), _submit, _client, _local, Publish);
+    private VerificationRun Create(VerificationPlan plan) => new(plan, _members, _submit, _client, _local, Publish);
 
     private Task<VerifyAnswer> Start(VerificationRun run) => Task.Run(() => run.RunAsync(_databases.ByteCount, _stop.Token));
 

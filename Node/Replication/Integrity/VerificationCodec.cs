@@ -9,7 +9,7 @@ namespace DistDb.Node.Replication.Integrity;
 /// <code>
 /// reports     count, count x (hash: 16 bytes, [damage], has all rows: bool, [problem])
 /// result      index, duration in ms, repairs: bool, outcome: byte, count, count x verdict, count, count x difference,
-///             scope: byte, [database], first index, listed at, database count
+///             scope: byte, [database], first index, listed at, database count, checks indexes: bool
 /// verdict     node, health: byte, [damage], [problem]
 /// difference  database: text, table: text, count, count x node, keys: count, count x text, detail: text
 /// </code>
@@ -67,6 +67,7 @@ internal static class VerificationCodec
         writer.WriteSigned(result.FirstIndex.Value);
         writer.WriteSigned(result.ListedAt);
         writer.WriteSigned(result.DatabaseCount);
+        writer.WriteBool(result.ChecksIndexes);
         return writer.ToArray();
     }
 
@@ -95,6 +96,7 @@ internal static class VerificationCodec
             FirstIndex = new(reader.ReadSigned()),
             ListedAt = reader.ReadSigned(),
             DatabaseCount = reader.ReadInt32(),
+            ChecksIndexes = reader.ReadBool(),
         };
     }
 

@@ -34,6 +34,9 @@ internal sealed record VerificationResult(
     /// <summary>The number of compared databases.</summary>
     public int DatabaseCount { get; init; } = 1;
 
+    /// <summary>Whether all indexes of its databases were checked.</summary>
+    public bool ChecksIndexes { get; init; }
+
     /// <summary>The entry of its first comparison.</summary>
     public LogIndex FirstIndex { get; init; }
 

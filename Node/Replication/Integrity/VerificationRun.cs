@@ -18,14 +18,14 @@ internal sealed record VerificationProgress(int DatabasesDone, int DatabasesTota
 /// hash each. A database with findings is compared again alone, and only then are details exchanged and the nodes told.
 /// </summary>
 /// <param name="plan">What to compare.</param>
-/// <param name="members">The members at its start.</param>
+/// <param name="members">Returns the members. Those at its start are compared, but the current voters decide.</param>
 /// <param name="submit">Appends a comparison to the log.</param>
 /// <param name="client">Asks the members.</param>
 /// <param name="local">This node's part.</param>
 /// <param name="publish">Sends a result to all members.</param>
 internal sealed class VerificationRun(
     VerificationPlan plan,
-    Membership members,
+    Func<Membership> members,
     Func<CompareOperation, Task<WriteResult>> submit,
     ComparisonClient client,
     LocalComparisons local,
@@ -45,6 +45,7 @@ internal sealed class VerificationRun(
     /// <summary>Enough for a new leader, or for this node to repair a database.</summary>
     private const int AttemptsMax = 3;
 
+    private readonly NodeId[] _nodes = [.. members().Members.Select(m => m.Id)];
     private readonly long _started = Stopwatch.GetTimestamp();
 
     // Nodes that have missed a comparison, with the reason. Waiting for them each time would take too long.
@@ -88,7 +89,7 @@ internal sealed class VerificationRun(
                 }
 
                 var report = DatabaseReport.Unchecked($"the verification ended early: {failure.Detail.TrimEnd('.')}");
-                Add(ResultOf(_result.Index, new(members, members.Members.ToDictionary(m => m.Id, _ => report))));
+                Add(ResultOf(_result.Index, new(members(), _nodes.ToDictionary(node => node, _ => report))));
                 break;
             }
 
@@ -100,6 +101,7 @@ internal sealed class VerificationRun(
         {
             Scope = plan.Scope,
             Database = null,
+            ChecksIndexes = plan.Databases.All(plan.ChecksIndexes),
             DatabaseCount = _position.Databases,
             Duration = Stopwatch.GetElapsedTime(_started),
         };
@@ -134,7 +136,7 @@ internal sealed class VerificationRun(
         finally
         {
             _position = _position with { Rows = _position.Rows + local.CountRows(index), Current = LogIndex.Zero };
-            client.End(index, members.Members.Select(m => m.Id));
+            client.End(index, _nodes);
         }
 
         foreach (var name in suspects)
@@ -152,7 +154,7 @@ internal sealed class VerificationRun(
     private async Task<List<string>> JudgeAsync(LogIndex index, CompareOperation operation, CancellationToken cancellationToken)
     {
         var started = Stopwatch.GetTimestamp();
-        NodeId[] asked = [.. members.Members.Select(m => m.Id).Where(node => !_leftOut.ContainsKey(node))];
+        NodeId[] asked = [.. _nodes.Where(node => !_leftOut.ContainsKey(node))];
         Dictionary<NodeId, IReadOnlyList<DatabaseReport>> reports = [];
         foreach (var (node, reply) in await client.GatherAsync(index, operation, asked, cancellationToken).ConfigureAwait(false))
         {
@@ -172,7 +174,7 @@ internal sealed class VerificationRun(
         foreach (var (position, name) in operation.Databases.Index())
         {
             var tally = Tally(node => reports[node][position]);
-            var result = ResultOf(index, tally) with { Database = name };
+            var result = ResultOf(index, tally) with { Database = name, ChecksIndexes = operation.ChecksIndexes };
             if (operation.Databases.Count == 1)
             {
                 using var limit = Deadline.After(_detailsTime + (2 * Stopwatch.GetElapsedTime(started))).CancelAfter(cancellationToken);
@@ -192,10 +194,10 @@ internal sealed class VerificationRun(
 
         ComparisonTally Tally(Func<NodeId, DatabaseReport> reportOf) =>
             new(
-                members,
-                members.Members.ToDictionary(
-                    m => m.Id,
-                    m => _leftOut.TryGetValue(m.Id, out var problem) ? DatabaseReport.Unchecked(problem) : reportOf(m.Id)
+                members(),
+                _nodes.ToDictionary(
+                    node => node,
+                    node => _leftOut.TryGetValue(node, out var why) ? DatabaseReport.Unchecked(why) : reportOf(node)
                 )
             );
     }

@@ -105,7 +105,7 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
         if (result.Scope == VerificationScope.Changed)
         {
             _regularAtMs = nowMs + (long)(options.VerifyInterval - result.Duration).TotalMilliseconds;
-            _scrubbedUntil = result.Nodes.Any(n => n.Health == NodeHealth.Healthy) ? result.At - result.Duration : _scrubbedUntil;
+            _scrubbedUntil = result.Nodes.Any(n => n.Health != NodeHealth.Silent) ? result.At - result.Duration : _scrubbedUntil;
             return;
         }
 

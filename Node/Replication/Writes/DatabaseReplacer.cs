@@ -135,6 +135,7 @@ internal sealed class DatabaseReplacer(
     /// <returns>False if the others cannot be used either; then another repair has begun.</returns>
     private bool InstallOne(ReceivedSnapshot snapshot, RepairTask repair)
     {
+        DatabaseQuarantine.NoteCopied(folder, snapshot.Index);
         DatabaseFile.MoveTo(DatabaseFile.PathIn(snapshot.Folder, repair.Database!), databases.Folder);
         try
         {
@@ -158,7 +159,7 @@ internal sealed class DatabaseReplacer(
         DatabaseQuarantine.End(folder);
         Volatile.Write(ref _request, null);
         Volatile.Write(ref _repair, null);
-        replayed.Begin(snapshot.Index, databases.ReadOverruled());
+        replayed.Begin(DatabaseQuarantine.FindCopied(folder), databases.ReadOverruled());
         applied.Load(new(databases.AppliedIndex), log.ClusterId ?? databases.ClusterId);
         applied.HoldReadsUntil(snapshot.Index);
         pending.Skipped();
@@ -198,7 +199,10 @@ internal sealed class DatabaseReplacer(
         folder.Create();
 
         // Not the last applied entry: an entry that changes no data is not recorded in any file, so no copy might ever include it.
-        var reached = databases.IsOpen ? new(databases.AppliedIndex) : Repair?.MinIndex ?? LogIndex.Zero;
+        // Operations that main has are not executed again for a single database.
+        var reached = databases.IsOpen
+            ? new(database is null ? databases.AppliedIndex : databases.MainIndex)
+            : Repair?.MinIndex ?? LogIndex.Zero;
         var repair = DatabaseQuarantine.Begin(folder, reason, LogIndex.Max(reached, log.BaseIndex), database);
         Volatile.Write(ref _repair, repair);
         databases.MoveAside(repair.QuarantineFolder, repair.Database);

@@ -148,7 +148,7 @@ internal sealed class WriteLoop : IDisposable
         _leadership = raft.Leadership;
         if (databases.IsOpen)
         {
-            replayed.Begin(log.BaseIndex, databases.ReadOverruled());
+            replayed.Begin(LogIndex.Max(log.BaseIndex, DatabaseQuarantine.FindCopied(folder)), databases.ReadOverruled());
 
             // The log takes precedence: after a recovery, the database gets its new cluster id from it.
             Applied.Load(Applied.Index, log.ClusterId ?? databases.ClusterId);

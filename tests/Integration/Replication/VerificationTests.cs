@@ -162,6 +162,52 @@ public sealed class VerificationTests
     }
 
     [Fact]
+    public async Task Two_nodes_that_need_copies_get_them_from_a_node_that_cannot_be_compared()
+    {
+        await using var cluster = await StartWithTenantsAsync(_verified, count: 2);
+        foreach (var node in (int[])[0, 1, 2])
+        {
+            await cluster.CrashAsync(node);
+        }
+
+        cluster.DeleteDatabase(1, "tenant0");
+        cluster.DeleteDatabase(2, "tenant1");
+        await Task.WhenAll(Enumerable.Range(0, 3).Select(node => cluster.StartAsync(node)));
+        await cluster.ElectAsync(0);
+
+        await cluster.UntilAsync(() => cluster[1].IsReady && cluster[2].IsReady, "both are repaired");
+        await Wait.UntilAsync("all are equal", async () => (await VerifyAsync(cluster, 0)).Outcome == VerificationOutcome.Equal);
+    }
+
+    [Fact]
+    public async Task A_quick_check_does_not_clear_a_node_with_a_damaged_index()
+    {
+        await using var cluster = await StartWithTenantsAsync(_verified, count: 1);
+        await DoAsync(cluster, "tenant0", "CREATE INDEX i ON t(a)");
+        await cluster.SettleAsync();
+        await cluster.CrashAsync(2);
+        const string Redefine = "PRAGMA writable_schema = ON; UPDATE sqlite_master SET sql = 'CREATE INDEX i ON t(a)";
+        cluster.Tamper(2, $"{Redefine} WHERE 0' WHERE name = 'i'", "tenant0");
+        cluster.Tamper(2, "REINDEX i", "tenant0");
+        cluster.Tamper(2, $"{Redefine}' WHERE name = 'i'", "tenant0");
+        await cluster.StartAsync(2);
+        await cluster.SettleAsync();
+        var found = await VerifyAsync(cluster, 0);
+        found.HealthOf(new(2)).Should().Be(NodeHealth.Damaged);
+
+        await cluster.CrashAsync(1);
+        await cluster.StartAsync(1);
+        await cluster.UntilAsync(
+            () => cluster[2].Verification is { ChecksIndexes: false } v && v.FirstIndex > found.Index,
+            "a quick check"
+        );
+
+        cluster[2].IsReady.Should().BeFalse();
+        await VerifyAsync(cluster, 0, repairs: true);
+        await WaitUntilHealedAsync(cluster, 2);
+    }
+
+    [Fact]
     public async Task A_database_that_is_dropped_during_its_repair_needs_a_copy_of_all()
     {
         await using var cluster = await StartWithTenantsAsync(_verified, count: 2);

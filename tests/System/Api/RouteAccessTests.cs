@@ -350,16 +350,13 @@ public sealed class RouteAccessTests(GuardedCluster guarded) : IClassFixture<Gua
                 [(await SendAsync(node, HttpMethod.Get, "/cluster", null, guarded.Limited)).Json, (await events.NextAsync())!.Value.Data]
         )
         {
-            cluster
-                .GetProperty("nodes")
-                .EnumerateArray()
-                .SelectMany(n => NamesIn(n.GetProperty("status")))
-                .Should()
-                .Equal("shop", "shop", "shop");
+            cluster.GetProperty("nodes").EnumerateArray().SelectMany(n => NamesIn(n.GetProperty("status"))).Should().Equal("shop");
         }
 
         static IEnumerable<string?> NamesIn(JsonElement status) =>
-            status.GetProperty("databases").EnumerateArray().Select(d => d.GetProperty("name").GetString());
+            status.GetProperty("databases") is { ValueKind: JsonValueKind.Array } all
+                ? all.EnumerateArray().Select(d => d.GetProperty("name").GetString())
+                : [];
     }
 
     [Fact]

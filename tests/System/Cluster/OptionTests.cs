@@ -40,6 +40,7 @@ public sealed class OptionTests : IDisposable
         ("--transaction-idle", "4s", "after 00:00:04 idle"),
         ("--transaction-timeout", "29s", "or 00:00:29 in total"),
         ("--verify-every", "50m", "every 00:50:00"),
+        ("--scrub-every", "3d", "scrub every 3.00:00:00"),
         ("--analyze-every", "55m", "every 00:55:00"),
         ("--remove-dead-after", "2h", "removed after 02:00:00"),
         ("--backup-to", "backups-{id}", "/backups-{id}"),
