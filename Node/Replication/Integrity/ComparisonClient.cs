@@ -73,10 +73,10 @@ internal sealed class ComparisonClient(Func<NodeId, bool> isConnected, Action<No
             while (nodes.Any(IsAwaited))
             {
                 var (from, reply) = await replies.Reader.ReadAsync(roundToken).ConfigureAwait(false);
-                if (stalledMs.ContainsKey(from) && IsAwaited(from))
+                if (stalledMs.TryGetValue(from, out var waitedMs) && IsAwaited(from))
                 {
                     last[from] = reply;
-                    stalledMs[from] = reply.Stage == ComparisonStage.Reading ? 0 : stalledMs[from];
+                    stalledMs[from] = reply.Stage == ComparisonStage.Reading ? 0 : waitedMs;
                 }
             }
         }

@@ -298,7 +298,7 @@ internal sealed class SafetyChecker(int nodeCount, Membership initial, NodeId? r
     }
 
     /// <summary>Called when a node sends its content to another one.</summary>
-    public void OnContentCopied(SimulatedNode node) =>
+    public static void OnContentCopied(SimulatedNode node) =>
         Check(node.Database.Damage == 0, "Damaged content is not copied", $"n{node.Id} sent it");
 
     /// <summary>Whether a node's log on disk contains the committed entries up to an index.</summary>

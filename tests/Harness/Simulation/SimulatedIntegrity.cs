@@ -14,7 +14,6 @@ internal sealed class SimulatedIntegrity(
     VirtualClock clock,
     Random random,
     Trace trace,
-    SafetyChecker checker,
     SimulatedNetwork network,
     Sabotage sabotage
 )
@@ -131,7 +130,7 @@ internal sealed class SimulatedIntegrity(
         var mayGive = Health.MayBeCopied(IsConfirmed, canBeCompared) && (canBeCompared || node.Database.Damage == 0);
         if (mayGive)
         {
-            checker.OnContentCopied(node);
+            SafetyChecker.OnContentCopied(node);
         }
 
         _hasRefusedCopy |= !mayGive;

@@ -95,7 +95,7 @@ internal sealed class SimulatedNode(
     public SimulatedDatabase Database { get; } = new();
 
     /// <summary>Decides what the node may do with its database.</summary>
-    public SimulatedIntegrity Integrity => field ??= new(this, parameters, clock, random, trace, checker, network, sabotage);
+    public SimulatedIntegrity Integrity => field ??= new(this, parameters, clock, random, trace, network, sabotage);
 
     public LogIndex Applied => Database.Applied;
 

@@ -137,7 +137,7 @@ public sealed class HistoryBufferTests : IDisposable
             {
                 using var snapshot = _delayed.Pin();
                 snapshot.Should().NotBeNull();
-                snapshot!.Digest().SelectMany(d => d.Tables).Single(t => t.Name == "queries").RowCount.Should().Be(snapshot.Index);
+                snapshot!.Open("history_query").Digest().Tables.Single(t => t.Name == "queries").RowCount.Should().Be(snapshot.Index);
             }
         });
         while (!pinning.IsCompleted)
