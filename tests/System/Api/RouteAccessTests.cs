@@ -345,13 +345,11 @@ public sealed class RouteAccessTests(GuardedCluster guarded) : IClassFixture<Gua
 
         NamesIn((await SendAsync(node, HttpMethod.Get, "/status", null, guarded.Limited)).Json).Should().Equal("shop");
         using var events = await EventStream.OpenAsync(node.Address, "/events", token: guarded.Limited);
-        foreach (
-            var cluster in (JsonElement[])
-                [(await SendAsync(node, HttpMethod.Get, "/cluster", null, guarded.Limited)).Json, (await events.NextAsync())!.Value.Data]
-        )
-        {
-            cluster.GetProperty("nodes").EnumerateArray().SelectMany(n => NamesIn(n.GetProperty("status"))).Should().Equal("shop");
-        }
+        NamesOfAll((await SendAsync(node, HttpMethod.Get, "/cluster", null, guarded.Limited)).Json).Should().Equal("shop");
+        NamesOfAll((await events.NextAsync())!.Value.Data).Should().BeEmpty();
+
+        static IEnumerable<string?> NamesOfAll(JsonElement cluster) =>
+            cluster.GetProperty("nodes").EnumerateArray().SelectMany(n => NamesIn(n.GetProperty("status")));
 
         static IEnumerable<string?> NamesIn(JsonElement status) =>
             status.GetProperty("databases") is { ValueKind: JsonValueKind.Array } all

@@ -124,7 +124,12 @@ public sealed class VerificationTests(ITestOutputHelper output)
         await cluster.WaitUntilReadyAsync();
         foreach (var node in cluster.Nodes)
         {
-            (await node.StrongQueryAsync("SELECT 1")).Status.Should().Be(200, "the node is verified");
+            await cluster.WaitUntilAsync("the comparison after the start is over, so that the write finds the damage", async () =>
+                await node.StatusAsync() is { } status
+                && status.GetProperty("verifying").ValueKind == JsonValueKind.Null
+                && status.GetProperty("verification") is { ValueKind: JsonValueKind.Object } verification
+                && verification.GetProperty("outcome").GetString() == "equal"
+            );
         }
 
         var leader = await cluster.FindLeaderAsync();
@@ -162,7 +167,9 @@ public sealed class VerificationTests(ITestOutputHelper output)
         var told = cluster.Nodes.ToDictionary(node => node, node => node.Log.Length);
         var quarantined = victim.QuarantineFiles.ToHashSet();
         var expected = (await cluster.Master.StrongQueryAsync(Sum)).Rows;
-        await using var readers = new Readers(cluster, expected);
+
+        // Only a comparison can find a changed row, and reads do not wait for one.
+        await using var readers = new Readers(cluster, expected, mayBeWrong: harm == Harm.ChangedRow ? victim : null);
         await readers.WaitForProgressAsync(cluster, cluster.Nodes);
         victim.Kill();
         await DoAsync(harm, cluster, victim);
@@ -256,8 +263,8 @@ public sealed class VerificationTests(ITestOutputHelper output)
         private readonly Task _running;
         private int _refused;
 
-        public Readers(ProcessCluster cluster, string expected) =>
-            _running = Task.WhenAll(cluster.Nodes.Select(node => Task.Run(() => RunAsync(node, expected))));
+        public Readers(ProcessCluster cluster, string expected, ProcessNode? mayBeWrong) =>
+            _running = Task.WhenAll(cluster.Nodes.Select(node => Task.Run(() => RunAsync(node, expected, node == mayBeWrong))));
 
         public async Task WaitForProgressAsync(ProcessCluster cluster, IEnumerable<ProcessNode> nodes)
         {
@@ -280,7 +287,7 @@ public sealed class VerificationTests(ITestOutputHelper output)
             _stop.Dispose();
         }
 
-        private async Task RunAsync(ProcessNode node, string expected)
+        private async Task RunAsync(ProcessNode node, string expected, bool mayBeWrong)
         {
             using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(5));
             while (!_stop.IsCancellationRequested)
@@ -297,7 +304,7 @@ public sealed class VerificationTests(ITestOutputHelper output)
                     {
                         _right.AddOrUpdate(node.Id, 1, (_, count) => count + 1);
                     }
-                    else
+                    else if (!mayBeWrong)
                     {
                         _wrong.Enqueue($"node {node.Id}: {answer.Rows}");
                     }
