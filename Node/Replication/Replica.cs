@@ -354,7 +354,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
         if (isInstalled)
         {
             LogSnapshotInstalled(snapshot.Index);
-            Repair.OnContentReplaced(snapshot.Database);
+            Repair.OnContentReplaced(isOfAll: snapshot.Database is null);
         }
     }
 

@@ -198,10 +198,9 @@ internal sealed partial class RepairCoordinator(
     }
 
     /// <summary>A snapshot has replaced the content.</summary>
-    /// <param name="database">The only database that it has replaced; null for all.</param>
-    public void OnContentReplaced(string? database)
+    /// <param name="isOfAll">Whether it has replaced all databases, not just one.</param>
+    public void OnContentReplaced(bool isOfAll)
     {
-        verifier.NoteReplaced(database);
         var wasBad = health.Current.State != ContentState.Good;
         if (wasBad || options.VerifyInterval > TimeSpan.Zero)
         {
@@ -209,7 +208,7 @@ internal sealed partial class RepairCoordinator(
             verifier.Demand();
         }
 
-        health.Update(h => h.Replaced(isOfAll: database is null));
+        health.Update(h => h.Replaced(isOfAll));
         _lacksEntries = false;
         _unfitDonors = [];
         if (wasBad)

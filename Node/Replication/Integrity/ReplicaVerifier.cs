@@ -40,8 +40,8 @@ internal sealed class ReplicaVerifier : IDisposable
     // Databases that a peer waits for.
     private readonly HashSet<string> _awaited = [];
 
-    // Databases that were found damaged on this node. A check without the indexes may not find that again.
-    private readonly HashSet<string> _damaged = [];
+    // Databases that were bad on this node, until they pass a check with their indexes. Also their copies: the machine may be the cause.
+    private readonly HashSet<string> _bad = [];
     private Task _confirmation = Task.CompletedTask;
     private Task _suspicion = Task.CompletedTask;
     private long _suspicionAtMs;
@@ -163,22 +163,13 @@ internal sealed class ReplicaVerifier : IDisposable
         }
     }
 
-    /// <summary>A copy has replaced a database, or all of them (null).</summary>
-    public void NoteReplaced(string? database)
-    {
-        lock (_lock)
-        {
-            _damaged.RemoveWhere(name => database is null || name == database);
-            _suspects.UnionWith(_damaged);
-        }
-    }
-
-    /// <summary>Has all databases compared soon.</summary>
+    /// <summary>Has all databases compared soon, and those that were bad with their indexes.</summary>
     public void Demand()
     {
         lock (_lock)
         {
             _schedule.Demand(Environment.TickCount64);
+            _suspects.UnionWith(_bad);
         }
     }
 
@@ -266,7 +257,10 @@ internal sealed class ReplicaVerifier : IDisposable
         lock (_lock)
         {
             var now = Environment.TickCount64;
-            request = _schedule.TakeRequest(now, _applied());
+
+            // A verification cannot confirm this node before its bad databases are checked.
+            var isChecking = _bad.Count > 0 && (_suspects.Overlaps(_bad) || !_suspicion.IsCompleted);
+            request = isChecking ? null : _schedule.TakeRequest(now, _applied());
             if (leader == _self && request is null && Scheduled is null && _schedule.TakeRegular(now))
             {
                 Schedule(PlanRegular());
@@ -277,9 +271,10 @@ internal sealed class ReplicaVerifier : IDisposable
                 _confirmation = Start(Create(PlanOne(awaited, checksIndexes: false))).LogFailureAsync(_logger, "Comparing a database");
             }
 
-            if (_suspects.Count > 0 && _suspicion.IsCompleted && now >= _suspicionAtMs)
+            // The pause protects against clients. It must not delay the end of a repair.
+            var name = _suspects.FirstOrDefault(suspect => _bad.Contains(suspect) || now >= _suspicionAtMs);
+            if (name is not null && _suspicion.IsCompleted)
             {
-                var name = _suspects.First();
                 _suspects.Remove(name);
                 _suspicion = ExamineAsync(name).LogFailureAsync(_logger, "Comparing a database");
             }
@@ -348,12 +343,12 @@ internal sealed class ReplicaVerifier : IDisposable
                     && result.HealthOf(_self) == NodeHealth.Healthy
                 )
                 {
-                    _damaged.Clear();
+                    _bad.Clear();
                 }
 
-                _damaged.RemoveWhere(damaged => !_databases.Names.Contains(damaged));
-                isOfContent &= _damaged.Count == 0;
-                _suspects.UnionWith(_damaged);
+                _bad.RemoveWhere(bad => !_databases.Names.Contains(bad));
+                isOfContent &= _bad.Count == 0;
+                _suspects.UnionWith(_bad);
                 _schedule.OnResult(result, isOfContent, Environment.TickCount64);
                 if (result.Index == _lastOfAll?.Index)
                 {
@@ -378,17 +373,17 @@ internal sealed class ReplicaVerifier : IDisposable
     private void Note(string name, VerificationResult result)
     {
         var verdict = result.Nodes.FirstOrDefault(n => n.Node == _self);
-        if (verdict?.Health == NodeHealth.Damaged)
+        if (verdict?.Health >= NodeHealth.Differs)
         {
-            _damaged.Add(name);
+            _bad.Add(name);
         }
         else if (verdict?.Health == NodeHealth.Healthy && (result.ChecksIndexes || verdict.Damage is not null))
         {
-            _damaged.Remove(name);
+            _bad.Remove(name);
             _ = verdict.Damage is null ? _damagedEverywhere.Remove(name) : _damagedEverywhere.Add(name);
         }
 
-        if (verdict?.Health == NodeHealth.Healthy && !_damaged.Contains(name))
+        if (verdict?.Health == NodeHealth.Healthy && !_bad.Contains(name))
         {
             _confirmed.Add(name);
         }
