@@ -186,14 +186,17 @@ public sealed class VerificationTests
         await DoAsync(cluster, "tenant0", "CREATE INDEX i ON t(a)");
         await cluster.SettleAsync();
         await cluster.CrashAsync(2);
-        const string Redefine = "PRAGMA writable_schema = ON; UPDATE sqlite_master SET sql = 'CREATE INDEX i ON t(a)";
-        cluster.Tamper(2, $"{Redefine} WHERE 0' WHERE name = 'i'", "tenant0");
+
+        // The index keeps its number of entries, because the quick check of SQLite 3.53.4 compares that.
+        const string Redefine = "PRAGMA writable_schema = ON; UPDATE sqlite_master SET sql = 'CREATE INDEX i ON t";
+        cluster.Tamper(2, $"{Redefine}(-a)' WHERE name = 'i'", "tenant0");
         cluster.Tamper(2, "REINDEX i", "tenant0");
-        cluster.Tamper(2, $"{Redefine}' WHERE name = 'i'", "tenant0");
+        cluster.Tamper(2, $"{Redefine}(a)' WHERE name = 'i'", "tenant0");
         await cluster.StartAsync(2);
-        await cluster.SettleAsync();
+        await cluster.UntilAsync(() => cluster[2].Verification?.Outcome == VerificationOutcome.Equal, "the quick check finds nothing");
         var found = await VerifyAsync(cluster, 0);
         found.HealthOf(new(2)).Should().Be(NodeHealth.Damaged);
+        await cluster.UntilAsync(() => !cluster[2].IsReady, "node 2 has the result");
 
         await cluster.CrashAsync(1);
         await cluster.StartAsync(1);
