@@ -14,9 +14,6 @@ namespace DistDb.Node.Replication.Integrity;
 /// </summary>
 internal sealed class ReplicaVerifier : IDisposable
 {
-    /// <summary>Clients can raise a suspicion at will. After each comparison for one, the next waits this many times as long.</summary>
-    private const int SuspicionPauseFactor = 20;
-
     private readonly NodeId _self;
     private readonly DatabaseSet _databases;
     private readonly Func<Membership> _members;
@@ -32,19 +29,9 @@ internal sealed class ReplicaVerifier : IDisposable
     private readonly Lock _lock = new();
     private readonly VerificationSchedule _schedule;
 
-    // Databases that were found equal alone while the others were not confirmed yet.
-    private readonly HashSet<string> _confirmed = [];
-    private readonly HashSet<string> _damagedEverywhere = [];
-    private readonly HashSet<string> _suspects = [];
-
     // Databases that a peer waits for.
     private readonly HashSet<string> _awaited = [];
-
-    // Databases that were bad on this node, until they pass a check with their indexes. Also their copies: the machine may be the cause.
-    private readonly HashSet<string> _bad = [];
     private Task _confirmation = Task.CompletedTask;
-    private Task _suspicion = Task.CompletedTask;
-    private long _suspicionAtMs;
     private (VerificationRun Run, Task Task)? _scheduled;
     private VerificationResult? _lastOfAll;
     private volatile VerificationRun? _requested;
@@ -114,22 +101,21 @@ internal sealed class ReplicaVerifier : IDisposable
     /// <summary>The running verification that this node began by itself, or null. The caller holds the lock.</summary>
     private VerificationRun? Scheduled => _scheduled is { Task.IsCompleted: false, Run: var run } ? run : null;
 
-    /// <summary>Whether a database was found equal to a majority's since this node's start or its last copy.</summary>
-    /// <param name="database">Its name; null for all.</param>
+    /// <inheritdoc cref="VerificationSchedule.IsConfirmed"/>
     public bool IsConfirmed(string? database)
     {
         lock (_lock)
         {
-            return _schedule.IsConfirmed || (database is not null && _confirmed.Contains(database));
+            return _schedule.IsConfirmed(database);
         }
     }
 
-    /// <summary>Whether the last comparison of a database alone found the same damage on a majority.</summary>
+    /// <inheritdoc cref="VerificationSchedule.IsDamagedEverywhere"/>
     public bool IsDamagedEverywhere(string database)
     {
         lock (_lock)
         {
-            return _damagedEverywhere.Contains(database);
+            return _schedule.IsDamagedEverywhere(database);
         }
     }
 
@@ -141,7 +127,7 @@ internal sealed class ReplicaVerifier : IDisposable
     {
         lock (_lock)
         {
-            _suspects.Add(database);
+            _schedule.Suspect(database);
         }
     }
 
@@ -169,7 +155,6 @@ internal sealed class ReplicaVerifier : IDisposable
         lock (_lock)
         {
             _schedule.Demand(Environment.TickCount64);
-            _suspects.UnionWith(_bad);
         }
     }
 
@@ -180,7 +165,6 @@ internal sealed class ReplicaVerifier : IDisposable
         lock (_lock)
         {
             _schedule.Doubt();
-            _confirmed.Clear();
         }
     }
 
@@ -257,10 +241,7 @@ internal sealed class ReplicaVerifier : IDisposable
         lock (_lock)
         {
             var now = Environment.TickCount64;
-
-            // A verification cannot confirm this node before its bad databases are checked.
-            var isChecking = _bad.Count > 0 && (_suspects.Overlaps(_bad) || !_suspicion.IsCompleted);
-            request = isChecking ? null : _schedule.TakeRequest(now, _applied());
+            request = _schedule.TakeRequest(now, _applied());
             if (leader == _self && request is null && Scheduled is null && _schedule.TakeRegular(now))
             {
                 Schedule(PlanRegular());
@@ -271,12 +252,9 @@ internal sealed class ReplicaVerifier : IDisposable
                 _confirmation = Start(Create(PlanOne(awaited, checksIndexes: false))).LogFailureAsync(_logger, "Comparing a database");
             }
 
-            // The pause protects against clients. It must not delay the end of a repair.
-            var name = _suspects.FirstOrDefault(suspect => _bad.Contains(suspect) || now >= _suspicionAtMs);
-            if (name is not null && _suspicion.IsCompleted)
+            if (_schedule.TakeSuspect(now) is { } name)
             {
-                _suspects.Remove(name);
-                _suspicion = ExamineAsync(name).LogFailureAsync(_logger, "Comparing a database");
+                _ = ExamineAsync(name).LogFailureAsync(_logger, "Comparing a database");
             }
         }
 
@@ -337,19 +315,7 @@ internal sealed class ReplicaVerifier : IDisposable
         {
             if (result.Database is not { } name)
             {
-                if (
-                    isOfContent
-                    && result is { Scope: VerificationScope.All, ChecksIndexes: true }
-                    && result.HealthOf(_self) == NodeHealth.Healthy
-                )
-                {
-                    _bad.Clear();
-                }
-
-                _bad.RemoveWhere(bad => !_databases.Names.Contains(bad));
-                isOfContent &= _bad.Count == 0;
-                _suspects.UnionWith(_bad);
-                _schedule.OnResult(result, isOfContent, Environment.TickCount64);
+                isOfContent = _schedule.OnVerified(result, isOfContent, _databases.Names.Contains, Environment.TickCount64);
                 if (result.Index == _lastOfAll?.Index)
                 {
                     // This node's request has crossed the result.
@@ -358,40 +324,15 @@ internal sealed class ReplicaVerifier : IDisposable
 
                 _lastOfAll = result.Scope == VerificationScope.All ? result : _lastOfAll;
             }
-            else if (isOfContent)
+            else
             {
-                Note(name, result);
+                _schedule.OnCompared(name, result, isOfContent);
             }
 
             _last = result.Database is null || result.HasFindings ? result : _last;
         }
 
         Finished(result, isOfContent);
-    }
-
-    /// <summary>Notes what a comparison says about this node's copy of a database. The caller holds the lock.</summary>
-    private void Note(string name, VerificationResult result)
-    {
-        var verdict = result.Nodes.FirstOrDefault(n => n.Node == _self);
-        if (verdict?.Health >= NodeHealth.Differs)
-        {
-            _bad.Add(name);
-        }
-        else if (verdict?.Health == NodeHealth.Healthy && (result.ChecksIndexes || verdict.Damage is not null))
-        {
-            _bad.Remove(name);
-            _ = verdict.Damage is null ? _damagedEverywhere.Remove(name) : _damagedEverywhere.Add(name);
-        }
-
-        if (verdict?.Health == NodeHealth.Healthy && !_bad.Contains(name))
-        {
-            _confirmed.Add(name);
-        }
-        else if (result.HasFindings && verdict is { Health: not NodeHealth.Silent })
-        {
-            _confirmed.Remove(name);
-            _schedule.Doubt();
-        }
     }
 
     private VerificationPlan PlanOne(string name, bool checksIndexes) =>
@@ -405,7 +346,9 @@ internal sealed class ReplicaVerifier : IDisposable
     {
         var listedAt = _databases.AppliedIndex;
         var isScrubbed = _schedule.FindScrubbed(DateTimeOffset.UtcNow);
-        var names = _databases.FindChangedAfter(_schedule.ComparedUpTo).Union(_databases.Names.Where(isScrubbed));
+        var names = _databases
+            .FindChangedAfter(_schedule.ComparedUpTo)
+            .Union(_databases.Names.Where(name => isScrubbed(name) || _schedule.Differing.Contains(name)));
         return new(VerificationScope.Changed, listedAt, [.. names.Order(_databases.Names.KeyComparer)], isScrubbed, Repairs: true);
     }
 
@@ -418,12 +361,16 @@ internal sealed class ReplicaVerifier : IDisposable
 
     private async Task ExamineAsync(string name)
     {
-        var started = Environment.TickCount64;
-        await Start(Create(PlanOne(name, checksIndexes: true))).ConfigureAwait(false);
-        lock (_lock)
+        try
         {
-            var now = Environment.TickCount64;
-            _suspicionAtMs = now + (SuspicionPauseFactor * (now - started));
+            await Start(Create(PlanOne(name, checksIndexes: true))).ConfigureAwait(false);
+        }
+        finally
+        {
+            lock (_lock)
+            {
+                _schedule.Examined(Environment.TickCount64);
+            }
         }
     }
 

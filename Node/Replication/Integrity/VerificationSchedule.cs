@@ -6,7 +6,7 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>
-/// Decides when this node needs a verification of all databases, and what the regular ones cover. Without a clock, thread or disk; not
+/// Decides which comparisons this node needs and when, and what their results say about its databases. Without a clock, thread or disk; not
 /// thread safe. Times are in milliseconds of a monotonic clock, unless they are a <see cref="DateTimeOffset"/>.
 /// </summary>
 /// <param name="self">This node.</param>
@@ -22,6 +22,23 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
     /// <summary>A peer that needs a copy requests one every second.</summary>
     private const long UrgentMs = 2000;
 
+    /// <summary>Clients can raise a suspicion at will. After each comparison for one, the next waits this many times as long.</summary>
+    private const int SuspicionPauseFactor = 20;
+
+    // Databases that were found equal alone while the others were not confirmed yet.
+    private readonly HashSet<string> _confirmed = [];
+    private readonly HashSet<string> _damagedEverywhere = [];
+
+    // Databases that were bad on this node, until they pass a check with their indexes. Also their copies: the machine may be the cause.
+    private readonly HashSet<string> _bad = [];
+
+    // Databases that differed on any node. They must be compared again, although they may not change.
+    private readonly HashSet<string> _differing = [];
+    private readonly HashSet<string> _suspects = [];
+    private long? _examiningSinceMs;
+    private long _examineAtMs = startMs;
+
+    private bool _isAllConfirmed = options.VerifyInterval == TimeSpan.Zero;
     private bool _isNeeded = options.VerifyInterval > TimeSpan.Zero;
     private LogIndex? _neededAfter;
     private long _askAtMs = startMs;
@@ -30,20 +47,28 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
     private long _regularAtMs = startMs + (long)options.VerifyInterval.TotalMilliseconds;
     private DateTimeOffset _scrubbedUntil = start;
 
-    /// <summary>
-    /// Whether all databases were found equal to a majority's since this node's start or its last copy. Always true without verifications.
-    /// </summary>
-    public bool IsConfirmed { get; private set; } = options.VerifyInterval == TimeSpan.Zero;
-
     /// <summary>All changes up to this entry were compared.</summary>
     public long ComparedUpTo { get; private set; }
+
+    /// <summary>The databases that a regular verification must cover even if they have not changed. Some may have been dropped.</summary>
+    public IReadOnlySet<string> Differing => _differing;
+
+    /// <summary>
+    /// Whether a database was found equal to a majority's since this node's start or its last copy. Always true without verifications.
+    /// </summary>
+    /// <param name="database">Its name; null for all.</param>
+    public bool IsConfirmed(string? database = null) => _isAllConfirmed || (database is not null && _confirmed.Contains(database));
+
+    /// <summary>Whether the last comparison of a database alone found the same damage on a majority.</summary>
+    public bool IsDamagedEverywhere(string database) => _damagedEverywhere.Contains(database);
 
     /// <summary>The request to send to the leader now, if this node needs a verification of all databases.</summary>
     /// <param name="nowMs">The time.</param>
     /// <param name="applied">The last applied entry.</param>
     public VerificationRequest? TakeRequest(long nowMs, LogIndex applied)
     {
-        if (!_isNeeded || nowMs < _askAtMs)
+        // A verification cannot confirm this node before its bad databases are examined.
+        if (!_isNeeded || nowMs < _askAtMs || (_bad.Count > 0 && (_suspects.Overlaps(_bad) || _examiningSinceMs is not null)))
         {
             return null;
         }
@@ -77,27 +102,109 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
             && (now.UtcTicks - offset) / period > (from.UtcTicks - offset) / period;
     }
 
+    /// <summary>A database should be examined: compared alone, with its indexes.</summary>
+    public void Suspect(string database) => _suspects.Add(database);
+
+    /// <summary>The database to examine now, or null. <see cref="Examined"/> must follow.</summary>
+    public string? TakeSuspect(long nowMs)
+    {
+        // The pause protects against clients. It must not delay the end of a repair.
+        if (_examiningSinceMs is not null || _suspects.FirstOrDefault(s => _bad.Contains(s) || nowMs >= _examineAtMs) is not { } name)
+        {
+            return null;
+        }
+
+        _suspects.Remove(name);
+        _examiningSinceMs = nowMs;
+        return name;
+    }
+
+    /// <summary>The examination has ended, with or without a result.</summary>
+    public void Examined(long nowMs) =>
+        (_examineAtMs, _examiningSinceMs) = (nowMs + (SuspicionPauseFactor * (nowMs - _examiningSinceMs!.Value)), null);
+
     /// <summary>A peer waits for a copy that this node can send only when it is confirmed.</summary>
     public void Hurry(long nowMs) => (_isNeeded, _urgentUntilMs) = (true, nowMs + UrgentMs);
 
-    /// <summary>Asks for a verification at once, because the content was copied, or other nodes had another result.</summary>
-    public void Demand(long nowMs) => (_isNeeded, _neededAfter, _askAtMs, _backoffMs) = (true, null, nowMs, BackoffMinMs);
+    /// <summary>Requests a verification at once, because the content was copied, or other nodes had another result.</summary>
+    public void Demand(long nowMs)
+    {
+        (_isNeeded, _neededAfter, _askAtMs, _backoffMs) = (true, null, nowMs, BackoffMinMs);
+        _suspects.UnionWith(_bad);
+    }
 
-    /// <summary>The content was copied or found to differ, so it is no longer confirmed.</summary>
-    public void Doubt() => IsConfirmed = false;
+    /// <summary>The content is being replaced, so it is no longer confirmed.</summary>
+    public void Doubt()
+    {
+        _isAllConfirmed = false;
+        _confirmed.Clear();
+    }
+
+    /// <summary>A database was compared alone.</summary>
+    /// <param name="database">Its name.</param>
+    /// <param name="result">The result.</param>
+    /// <param name="isOfContent">Whether this node has had its current content since that comparison began.</param>
+    public void OnCompared(string database, VerificationResult result, bool isOfContent)
+    {
+        if (result.Outcome >= VerificationOutcome.Differs)
+        {
+            _differing.Add(database);
+        }
+
+        if (!isOfContent || result.Nodes.FirstOrDefault(n => n.Node == self) is not { Health: not NodeHealth.Silent } verdict)
+        {
+            return;
+        }
+
+        if (verdict.Health >= NodeHealth.Differs)
+        {
+            _bad.Add(database);
+        }
+        else if (verdict.Health == NodeHealth.Healthy && (result.ChecksIndexes || verdict.Damage is not null))
+        {
+            _bad.Remove(database);
+            _ = verdict.Damage is null ? _damagedEverywhere.Remove(database) : _damagedEverywhere.Add(database);
+        }
+
+        if (verdict.Health == NodeHealth.Healthy && !_bad.Contains(database))
+        {
+            _confirmed.Add(database);
+        }
+        else if (result.HasFindings)
+        {
+            _confirmed.Remove(database);
+            _isAllConfirmed = false;
+        }
+    }
 
     /// <summary>A verification of all or of the changed databases has ended.</summary>
     /// <param name="result">Its result.</param>
     /// <param name="isOfContent">Whether this node has had its current content since that verification began.</param>
+    /// <param name="exists">Whether a database exists.</param>
     /// <param name="nowMs">The time.</param>
-    public void OnResult(VerificationResult result, bool isOfContent, long nowMs)
+    /// <returns>Whether the result counts for this node. It does not while a bad database awaits its examination.</returns>
+    public bool OnVerified(VerificationResult result, bool isOfContent, Func<string, bool> exists, long nowMs)
     {
-        if (result.Outcome is VerificationOutcome.Differs or VerificationOutcome.NoMajority)
+        var hasPassed = isOfContent && result is { Scope: VerificationScope.All, ChecksIndexes: true };
+        _bad.RemoveWhere(bad => !exists(bad) || (hasPassed && result.HealthOf(self) == NodeHealth.Healthy));
+        _suspects.UnionWith(_bad);
+        isOfContent &= _bad.Count == 0;
+        Plan(result, isOfContent, nowMs);
+        return isOfContent;
+    }
+
+    private void Plan(VerificationResult result, bool isOfContent, long nowMs)
+    {
+        if (result.Outcome == VerificationOutcome.Equal)
         {
-            // Databases that were not repaired must be compared again, although they may not change.
-            ComparedUpTo = -1;
+            _differing.Clear();
         }
-        else if (result.Nodes.Any(n => n.Health == NodeHealth.Healthy))
+
+        // Without a majority for one database, no node counts as healthy, but the other databases were compared.
+        if (
+            result.Nodes.Any(n => n.Health == NodeHealth.Healthy)
+            || (result.Outcome == VerificationOutcome.NoMajority && result.Nodes.Count(n => n.Health != NodeHealth.Silent) > 1)
+        )
         {
             ComparedUpTo = result.ListedAt;
         }
@@ -112,7 +219,7 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
         var health = isOfContent ? result.HealthOf(self) : NodeHealth.Silent;
         if (health == NodeHealth.Healthy)
         {
-            (IsConfirmed, _isNeeded, _neededAfter, _backoffMs) = (true, false, null, BackoffMinMs);
+            (_isAllConfirmed, _isNeeded, _neededAfter, _backoffMs) = (true, false, null, BackoffMinMs);
         }
         else if (result.FirstIndex > _neededAfter)
         {

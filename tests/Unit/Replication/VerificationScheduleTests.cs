@@ -22,11 +22,11 @@ public sealed class VerificationScheduleTests
         _schedule.TakeRequest(100, new(6)).Should().BeNull();
         _schedule.TakeRequest(1000, new(7)).Should().Be(new VerificationRequest(new(5), IsUrgent: false));
 
-        _schedule.OnResult(Result(first: 4, NodeHealth.Healthy), isOfContent: false, 1100);
-        _schedule.IsConfirmed.Should().BeFalse("that verification began before the start");
+        _schedule.OnVerified(Result(first: 4, NodeHealth.Healthy), isOfContent: false, _ => true, 1100);
+        _schedule.IsConfirmed().Should().BeFalse("that verification began before the start");
 
-        _schedule.OnResult(Result(first: 8, NodeHealth.Healthy), isOfContent: true, 1200);
-        _schedule.IsConfirmed.Should().BeTrue();
+        _schedule.OnVerified(Result(first: 8, NodeHealth.Healthy), isOfContent: true, _ => true, 1200);
+        _schedule.IsConfirmed().Should().BeTrue();
         _schedule.TakeRequest(HourMs, new(9)).Should().BeNull();
     }
 
@@ -39,7 +39,7 @@ public sealed class VerificationScheduleTests
             if (_schedule.TakeRequest(nowMs, new(nowMs)) is not null)
             {
                 askedAt.Add(nowMs);
-                _schedule.OnResult(Result(first: nowMs + 1, NodeHealth.Silent), isOfContent: true, nowMs);
+                _schedule.OnVerified(Result(first: nowMs + 1, NodeHealth.Silent), isOfContent: true, _ => true, nowMs);
             }
         }
 
@@ -50,7 +50,7 @@ public sealed class VerificationScheduleTests
     public void Without_a_majority_it_asks_again_only_for_a_waiting_peer()
     {
         _schedule.TakeRequest(0, new(5));
-        _schedule.OnResult(Result(first: 6, NodeHealth.Undecided), isOfContent: true, 0);
+        _schedule.OnVerified(Result(first: 6, NodeHealth.Undecided), isOfContent: true, _ => true, 0);
         _schedule.TakeRequest(60_000, new(6)).Should().BeNull();
 
         _schedule.Hurry(60_000);
@@ -59,18 +59,61 @@ public sealed class VerificationScheduleTests
     }
 
     [Fact]
-    public void Regular_verifications_begin_where_the_last_one_ended_unless_it_found_differences()
+    public void Regular_verifications_begin_where_the_last_one_ended()
     {
         _schedule.TakeRegular(HourMs - 1).Should().BeFalse();
         _schedule.TakeRegular(HourMs).Should().BeTrue();
         _schedule.TakeRegular(HourMs + 1).Should().BeFalse();
 
         var result = Result(first: 20, NodeHealth.Healthy) with { Scope = VerificationScope.Changed };
-        _schedule.OnResult(result, isOfContent: true, HourMs);
-        (_schedule.ComparedUpTo, _schedule.IsConfirmed).Should().Be((19L, false));
+        _schedule.OnVerified(result, isOfContent: true, _ => true, HourMs);
+        (_schedule.ComparedUpTo, _schedule.IsConfirmed()).Should().Be((19L, false));
+    }
 
-        _schedule.OnResult(result with { Outcome = VerificationOutcome.Differs }, isOfContent: true, HourMs);
-        _schedule.ComparedUpTo.Should().BeNegative();
+    [Fact]
+    public void Only_the_databases_that_differed_are_compared_again_until_all_are_equal()
+    {
+        var undecided = Result(first: 20, NodeHealth.Undecided) with { Outcome = VerificationOutcome.NoMajority };
+        undecided = undecided with { Nodes = [.. undecided.Nodes, new(new(2), NodeHealth.Undecided, null, null)] };
+
+        _schedule.OnCompared("a", undecided, isOfContent: true);
+        _schedule.OnVerified(undecided, isOfContent: true, _ => true, 0);
+        _schedule.ComparedUpTo.Should().Be(19);
+        _schedule.Differing.Should().Equal("a");
+
+        _schedule.OnVerified(Result(first: 30, NodeHealth.Healthy), isOfContent: true, _ => true, 0);
+        _schedule.Differing.Should().BeEmpty();
+    }
+
+    [Fact]
+    public void A_repaired_database_is_examined_before_anything_confirms_it()
+    {
+        _schedule.OnCompared("a", Result(first: 5, NodeHealth.Damaged), isOfContent: true);
+        _schedule.Demand(0);
+        _schedule.OnCompared("a", Result(first: 6, NodeHealth.Healthy), isOfContent: true);
+        _schedule.OnVerified(Result(first: 6, NodeHealth.Healthy), isOfContent: true, _ => true, 0).Should().BeFalse();
+        (_schedule.IsConfirmed("a"), _schedule.TakeRequest(HourMs, new(7))).Should().Be((false, null));
+
+        _schedule.TakeSuspect(0).Should().Be("a");
+        _schedule.OnCompared("a", Result(first: 8, NodeHealth.Healthy) with { ChecksIndexes = true }, isOfContent: true);
+        _schedule.Examined(0);
+
+        (_schedule.IsConfirmed("a"), _schedule.IsConfirmed()).Should().Be((true, false));
+        _schedule.TakeRequest(HourMs, new(9)).Should().NotBeNull();
+    }
+
+    [Fact]
+    public void Suspects_are_examined_one_at_a_time_and_with_pauses()
+    {
+        _schedule.Suspect("a");
+        _schedule.Suspect("b");
+        var first = _schedule.TakeSuspect(0);
+        _schedule.TakeSuspect(50).Should().BeNull();
+
+        _schedule.Examined(100);
+
+        _schedule.TakeSuspect(2099).Should().BeNull();
+        _schedule.TakeSuspect(2100).Should().NotBeNull().And.NotBe(first);
     }
 
     [Fact]
@@ -85,7 +128,7 @@ public sealed class VerificationScheduleTests
             due.Length.Should().BeLessThan(40);
             scrubbed.AddRange(due);
             var result = Result(hour, NodeHealth.Healthy) with { Scope = VerificationScope.Changed, At = now };
-            _schedule.OnResult(result, isOfContent: true, hour * HourMs);
+            _schedule.OnVerified(result, isOfContent: true, _ => true, hour * HourMs);
         }
 
         scrubbed.Order().Should().Equal(names.Order());
@@ -95,7 +138,7 @@ public sealed class VerificationScheduleTests
     public void Without_verifications_nothing_is_due()
     {
         var schedule = new VerificationSchedule(_self, new MaintenanceOptions { VerifyInterval = TimeSpan.Zero }, 0, _start);
-        (schedule.IsConfirmed, schedule.TakeRegular(1000 * HourMs), schedule.TakeRequest(0, new(1))).Should().Be((true, false, null));
+        (schedule.IsConfirmed(), schedule.TakeRegular(1000 * HourMs), schedule.TakeRequest(0, new(1))).Should().Be((true, false, null));
     }
 
     [Fact]
