@@ -26,6 +26,7 @@ internal static class DatabaseQuarantine
     private const int KeptMax = 5;
 
     private const string All = "*";
+    private const string CopySuffix = "-copy";
 
     /// <summary>Records a repair on disk. From here on it is completed, even after a restart.</summary>
     /// <param name="folder">The node's folder.</param>
@@ -39,10 +40,7 @@ internal static class DatabaseQuarantine
         var now = DateTimeOffset.UtcNow;
         var name = string.Create(CultureInfo.InvariantCulture, $"databases-{now:yyyyMMdd'T'HHmmss.fff'Z'}");
         var task = new RepairTask(reason.ReplaceLineEndings(" "), minIndex, now, Path.Combine(folder.QuarantinePath, name), database);
-        DurableFile.Write(
-            MarkerPath(folder),
-            string.Create(CultureInfo.InvariantCulture, $"{now:O} {minIndex.Value} {name} {database ?? All} {task.Reason}\n")
-        );
+        Write(folder, task);
         DeleteOldest(folder);
         return task;
     }
@@ -65,9 +63,19 @@ internal static class DatabaseQuarantine
         );
     }
 
-    /// <summary>Records on disk that a database is a copy up to an entry, so that this node does not vote on its effects.</summary>
-    public static void NoteCopied(NodeFolder folder, LogIndex index) =>
+    /// <summary>
+    /// Records on disk that the copy of a single database is about to be put in place, so that this node does not vote on its entries. If
+    /// a crash repeats the repair, the copy is moved to another folder than the damaged file.
+    /// </summary>
+    /// <param name="index">The last entry that the copy includes.</param>
+    public static void NoteCopied(NodeFolder folder, RepairTask task, LogIndex index)
+    {
         DurableFile.Write(CopiedPath(folder), LogIndex.Max(index, FindCopied(folder)).Value.ToString(CultureInfo.InvariantCulture));
+        if (!task.QuarantineFolder.EndsWith(CopySuffix, StringComparison.Ordinal))
+        {
+            Write(folder, task with { QuarantineFolder = task.QuarantineFolder + CopySuffix });
+        }
+    }
 
     /// <summary>The last entry that a copy of a single database has included; zero if there was none.</summary>
     public static LogIndex FindCopied(NodeFolder folder) =>
@@ -79,6 +87,15 @@ internal static class DatabaseQuarantine
         File.Delete(MarkerPath(folder));
         FolderSync.Flush(folder.Path);
     }
+
+    private static void Write(NodeFolder folder, RepairTask task) =>
+        DurableFile.Write(
+            MarkerPath(folder),
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"{task.Since:O} {task.MinIndex.Value} {Path.GetFileName(task.QuarantineFolder)} {task.Database ?? All} {task.Reason}\n"
+            )
+        );
 
     private static void DeleteOldest(NodeFolder folder)
     {

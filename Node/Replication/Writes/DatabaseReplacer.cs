@@ -135,7 +135,7 @@ internal sealed class DatabaseReplacer(
     /// <returns>False if the others cannot be used either; then another repair has begun.</returns>
     private bool InstallOne(ReceivedSnapshot snapshot, RepairTask repair)
     {
-        DatabaseQuarantine.NoteCopied(folder, snapshot.Index);
+        DatabaseQuarantine.NoteCopied(folder, repair, snapshot.Index);
         DatabaseFile.MoveTo(DatabaseFile.PathIn(snapshot.Folder, repair.Database!), databases.Folder);
         try
         {
