@@ -421,12 +421,7 @@ internal static class LogCommandCodec
     {
         var name = reader.ReadText();
         var role = ReadRole(ref reader);
-        var databases = new string[reader.ReadCount()];
-        for (var i = 0; i < databases.Length; i++)
-        {
-            databases[i] = reader.ReadText();
-        }
-
+        var databases = reader.ReadTexts();
         var lifetimeMs = reader.ReadSigned();
         return new(
             name,

@@ -209,7 +209,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         }
     }
 
-    /// <summary>Creates a database as part of a log entry. Its file is on disk when this returns, but perhaps not its content.</summary>
+    /// <summary>Creates a database as part of a log entry. Its file is on disk when this returns, but its content may not be.</summary>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public void Create(string name, bool foreignKeys, EntryContext entry)
     {

@@ -360,7 +360,8 @@ internal sealed partial class DatabaseTransfers(
                 case WriteResult.NotDone { Failure: { Code: FailureCode.NoSuchDatabase or FailureCode.NotMaster } }:
                     return new(
                         FailureCode.Conflict,
-                        $"Node {writes.Applied.MasterNode} became the master during the upload. Nothing was changed; send the file to that node."
+                        $"Node {writes.Applied.MasterNode} became the master during the upload. Nothing was changed; "
+                            + "send the file to that node."
                     );
                 case WriteResult.NotDone { Failure: { Code: FailureCode.OutcomeUnknown } failure }:
                     // The message is about the file, not the database.

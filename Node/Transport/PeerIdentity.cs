@@ -137,12 +137,7 @@ internal sealed record PeerIdentity
         writer.WriteSigned(ClusterSize);
         writer.WriteRaw(ClusterId.ToByteArray());
         writer.WriteText(Sqlite);
-        writer.WriteUnsigned((ulong)SqliteLibraries.Count);
-        foreach (var library in SqliteLibraries)
-        {
-            writer.WriteText(library);
-        }
-
+        writer.WriteTexts(SqliteLibraries);
         writer.WriteText(Version);
         writer.WriteBool(IsTrusted);
         writer.WriteFixed64(Incarnation);
@@ -156,17 +151,6 @@ internal sealed record PeerIdentity
         // New fields go here, where older versions ignore them.
     }
 
-    private static string[] ReadList(ref WireReader reader)
-    {
-        var list = new string[reader.ReadCount()];
-        for (var i = 0; i < list.Length; i++)
-        {
-            list[i] = reader.ReadText();
-        }
-
-        return list;
-    }
-
     internal static PeerIdentity Read(ref WireReader reader) =>
         new()
         {
@@ -178,7 +162,7 @@ internal sealed record PeerIdentity
             ClusterSize = reader.ReadInt32(),
             ClusterId = new(reader.ReadRaw(16)),
             Sqlite = reader.ReadText(),
-            SqliteLibraries = ReadList(ref reader),
+            SqliteLibraries = reader.ReadTexts(),
             Version = reader.ReadText(),
             IsTrusted = reader.ReadBool(),
             Incarnation = reader.ReadFixed64(),

@@ -68,7 +68,8 @@ internal static class VerifyTool
                             if ((await observer.GetStatusAsync(node, cancellation)).Verifying is { } progress)
                             {
                                 await parsed.InvocationConfiguration.Error.WriteLineAsync(
-                                    $"Compared {progress.DatabasesDone} of {progress.DatabasesTotal} databases; read {progress.RowsRead} rows."
+                                    $"Compared {progress.DatabasesDone} of {progress.DatabasesTotal} databases; "
+                                        + $"read {progress.RowsRead} rows."
                                 );
                             }
                         }

@@ -169,7 +169,7 @@ internal sealed class PeerProcess : IDisposable
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or NotSupportedException)
         {
-            // The handle was closed, and perhaps reused for something else.
+            // The handle was closed, and may have been reused.
             return 0;
         }
     }

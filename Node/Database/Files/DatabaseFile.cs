@@ -124,15 +124,7 @@ internal static class DatabaseFile
     public static void MoveFolderAside(string folder, string target)
     {
         Directory.CreateDirectory(folder);
-        Directory.CreateDirectory(target);
-        foreach (var file in Directory.GetFiles(folder))
-        {
-            Move(file, Path.Combine(target, Path.GetFileName(file)));
-        }
-
-        FolderSync.Flush(target);
-        FolderSync.Flush(Path.GetDirectoryName(target)!);
-        FolderSync.Flush(folder);
+        MoveAll(Directory.GetFiles(folder), folder, target);
     }
 
     /// <summary>
@@ -140,18 +132,8 @@ internal static class DatabaseFile
     /// returns.
     /// </summary>
     /// <exception cref="IOException">A file cannot be moved.</exception>
-    public static void MoveTo(string path, string folder)
-    {
-        Directory.CreateDirectory(folder);
-        foreach (var file in _suffixes.Select(suffix => path + suffix).Where(File.Exists))
-        {
-            Move(file, Path.Combine(folder, Path.GetFileName(file)));
-        }
-
-        FolderSync.Flush(folder);
-        FolderSync.Flush(Path.GetDirectoryName(folder)!);
-        FolderSync.Flush(Path.GetDirectoryName(path)!);
-    }
+    public static void MoveTo(string path, string folder) =>
+        MoveAll(_suffixes.Select(suffix => path + suffix).Where(File.Exists), Path.GetDirectoryName(path)!, folder);
 
     /// <summary>Syncs SQLite's write-ahead log of a database to disk.</summary>
     /// <exception cref="IOException">It failed.</exception>
@@ -323,6 +305,19 @@ internal static class DatabaseFile
                 Path = path,
             };
         }
+    }
+
+    private static void MoveAll(IEnumerable<string> files, string folder, string target)
+    {
+        Directory.CreateDirectory(target);
+        foreach (var file in files)
+        {
+            Move(file, Path.Combine(target, Path.GetFileName(file)));
+        }
+
+        FolderSync.Flush(target);
+        FolderSync.Flush(Path.GetDirectoryName(target)!);
+        FolderSync.Flush(folder);
     }
 
     private static void Move(string file, string target)

@@ -43,8 +43,8 @@ internal static class StoredTables
         """;
 
     /// <summary>
-    /// Whether a module declares a table as its own, so that SQLite reserves its name. Does not use <c>pragma_table_list</c>, which compiles
-    /// all views.
+    /// Whether a module declares a table as its own, so that SQLite reserves its name. Does not use <c>pragma_table_list</c>, which
+    /// compiles all views.
     /// </summary>
     public static bool IsShadow(Connection connection, string table) =>
         connection.FindCompileError($"CREATE TABLE IF NOT EXISTS main.{SqlName.Quote(table)} (a)") is not null;

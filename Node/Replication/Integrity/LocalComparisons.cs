@@ -149,7 +149,9 @@ internal sealed class LocalComparisons(
 
     private static ComparisonReply Unable(LogIndex index, string reason) => new(index, ComparisonStage.Unable) { Problem = reason };
 
-    /// <summary>Ends a comparison that nobody has asked for, if there are too many. Returns whether there is room for another.</summary>
+    /// <summary>
+    /// Ends a comparison that no coordinator has requested, if there are too many. Returns whether there is room for another.
+    /// </summary>
     private bool MakeRoom()
     {
         LogIndex[] unused;

@@ -78,7 +78,7 @@ public sealed partial class DatabaseSetTests
         _folder.GetFiles("*staging*").Should().BeEmpty();
     }
 
-    /// <summary>A crash has left the new file under some name, and perhaps the old file's write-ahead log.</summary>
+    /// <summary>A crash has left the new file under some name, and possibly the old file's write-ahead log.</summary>
     [Theory]
     [InlineData("main", ".draft", true, 1)]
     [InlineData("main", ".new", true, 3)]

@@ -231,7 +231,7 @@ public sealed class SnapshotReceiverTests : IDisposable
 
         _time.Advance(TimeSpan.FromSeconds(1));
         inbox.Sweep();
-        _sent.Should().HaveCount(4, "nothing arrives any more");
+        _sent.Should().HaveCount(4, "nothing more arrives");
 
         void ArriveSlowly()
         {
