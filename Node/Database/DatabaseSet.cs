@@ -153,8 +153,8 @@ internal sealed class DatabaseSet : IDisposable
     /// <summary>The number of databases that were changed since the last checkpoint began. A start would have to examine them.</summary>
     public int ChangedSinceCheckpointCount => _databases.ChangedSinceCheckpointCount;
 
-    /// <summary>When <see cref="FlushHistory"/> must be called, in <see cref="Environment.TickCount64"/>; null if no rows wait.</summary>
-    public long? HistoryDueAtMs => _history.DueAtMs;
+    /// <summary>The time until <see cref="FlushHistory"/> must be called, at least zero; null if no rows wait.</summary>
+    public TimeSpan? HistoryDueIn => _history.DueIn;
 
     private DatabaseWriter Main => _databases.Main.Writer;
 

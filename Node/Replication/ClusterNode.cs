@@ -55,9 +55,14 @@ internal sealed class ClusterNode : BackgroundService
     {
         instruments ??= new();
         _logger = logger;
-        (_options, _transport, _isReadReplica, _meter) = (options, transport, cluster.IsReadReplica, new(instruments));
+        (_options, _transport, _isReadReplica, _meter) = (
+            options,
+            transport,
+            cluster.IsReadReplica,
+            new(instruments, options.TimeProvider)
+        );
         var replica = _replica = new(folder, cluster, options, databaseOptions, transport, instruments, logger);
-        _loops = new(replica, options.TransferTimeout, lifetime, logger);
+        _loops = new(replica, options.TransferTimeout, Time, lifetime, logger);
         var (databases, health, availability) = (replica.Databases, replica.Health, replica.Availability);
         var (raft, writes, applied) = (replica.Raft, replica.Writes, replica.Applied);
         var resultBytesMax = databaseOptions.ResultBytesMax;
@@ -73,12 +78,13 @@ internal sealed class ClusterNode : BackgroundService
             replica.Damage,
             availability,
             replica.Staleness,
+            Time,
             _meter
         );
-        _writer = new(Id, RequestTimeout, resultBytesMax, replica.Pending, raft, writes, _reads, applied, availability, _meter);
-        _tokens = new(RequestTimeout, options.TimeProvider, cluster, writes, _writer, _reads, raft, health, availability, logger);
-        _transactions = new(options.Transactions, databases, replica.LeaderCalls, _reads, _writer, applied, _tokens, availability);
-        _recorder = options.Writes.RecordsReads ? new(_writer, options.TimeProvider, logger) : null;
+        _writer = new(Id, RequestTimeout, resultBytesMax, replica.Pending, raft, writes, _reads, applied, availability, Time, _meter);
+        _tokens = new(RequestTimeout, Time, cluster, writes, _writer, _reads, raft, health, availability, logger);
+        _transactions = new(options.Transactions, databases, replica.LeaderCalls, _reads, _writer, applied, _tokens, availability, Time);
+        _recorder = options.Writes.RecordsReads ? new(_writer, Time, logger) : null;
         _readiness = new(
             databases,
             raft,
@@ -90,12 +96,13 @@ internal sealed class ClusterNode : BackgroundService
             replica.Reports,
             _tokens,
             availability,
+            Time,
             logger
         );
-        _sqlite = new(Id, folder, options.SqliteLibraries, databases, raft, _writer, health, replica.Directory, transport, logger);
+        _sqlite = new(Id, folder, options.SqliteLibraries, databases, raft, _writer, health, replica.Directory, transport, Time, logger);
         databases.LibraryChanged += _sqlite.Changed;
         _masterRole = new(Id, options.Maintenance, raft, writes.Applied, _writer, logger);
-        _statistics = new(options.Maintenance, RequestTimeout, databases, _reads, _writer, logger);
+        _statistics = new(options.Maintenance, RequestTimeout, databases, _reads, _writer, Time, logger);
         Transfers = new(
             folder,
             RequestTimeout,
@@ -107,11 +114,15 @@ internal sealed class ClusterNode : BackgroundService
             _writer,
             _sqlite,
             availability,
+            Time,
             logger
         );
     }
 
     public NodeId Id => _replica.Id;
+
+    /// <summary>The node's clock.</summary>
+    public TimeProvider Time => _options.TimeProvider;
 
     /// <summary>The maximum duration of a request.</summary>
     public TimeSpan RequestTimeout => _options.RequestTimeout;
@@ -326,7 +337,7 @@ internal sealed class ClusterNode : BackgroundService
         string database,
         string sql,
         CancellationToken cancellationToken
-    ) => _reads.DescribeAsync(database, sql, Deadline.After(RequestTimeout), cancellationToken);
+    ) => _reads.DescribeAsync(database, sql, Time.DeadlineAfter(RequestTimeout), cancellationToken);
 
     /// <inheritdoc cref="TransactionRegistry.Open"/>
     public Transaction? OpenTransaction(TransactionOptions options, out Failure? failure) => _transactions.Open(options, out failure);

@@ -21,6 +21,7 @@ internal sealed partial class DatabaseTransfers(
     WriteService writer,
     SqliteUpgrade sqlite,
     NodeAvailability availability,
+    TimeProvider time,
     ILogger logger
 )
 {
@@ -65,7 +66,7 @@ internal sealed partial class DatabaseTransfers(
             return ([], refusal);
         }
 
-        if (await reads.CatchUpAsync(isStrong, Deadline.After(requestTimeout), cancellationToken).ConfigureAwait(false) is { } behind)
+        if (await reads.CatchUpAsync(isStrong, time.DeadlineAfter(requestTimeout), cancellationToken).ConfigureAwait(false) is { } behind)
         {
             return ([], behind with { Detail = $"No backup was made, because it could lack acknowledged writes. {behind.Detail}" });
         }
@@ -187,7 +188,7 @@ internal sealed partial class DatabaseTransfers(
 
             var load = new LoadDatabaseOperation(name, staging, length, replaces, foreignKeys);
             var result = await pending
-                .SubmitAsync(command with { Operation = load }, Deadline.After(_loadLimit))
+                .SubmitAsync(command with { Operation = load }, time.DeadlineAfter(_loadLimit))
                 .WaitAsync(cancellationToken)
                 .ConfigureAwait(false);
             isLoaded = result is WriteResult.Done;
@@ -211,7 +212,7 @@ internal sealed partial class DatabaseTransfers(
     /// <summary>On the master, drops staging databases of cancelled transfers and of earlier masters.</summary>
     public void Sweep(bool isMaster)
     {
-        var now = Environment.TickCount64;
+        var now = time.GetTickMs();
         if (!isMaster || !_stagingSweep.IsCompleted || now - Interlocked.Read(ref _stagingSweptAtMs) < StagingSweepMs)
         {
             return;
@@ -343,7 +344,7 @@ internal sealed partial class DatabaseTransfers(
     /// <summary>Retries an idempotent write until it succeeds. Returns null when it has.</summary>
     private async Task<Failure?> PersistAsync(WriteCommand command, CancellationToken cancellationToken)
     {
-        var deadline = Deadline.After(_pieceLimit);
+        var deadline = time.DeadlineAfter(_pieceLimit);
         while (true)
         {
             var result = await pending.SubmitAsync(command, deadline).WaitAsync(cancellationToken).ConfigureAwait(false);
@@ -355,7 +356,7 @@ internal sealed partial class DatabaseTransfers(
                 {
                     Failure.Code: FailureCode.Overloaded or FailureCode.NoQuorum or FailureCode.OutcomeUnknown or FailureCode.Timeout
                 } when !deadline.HasPassed:
-                    await Task.Delay(resendInterval, cancellationToken).ConfigureAwait(false);
+                    await Task.Delay(resendInterval, time, cancellationToken).ConfigureAwait(false);
                     break;
                 case WriteResult.NotDone { Failure: { Code: FailureCode.NoSuchDatabase or FailureCode.NotMaster } }:
                     return new(

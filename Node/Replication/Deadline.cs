@@ -1,25 +1,42 @@
 namespace DistDb.Node.Replication;
 
-/// <summary>A point in time by which something must be done, on the machine's monotonic clock.</summary>
-/// <param name="TickMs">In milliseconds of <see cref="Environment.TickCount64"/>.</param>
-internal readonly record struct Deadline(long TickMs)
+/// <summary>A point in time by which something must be done, on a monotonic clock. The default never passes.</summary>
+internal readonly struct Deadline(TimeProvider time, long tickMs)
 {
-    public static Deadline After(TimeSpan time) => new(Environment.TickCount64 + (long)time.TotalMilliseconds);
+    private readonly TimeProvider? _time = time;
 
     /// <summary>The remaining time; zero if the deadline has passed.</summary>
-    public TimeSpan Remaining => TimeSpan.FromMilliseconds(Math.Max(0, TickMs - Environment.TickCount64));
+    /// <exception cref="InvalidOperationException">It is the default.</exception>
+    public TimeSpan Remaining => TimeSpan.FromMilliseconds(Math.Max(0, tickMs - Time.GetTickMs()));
 
-    public bool HasPassed => Environment.TickCount64 >= TickMs;
+    public bool HasPassed => _time?.GetTickMs() >= tickMs;
 
-    /// <summary>A source that is cancelled at the deadline or with the given token. Dispose it.</summary>
-    public CancellationTokenSource CancelAfter(CancellationToken cancellationToken)
+    private TimeProvider Time => _time ?? throw new InvalidOperationException("There is no deadline.");
+
+    /// <summary>A source that is cancelled at the deadline, or with one of the tokens. Dispose it.</summary>
+    public CancellationTokenSource CancelAfter(CancellationToken first, CancellationToken second = default) =>
+        new LinkedSource(Remaining, Time, first, second);
+
+    public Deadline Plus(TimeSpan duration) => new(Time, tickMs + (long)duration.TotalMilliseconds);
+
+    /// <summary>The linked sources of .NET cannot use another clock than the machine's.</summary>
+    private sealed class LinkedSource : CancellationTokenSource
     {
-        var source = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        source.CancelAfter(Remaining);
-        return source;
+        private readonly CancellationTokenRegistration _first;
+        private readonly CancellationTokenRegistration _second;
+
+        public LinkedSource(TimeSpan delay, TimeProvider time, CancellationToken first, CancellationToken second)
+            : base(delay, time) => (_first, _second) = (Link(first), Link(second));
+
+        protected override void Dispose(bool disposing)
+        {
+            // This waits for a running callback, which must not find the source disposed.
+            _first.Dispose();
+            _second.Dispose();
+            base.Dispose(disposing);
+        }
+
+        private CancellationTokenRegistration Link(CancellationToken token) =>
+            token.UnsafeRegister(static source => ((LinkedSource)source!).Cancel(), this);
     }
-
-    public Deadline Earlier(Deadline other) => TickMs <= other.TickMs ? this : other;
-
-    public Deadline Plus(TimeSpan time) => new(TickMs + (long)time.TotalMilliseconds);
 }

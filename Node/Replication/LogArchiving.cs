@@ -73,7 +73,7 @@ internal sealed partial class LogArchiving : IDisposable
     public async Task RunAsync(RaftLoop raft, CancellationToken cancellationToken)
     {
         var uploading = _uploader?.RunAsync(cancellationToken) ?? Task.CompletedTask;
-        using var timer = new PeriodicTimer(_interval);
+        using var timer = new PeriodicTimer(_interval, _time);
         try
         {
             while (await timer.WaitForNextTickAsync(cancellationToken).ConfigureAwait(false))
@@ -98,7 +98,7 @@ internal sealed partial class LogArchiving : IDisposable
     /// <summary>Asks a majority where the log ends now, for at most a second. Thread safe.</summary>
     public async Task ConfirmEndAsync(RaftLoop raft, CancellationToken cancellationToken)
     {
-        using var timeout = Deadline.After(_interval).CancelAfter(cancellationToken);
+        using var timeout = _time.DeadlineAfter(_interval).CancelAfter(cancellationToken);
         var nowMs = _time.GetUtcNow().ToUnixTimeMilliseconds();
         try
         {
@@ -117,7 +117,7 @@ internal sealed partial class LogArchiving : IDisposable
         _archiver.Sweep(isLast: true);
         if (_uploader is not null)
         {
-            using var timeout = new CancellationTokenSource(_lastUploadTimeout);
+            using var timeout = new CancellationTokenSource(_lastUploadTimeout, _time);
             await _uploader.FinishAsync(timeout.Token).ConfigureAwait(false);
         }
     }

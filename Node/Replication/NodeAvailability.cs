@@ -49,12 +49,8 @@ internal sealed class NodeAvailability(
     public void Stop() => _stopping.Cancel();
 
     /// <summary>A source that is cancelled at the deadline, with the given token, or when the node stops. Dispose it.</summary>
-    public CancellationTokenSource Limit(Deadline deadline, CancellationToken cancellationToken)
-    {
-        var source = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _stopping.Token);
-        source.CancelAfter(deadline.Remaining);
-        return source;
-    }
+    public CancellationTokenSource Limit(Deadline deadline, CancellationToken cancellationToken) =>
+        deadline.CancelAfter(cancellationToken, _stopping.Token);
 
     /// <summary>Why this node does not serve clients now, or null.</summary>
     public Failure? Refusal() =>

@@ -21,6 +21,7 @@ internal sealed partial class NodeReadiness(
     PeerReports reports,
     TokenDirectory tokens,
     NodeAvailability availability,
+    TimeProvider time,
     ILogger logger
 )
 {
@@ -93,7 +94,7 @@ internal sealed partial class NodeReadiness(
         }
         else
         {
-            _unreadySinceMs ??= Environment.TickCount64;
+            _unreadySinceMs ??= time.GetTickMs();
         }
 
         if (isReady && !_saidReady)
@@ -101,7 +102,7 @@ internal sealed partial class NodeReadiness(
             _saidReady = true;
             LogReady();
         }
-        else if (_saidReady && Environment.TickCount64 - _unreadySinceMs > UnreadyReportMs)
+        else if (_saidReady && time.GetTickMs() - _unreadySinceMs > UnreadyReportMs)
         {
             _saidReady = false;
             var problems = string.Join(' ', Enum.GetValues<ReadinessAspect>().Select(ProblemWith).OfType<string>());
@@ -124,7 +125,7 @@ internal sealed partial class NodeReadiness(
     /// <summary>Logs the progress every few seconds while this node is far behind.</summary>
     private void ReportProgress()
     {
-        var now = Environment.TickCount64;
+        var now = time.GetTickMs();
         if (now - _catchUpLoggedAtMs < ProgressReportMs)
         {
             return;

@@ -26,6 +26,7 @@ internal sealed partial class PeerMessageRouter(
     RepairCoordinator repair,
     PeerReports reports,
     EntryClock clock,
+    TimeProvider time,
     ILogger logger
 )
 {
@@ -84,7 +85,7 @@ internal sealed partial class PeerMessageRouter(
                 verifier.Receive(from, verification);
                 break;
             case ReplayVote opinion:
-                resolver.Receive(from, opinion, Environment.TickCount64);
+                resolver.Receive(from, opinion, time.GetTickMs());
                 break;
             case NodeReport report:
                 reports.Receive(from, report);

@@ -44,7 +44,8 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
     {
         (Id, _options, _transport, _logger) = (folder.Node, options, transport, logger);
         _leadershipReporter = new(instruments, logger);
-        Staleness = new(Applied, options.TimeProvider);
+        var time = options.TimeProvider;
+        Staleness = new(Applied, time);
         try
         {
             // Files
@@ -60,7 +61,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
                     HistoryDelay = WriteLoop.HistoryDelay,
                 }
             );
-            var replacement = new DatabaseStartup(folder, Databases, Log, Directory, logger).Open();
+            var replacement = new DatabaseStartup(folder, Databases, Log, Directory, time, logger).Open();
             Health = new(new());
             if (replacement is not null)
             {
@@ -82,20 +83,19 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
                 () => Directory.Membership,
                 () => Applied.Index,
                 database => Repair!.FindObstacle(database),
-                operation => Pending!.SubmitAsync(new() { Operation = operation }, Deadline.After(options.RequestTimeout)),
+                operation => Pending!.SubmitAsync(new() { Operation = operation }, time.DeadlineAfter(options.RequestTimeout)),
                 transport,
                 LogVerifyProblem,
+                time,
                 logger
             )
             {
                 Finished = (result, isOfContent) => Repair!.OnVerified(result, isOfContent),
             };
-            Damage = new(Id, Databases, Verifier, Directory, transport, Reports);
+            Damage = new(Id, Databases, Verifier, Directory, transport, Reports, time);
             var replayed = new LocalReplayResults(Applied);
             var resolver = new DivergenceResolver(Id, replayed, () => Directory.Membership, () => Directory.Peers, transport.Send, Health);
-            Archiver = options.Log.Archive is { } archive
-                ? new(Id, archive, Log, Databases, Applied, replayed, options.TimeProvider, logger)
-                : null;
+            Archiver = options.Log.Archive is { } archive ? new(Id, archive, Log, Databases, Applied, replayed, time, logger) : null;
             _sender = new(
                 folder.SnapshotPath,
                 Databases,
@@ -104,20 +104,21 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
                 transport.Send,
                 LogSnapshotProblem,
                 LogOptions.KeptTails * options.Log.TailBytesMax,
+                time,
                 instruments
             );
             _sender.Clear();
 
             // Writes
             var incarnation = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8));
-            Pending = new(Id, incarnation, options.Writes)
+            Pending = new(Id, incarnation, options.Writes, time)
             {
                 Forward = Forward,
                 DescribeQuorum = Availability.DescribeQuorum,
                 RefusalOf = Directory.RefusalOf,
             };
-            LeaderCalls = new(options.Writes.ResendInterval, Forward);
-            var clock = new EntryClock(Id, Directory, transport, options.TimeProvider);
+            LeaderCalls = new(options.Writes.ResendInterval, time, Forward);
+            var clock = new EntryClock(Id, Directory, transport, time);
             var retention = new LogRetention(_sender, Archiver, Log);
             Writes = new(
                 Databases,
@@ -147,7 +148,8 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
                 peer => transport.PartsOf(peer).Snapshots,
                 Writes.Install,
                 LogSnapshotProblem,
-                instruments: instruments
+                time,
+                instruments
             );
             Repair = new(
                 Id,
@@ -164,6 +166,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
                 Verifier,
                 resolver,
                 instruments,
+                time,
                 logger
             );
             if (replacement is not null)
@@ -181,6 +184,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
                 Writes.Propose,
                 () => Writes.Applied.MasterNode,
                 options.Maintenance.RemoveDeadAfter,
+                time,
                 logger
             );
             Members = new(
@@ -195,6 +199,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
                 Raft,
                 transport,
                 Availability,
+                time,
                 logger
             );
             var router = new PeerMessageRouter(
@@ -211,6 +216,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
                 Repair,
                 Reports,
                 clock,
+                time,
                 logger
             );
             var introduction = new PeerIntroduction(
@@ -218,7 +224,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
                 incarnation,
                 cluster,
                 options.SqliteLibraries,
-                options.TimeProvider,
+                time,
                 Log,
                 Databases,
                 Writes,

@@ -8,7 +8,13 @@ namespace DistDb.Node.Replication;
 /// Runs the Raft loop, the write loop, the archiver and the periodic work of a replica. If one of them fails, all end, and the process
 /// stops with the exit code 1.
 /// </summary>
-internal sealed partial class ReplicaLoops(Replica replica, TimeSpan transferTimeout, IHostApplicationLifetime lifetime, ILogger logger)
+internal sealed partial class ReplicaLoops(
+    Replica replica,
+    TimeSpan transferTimeout,
+    TimeProvider time,
+    IHostApplicationLifetime lifetime,
+    ILogger logger
+)
 {
     private static readonly TimeSpan _sweepInterval = TimeSpan.FromMilliseconds(50);
 
@@ -88,11 +94,11 @@ internal sealed partial class ReplicaLoops(Replica replica, TimeSpan transferTim
 
         // If the whole cluster stops, its archive then covers all times until now.
         await (replica.Archiver?.ConfirmEndAsync(replica.Raft, CancellationToken.None) ?? Task.CompletedTask).ConfigureAwait(false);
-        using var timeoutSource = new CancellationTokenSource(transferTimeout);
+        using var timeoutSource = new CancellationTokenSource(transferTimeout, time);
         try
         {
             await replica.Raft.TransferLeadershipAsync().WaitAsync(timeoutSource.Token).ConfigureAwait(false);
-            using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(10));
+            using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(10), time);
             while (replica.Pending.Count > 0 && await timer.WaitForNextTickAsync(timeoutSource.Token).ConfigureAwait(false)) { }
         }
         catch (OperationCanceledException)
@@ -101,9 +107,9 @@ internal sealed partial class ReplicaLoops(Replica replica, TimeSpan transferTim
         }
     }
 
-    private static async Task SweepAsync(Action sweep, CancellationToken cancellationToken)
+    private async Task SweepAsync(Action sweep, CancellationToken cancellationToken)
     {
-        using var timer = new PeriodicTimer(_sweepInterval);
+        using var timer = new PeriodicTimer(_sweepInterval, time);
         try
         {
             while (await timer.WaitForNextTickAsync(cancellationToken).ConfigureAwait(false))

@@ -41,6 +41,6 @@ internal sealed record ReplicationOptions
     /// <summary>How long an orderly stop waits for another node to take over leadership. Default 1 s.</summary>
     public TimeSpan TransferTimeout { get; init; } = TimeSpan.FromSeconds(1);
 
-    /// <summary>The clock for the time of log entries. Default: the machine's clock.</summary>
+    /// <summary>The clock for all timeouts, and for the time of log entries. Default: the machine's clock.</summary>
     public TimeProvider TimeProvider { get; init; } = TimeProvider.System;
 }

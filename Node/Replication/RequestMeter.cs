@@ -1,14 +1,13 @@
-using System.Diagnostics;
 using DistDb.Node.Telemetry;
 
 namespace DistDb.Node.Replication;
 
 /// <summary>Counts client requests and measures their duration. Thread safe.</summary>
 /// <param name="instruments">Metrics to update as well.</param>
-internal sealed class RequestMeter(NodeInstruments instruments)
+internal sealed class RequestMeter(NodeInstruments instruments, TimeProvider time)
 {
-    private readonly LatencyWindow _readLatency = new(TimeProvider.System);
-    private readonly LatencyWindow _writeLatency = new(TimeProvider.System);
+    private readonly LatencyWindow _readLatency = new(time);
+    private readonly LatencyWindow _writeLatency = new(time);
     private long _reads;
 
     /// <summary>Queries answered since the start.</summary>
@@ -21,20 +20,20 @@ internal sealed class RequestMeter(NodeInstruments instruments)
     public double? WriteP99Ms => _writeLatency.QuantileMs(0.99);
 
     /// <summary>Counts a query when its first rows are available.</summary>
-    /// <param name="started">When it arrived, as a <see cref="System.Diagnostics.Stopwatch"/> timestamp.</param>
+    /// <param name="started">When it arrived, as a timestamp.</param>
     public void CountRead(long started)
     {
         Interlocked.Increment(ref _reads);
-        var latency = Stopwatch.GetElapsedTime(started);
+        var latency = time.GetElapsedTime(started);
         _readLatency.Add(latency);
         instruments.ReadDone(latency);
     }
 
     /// <summary>Counts a completed write.</summary>
-    /// <param name="started">When it arrived, as a <see cref="System.Diagnostics.Stopwatch"/> timestamp.</param>
+    /// <param name="started">When it arrived, as a timestamp.</param>
     public void CountWrite(long started)
     {
-        var latency = Stopwatch.GetElapsedTime(started);
+        var latency = time.GetElapsedTime(started);
         _writeLatency.Add(latency);
         instruments.WriteDone(latency);
     }

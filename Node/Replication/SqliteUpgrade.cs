@@ -27,6 +27,7 @@ internal sealed partial class SqliteUpgrade(
     HealthMonitor health,
     MemberDirectory directory,
     IPeerTransport transport,
+    TimeProvider time,
     ILogger logger
 )
 {
@@ -57,14 +58,14 @@ internal sealed partial class SqliteUpgrade(
             || !isReady
             || !health.Current.IsTrusted
             || !_change.IsCompleted
-            || Environment.TickCount64 - _triedAtMs < TriedAgainMs
+            || time.GetTickMs() - _triedAtMs < TriedAgainMs
             || !directory.Membership.Members.All(m => m.Id == self || HasSqlite(m.Id, newest))
         )
         {
             return;
         }
 
-        _triedAtMs = Environment.TickCount64;
+        _triedAtMs = time.GetTickMs();
         _change = ChangeAsync(newest).LogFailureAsync(logger, "Changing the version of SQLite");
     }
 

@@ -18,6 +18,7 @@ internal sealed partial class TableStatistics(
     DatabaseSet databases,
     ReadService reads,
     WriteService writer,
+    TimeProvider time,
     ILogger logger
 )
 {
@@ -44,7 +45,7 @@ internal sealed partial class TableStatistics(
     private static readonly Statement _findStatistics = Sql("SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_stat1'");
     private static readonly Statement _readStatistics = Sql("SELECT tbl, max(CAST(stat AS INTEGER)) FROM sqlite_stat1 GROUP BY tbl");
 
-    private long _lastMs = Environment.TickCount64;
+    private long _lastMs = time.GetTickMs();
 
     // Databases that have not changed since this entry need no look.
     private long _examinedUpTo;
@@ -58,10 +59,10 @@ internal sealed partial class TableStatistics(
             isMaster
             && options.AnalyzeInterval > TimeSpan.Zero
             && _running.IsCompleted
-            && Environment.TickCount64 - _lastMs >= options.AnalyzeInterval.TotalMilliseconds
+            && time.GetTickMs() - _lastMs >= options.AnalyzeInterval.TotalMilliseconds
         )
         {
-            _lastMs = Environment.TickCount64;
+            _lastMs = time.GetTickMs();
             _running = UpdateAsync().LogFailureAsync(logger, "Updating the statistics of tables");
         }
     }

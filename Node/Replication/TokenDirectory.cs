@@ -85,7 +85,7 @@ internal sealed partial class TokenDirectory(
     private async Task CatchUpAsync() =>
         _hasCaughtUp =
             await reads
-                .WaitForFreshnessAsync(isStrong: true, LogIndex.Zero, Deadline.After(requestTimeout), CancellationToken.None)
+                .WaitForFreshnessAsync(isStrong: true, LogIndex.Zero, time.DeadlineAfter(requestTimeout), CancellationToken.None)
                 .ConfigureAwait(false)
                 is null;
 

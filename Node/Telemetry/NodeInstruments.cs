@@ -186,16 +186,16 @@ internal sealed class NodeInstruments : IDisposable
 
     /// <summary>Records that this leader has executed a batch of writes.</summary>
     /// <param name="writes">The number of successful writes.</param>
-    /// <param name="started">The timestamp of its start.</param>
-    public void BatchExecuted(int writes, long started)
+    /// <param name="duration">The time that it took.</param>
+    public void BatchExecuted(int writes, TimeSpan duration)
     {
-        _execute.Record(Since(started));
+        _execute.Record(duration.TotalSeconds);
         _batchWrites.Record(writes);
     }
 
     /// <summary>Records that a majority has this leader's entry.</summary>
-    /// <param name="proposed">The timestamp of its proposal.</param>
-    public void EntryCommitted(long proposed) => _commit.Record(Since(proposed));
+    /// <param name="duration">The time since its proposal.</param>
+    public void EntryCommitted(TimeSpan duration) => _commit.Record(duration.TotalSeconds);
 
     /// <summary>Records that an entry was applied.</summary>
     /// <param name="duration">The time that it took. A shared commit counts for its last entry.</param>
@@ -206,8 +206,7 @@ internal sealed class NodeInstruments : IDisposable
     public void ElectionBegun() => _elections.Add(1);
 
     /// <summary>Records that a snapshot was created for peers.</summary>
-    /// <param name="started">The timestamp of its start.</param>
-    public void SnapshotMade(long started) => _snapshotMake.Record(Since(started));
+    public void SnapshotMade(TimeSpan duration) => _snapshotMake.Record(duration.TotalSeconds);
 
     /// <summary>Records a sent part of a snapshot.</summary>
     public void SnapshotPieceSent(int bytes, bool isLast)

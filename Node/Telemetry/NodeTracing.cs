@@ -46,18 +46,13 @@ internal static class NodeTracing
         Current is { } parent && parent != default ? Source.StartActivity(name, kind, parent) : null;
 
     /// <summary>Records a completed span in a trace from another thread or node. Does nothing without a trace.</summary>
-    /// <param name="started">The timestamp of its start.</param>
+    /// <param name="duration">The time from its start until now.</param>
     /// <param name="index">The log entry, or null.</param>
-    public static void Ended(string name, ActivityContext parent, long started, long? index = null)
+    public static void Ended(string name, ActivityContext parent, TimeSpan duration, long? index = null)
     {
         if (IsOn && parent != default)
         {
-            using var span = Source.StartActivity(
-                name,
-                ActivityKind.Internal,
-                parent,
-                startTime: DateTimeOffset.UtcNow - Stopwatch.GetElapsedTime(started)
-            );
+            using var span = Source.StartActivity(name, ActivityKind.Internal, parent, startTime: DateTimeOffset.UtcNow - duration);
             span?.SetTag("distdb.index", index);
         }
     }

@@ -151,6 +151,9 @@ internal sealed record PeerIdentity
         // New fields go here, where older versions ignore them.
     }
 
+    /// <summary>The time since this identity was received.</summary>
+    public long GetAgeMs() => Environment.TickCount64 - ReadAtMs;
+
     internal static PeerIdentity Read(ref WireReader reader) =>
         new()
         {

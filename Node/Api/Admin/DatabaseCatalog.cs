@@ -35,7 +35,7 @@ internal sealed class DatabaseCatalog(ClusterNode node)
     /// <exception cref="RequestRejectedException">A database cannot be read now, or the request timed out.</exception>
     public async Task<DatabasesAnswer> ReadAsync(ClientAccess access, MemoryReservation memory, CancellationToken cancellationToken)
     {
-        var deadline = Deadline.After(node.RequestTimeout);
+        var deadline = node.Time.DeadlineAfter(node.RequestTimeout);
         var index = node.AppliedIndex;
         List<DatabaseAnswer> databases = [];
         var names = node.Databases.Where(access.MayUse).ToList();
@@ -43,7 +43,7 @@ internal sealed class DatabaseCatalog(ClusterNode node)
         foreach (var name in names)
         {
             // The schema of one database must not use up the time of the others, or hide them.
-            share = name == names[^1] ? deadline : Deadline.After(deadline.Remaining / 2);
+            share = name == names[^1] ? deadline : node.Time.DeadlineAfter(deadline.Remaining / 2);
             long? bytes = null;
             try
             {

@@ -26,7 +26,7 @@ internal static class RequestBody
         }
 
         // Most bodies arrive with their headers, and need no timer.
-        var deadline = Deadline.After(limit);
+        var deadline = TimeProvider.System.DeadlineAfter(limit);
         CancellationTokenSource? timeout = null;
         var reader = context.Request.BodyReader;
         try

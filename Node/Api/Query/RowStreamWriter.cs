@@ -27,7 +27,7 @@ internal sealed partial class RowStreamWriter(ClusterNode node, ILogger<RowStrea
     public async Task SendAsync(HttpContext context, LogIndex index, RowSet first, QueryRows? rest, long started)
     {
         // Buffered rows block no other request, so the client may take as long as a request may last.
-        using var timeoutSource = Deadline.After(node.RequestTimeout).CancelAfter(context.RequestAborted);
+        using var timeoutSource = node.Time.DeadlineAfter(node.RequestTimeout).CancelAfter(context.RequestAborted);
         try
         {
             using (rest)

@@ -20,14 +20,14 @@ internal sealed class HistoryBuffer(DatabaseCache databases)
     private long _lastAtMs;
     private int _pauseCount;
 
-    /// <summary>Raised on a reader's thread when <see cref="DueAtMs"/> has become earlier.</summary>
+    /// <summary>Raised on a reader's thread when <see cref="DueIn"/> has become earlier.</summary>
     public event Action? Requested;
 
-    /// <summary>When <see cref="Flush"/> must be called, in <see cref="Environment.TickCount64"/>; null if the buffer is empty.</summary>
-    public long? DueAtMs =>
+    /// <summary>The time until <see cref="Flush"/> must be called, at least zero; null if the buffer is empty.</summary>
+    public TimeSpan? DueIn =>
         _entries.Count == 0 ? null
-        : _written is { IsRequested: true } || _writeCount >= WritesMax ? 0
-        : _dueAtMs;
+        : _written is { IsRequested: true } || _writeCount >= WritesMax ? TimeSpan.Zero
+        : TimeSpan.FromMilliseconds(Math.Max(0, _dueAtMs - Environment.TickCount64));
 
     /// <summary>Whether the history contains all committed entries. Thread safe.</summary>
     public bool IsEmpty => _written is null;

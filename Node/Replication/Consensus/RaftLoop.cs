@@ -41,6 +41,7 @@ internal sealed class RaftLoop : IDisposable
     private readonly LeaderPreference _preference;
     private readonly IRaftEvents _events;
     private readonly ReplicationOptions _options;
+    private readonly TimeProvider _time;
     private readonly Inbox<Input> _inbox;
     private readonly SerialExecutor _executor;
     private readonly ReadIndexBatcher _reads;
@@ -86,13 +87,14 @@ internal sealed class RaftLoop : IDisposable
         _preference = preference;
         _events = events;
         _options = options;
+        _time = options.TimeProvider;
         _inbox = new(options.InboxMessagesMax);
-        _executor = new(RunPass);
-        _throttle = new(options.TimeProvider);
+        _executor = new(RunPass, _time);
+        _throttle = new(_time);
         _heartbeats = new(
             (to, message) => transport.Send(to, new RaftPeerMessage(message)),
             options.Raft.HeartbeatTicks * options.TickInterval,
-            options.TimeProvider
+            _time
         );
         _leadership = new(core.Term, null, Role.Follower, LogIndex.Zero, IsTransferring: false);
         _commitIndex = core.CommitIndex.Value;
@@ -136,7 +138,7 @@ internal sealed class RaftLoop : IDisposable
     /// that they can share a sync.
     /// </summary>
     private bool IsDiskAhead =>
-        Interlocked.Read(ref _fastSyncEndedAt) is > 0 and var endedAt && Stopwatch.GetElapsedTime(endedAt) > _idleDiskMin;
+        Interlocked.Read(ref _fastSyncEndedAt) is > 0 and var endedAt && _time.GetElapsedTime(endedAt) > _idleDiskMin;
 
     /// <summary>Handles or queues a peer's message. If the queue is full, the message is dropped, as it could be by a network.</summary>
     public void Receive(Message message)
@@ -230,7 +232,7 @@ internal sealed class RaftLoop : IDisposable
     /// <exception cref="RaftStorageException">The disk failed.</exception>
     public void Run()
     {
-        _tickedAt = Stopwatch.GetTimestamp();
+        _tickedAt = _time.GetTimestamp();
         _executor.Run();
     }
 
@@ -269,8 +271,8 @@ internal sealed class RaftLoop : IDisposable
     private long RunPass()
     {
         _inputs = _inbox.Drain(_inputs);
-        var tickLength = (long)(_options.TickInterval.TotalSeconds * Stopwatch.Frequency);
-        var elapsed = (int)Math.Min((Stopwatch.GetTimestamp() - _tickedAt) / tickLength, int.MaxValue);
+        var tickLength = (long)(_options.TickInterval.TotalSeconds * _time.TimestampFrequency);
+        var elapsed = (int)Math.Min((_time.GetTimestamp() - _tickedAt) / tickLength, int.MaxValue);
         _tickedAt += elapsed * tickLength;
         var (idle, dueCount) = CountTicks(elapsed, _dueTicks);
         Tick(idle);
@@ -479,10 +481,10 @@ internal sealed class RaftLoop : IDisposable
         if (ready.MustSync)
         {
             using var writing = _heartbeats.During(ready.Entries.Sum(e => (long)e.Data.Length));
-            var started = Stopwatch.GetTimestamp();
+            var started = _time.GetTimestamp();
             _storage.Append(ready.HardState, ready.Entries);
-            var ended = Stopwatch.GetTimestamp();
-            Interlocked.Exchange(ref _fastSyncEndedAt, Stopwatch.GetElapsedTime(started, ended) < _fastSyncMax ? ended : 0);
+            var ended = _time.GetTimestamp();
+            Interlocked.Exchange(ref _fastSyncEndedAt, _time.GetElapsedTime(started, ended) < _fastSyncMax ? ended : 0);
         }
 
         foreach (var message in ready.Messages)

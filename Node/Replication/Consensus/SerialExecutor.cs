@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Runtime.ExceptionServices;
 using DistDb.Node.Platform;
 
@@ -8,8 +7,8 @@ namespace DistDb.Node.Replication.Consensus;
 /// Runs work on one thread at a time. If the executor is idle, a thread can run its work itself, which is cheaper than waking another one.
 /// The executor's own thread does the rest, and the work that becomes due over time (ADR 32). Thread safe.
 /// </summary>
-/// <param name="work">Does all waiting work. Returns the <see cref="Stopwatch"/> timestamp at which it must be called again.</param>
-internal sealed class SerialExecutor(Func<long> work)
+/// <param name="work">Does all waiting work. Returns the timestamp at which it must be called again.</param>
+internal sealed class SerialExecutor(Func<long> work, TimeProvider time)
 {
     private readonly WakeSignal _signal = new();
     private bool _hasWork;
@@ -73,7 +72,7 @@ internal sealed class SerialExecutor(Func<long> work)
                 _isRunning = true;
             }
 
-            if (!Volatile.Read(ref _hasWork) && Stopwatch.GetElapsedTime(Stopwatch.GetTimestamp(), _wakesAt) is { Ticks: > 0 } remaining)
+            if (!Volatile.Read(ref _hasWork) && time.GetElapsedTime(time.GetTimestamp(), _wakesAt) is { Ticks: > 0 } remaining)
             {
                 _signal.Wait(remaining);
             }

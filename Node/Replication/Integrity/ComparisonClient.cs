@@ -9,7 +9,7 @@ namespace DistDb.Node.Replication.Integrity;
 /// <summary>Asks nodes for their part of a comparison (<see cref="LocalComparisons"/>), and waits for their replies. Thread safe.</summary>
 /// <param name="isConnected">Whether messages can be sent to a node.</param>
 /// <param name="send">Sends a message to a node, which may be this one.</param>
-internal sealed class ComparisonClient(Func<NodeId, bool> isConnected, Action<NodeId, PeerMessage> send)
+internal sealed class ComparisonClient(Func<NodeId, bool> isConnected, Action<NodeId, PeerMessage> send, TimeProvider time)
 {
     private const int AskAgainMs = 500;
 
@@ -54,7 +54,7 @@ internal sealed class ComparisonClient(Func<NodeId, bool> isConnected, Action<No
                     send(node, request);
                 }
 
-                using var round = Deadline.After(TimeSpan.FromMilliseconds(AskAgainMs)).CancelAfter(cancellationToken);
+                using var round = time.DeadlineAfter(TimeSpan.FromMilliseconds(AskAgainMs)).CancelAfter(cancellationToken);
                 await ReceiveAsync(round.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 cancellationToken.ThrowIfCancellationRequested();
             }

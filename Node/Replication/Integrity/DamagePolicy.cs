@@ -17,7 +17,8 @@ internal sealed class DamagePolicy(
     ReplicaVerifier verifier,
     MemberDirectory directory,
     IPeerTransport transport,
-    PeerReports reports
+    PeerReports reports,
+    TimeProvider time
 )
 {
     /// <summary>Clients can raise a suspicion at will. After each check, the next one waits this many times as long as it took.</summary>
@@ -55,14 +56,14 @@ internal sealed class DamagePolicy(
     {
         lock (_lock)
         {
-            var started = Environment.TickCount64;
+            var started = time.GetTickMs();
             if (started < _nextCheckAtMs)
             {
                 return false;
             }
 
             var isDamaged = DatabaseSnapshot.IsDamaged(path, databases.Options, _checkTime, databases.RenameLock) == true;
-            var now = Environment.TickCount64;
+            var now = time.GetTickMs();
             _nextCheckAtMs = isDamaged ? now : now + (PauseFactor * (now - started));
             return isDamaged;
         }

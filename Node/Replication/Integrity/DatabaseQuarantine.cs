@@ -30,14 +30,14 @@ internal static class DatabaseQuarantine
 
     /// <summary>Records a repair on disk. From here on it is completed, even after a restart.</summary>
     /// <param name="folder">The node's folder.</param>
+    /// <param name="now">The time.</param>
     /// <param name="reason">The problem, as a sentence.</param>
     /// <param name="minIndex">The last entry that the copy must include.</param>
     /// <param name="database">The damaged database; null for all. With <c>main</c>, which lists the others, all are replaced.</param>
-    public static RepairTask Begin(NodeFolder folder, string reason, LogIndex minIndex, string? database = null)
+    public static RepairTask Begin(NodeFolder folder, DateTimeOffset now, string reason, LogIndex minIndex, string? database = null)
     {
         database = database == DatabaseName.Main.Value ? null : database;
         Directory.CreateDirectory(folder.QuarantinePath);
-        var now = DateTimeOffset.UtcNow;
         var name = string.Create(CultureInfo.InvariantCulture, $"databases-{now:yyyyMMdd'T'HHmmss.fff'Z'}");
         var task = new RepairTask(reason.ReplaceLineEndings(" "), minIndex, now, Path.Combine(folder.QuarantinePath, name), database);
         Write(folder, task);

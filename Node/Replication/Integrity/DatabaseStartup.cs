@@ -12,6 +12,7 @@ internal sealed partial class DatabaseStartup(
     DatabaseSet databases,
     RaftStorage storage,
     MemberDirectory directory,
+    TimeProvider time,
     ILogger logger
 )
 {
@@ -47,7 +48,7 @@ internal sealed partial class DatabaseStartup(
             }
 
             var applied = databases.IsOpen || damaged is not null ? new LogIndex(databases.AppliedIndex) : LogIndex.Zero;
-            repair = DatabaseQuarantine.Begin(folder, reason, LogIndex.Max(applied, storage.BaseIndex), damaged);
+            repair = DatabaseQuarantine.Begin(folder, time.GetUtcNow(), reason, LogIndex.Max(applied, storage.BaseIndex), damaged);
         }
 
         databases.MoveAside(repair.QuarantineFolder, repair.Database);

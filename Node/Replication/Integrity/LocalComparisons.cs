@@ -22,6 +22,7 @@ internal sealed class LocalComparisons(
     Func<LogIndex> applied,
     Func<string?, string?> findObstacle,
     Action<NodeId, PeerMessage> send,
+    TimeProvider time,
     Action<string> problem
 )
 {
@@ -70,7 +71,7 @@ internal sealed class LocalComparisons(
         {
             lock (_lock)
             {
-                _open[index] = new(operation, content);
+                _open[index] = new(operation, content) { UsedAtMs = time.GetTickMs() };
             }
         }
 
@@ -95,7 +96,7 @@ internal sealed class LocalComparisons(
             _early[from] = request;
             if (_open.TryGetValue(request.Index, out var comparison))
             {
-                comparison.UsedAtMs = Environment.TickCount64;
+                comparison.UsedAtMs = time.GetTickMs();
                 _firstRead ??= request.Index;
                 comparison.Work ??= Start(() => Read(from, request.Index, comparison));
                 reply = comparison.Reply ?? new(request.Index, ComparisonStage.Reading);
@@ -120,7 +121,7 @@ internal sealed class LocalComparisons(
                 comparison.Work = Start(() =>
                 {
                     var details = Describe(comparison, digest, request);
-                    comparison.UsedAtMs = Environment.TickCount64;
+                    comparison.UsedAtMs = time.GetTickMs();
                     send(from, new DetailReply(request.Number, details.Length <= DetailBytesMax ? details : []));
                 });
                 return;
@@ -134,8 +135,7 @@ internal sealed class LocalComparisons(
     public void End(LogIndex index) => End((at, _) => at == index);
 
     /// <summary>Ends the comparisons whose coordinators no longer ask. Called every few dozen milliseconds.</summary>
-    public void Sweep() =>
-        End((_, c) => Environment.TickCount64 - c.UsedAtMs > IdleMaxMs + (c.Work is { IsCompleted: false } ? IdleMaxMs : 0));
+    public void Sweep() => End((_, c) => time.GetTickMs() - c.UsedAtMs > IdleMaxMs + (c.Work is { IsCompleted: false } ? IdleMaxMs : 0));
 
     /// <summary>Ends all comparisons, because the content is replaced.</summary>
     public void Forget()
@@ -284,7 +284,7 @@ internal sealed class LocalComparisons(
 
     private sealed record Comparison(CompareOperation Operation, ContentSnapshot Content)
     {
-        public long UsedAtMs { get; set; } = Environment.TickCount64;
+        public long UsedAtMs { get; set; }
 
         /// <summary>The last work that a coordinator asked for, or null.</summary>
         public Task? Work { get; set; }

@@ -30,6 +30,7 @@ internal sealed partial class RepairCoordinator(
     ReplicaVerifier verifier,
     DivergenceResolver resolver,
     NodeInstruments instruments,
+    TimeProvider time,
     ILogger logger
 )
 {
@@ -75,8 +76,8 @@ internal sealed partial class RepairCoordinator(
     /// but while this node leads, the peer cannot get the entries that another node may still have.
     /// </summary>
     private bool BlocksPeer =>
-        Environment.TickCount64 - Interlocked.Read(ref _copyRefusedAtMs) < CopyAskedAgainMs
-        && Environment.TickCount64 - _transferAtMs > CopyRefusedAgainMs
+        time.GetTickMs() - Interlocked.Read(ref _copyRefusedAtMs) < CopyAskedAgainMs
+        && time.GetTickMs() - _transferAtMs > CopyRefusedAgainMs
         && (verifier.Last?.Outcome == VerificationOutcome.NoMajority || health.Current.IsDisputed);
 
     /// <summary>
@@ -84,7 +85,7 @@ internal sealed partial class RepairCoordinator(
     /// </summary>
     private bool WillResolveSoon =>
         health.Current is { State: not ContentState.BeingReplaced, Divergence.Since: var since }
-        && (DateTimeOffset.UtcNow - since).TotalMilliseconds < UndecidedTimeoutMs;
+        && (time.GetUtcNow() - since).TotalMilliseconds < UndecidedTimeoutMs;
 
     /// <summary>Sends a peer the copy that it requests, or has the content compared first. The peer asks again.</summary>
     public Task OfferSnapshotAsync(NodeId peer, SnapshotRequest request)
@@ -92,7 +93,7 @@ internal sealed partial class RepairCoordinator(
         // If this node has no such database, the peer gets all of them.
         var database = request.Database is { } name && databases.Names.Contains(name) ? name : null;
         NodeId[] voters = [.. directory.Membership.Voters];
-        var now = _copyRequestedAtMs[peer] = Environment.TickCount64;
+        var now = _copyRequestedAtMs[peer] = time.GetTickMs();
 
         // Nodes that wait for a copy cannot be compared. They ask each donor in turn.
         bool NeedsCopy(NodeId node) => _copyRequestedAtMs.TryGetValue(node, out var at) && now - at <= voters.Length * DonorTimeoutMs;
@@ -104,7 +105,7 @@ internal sealed partial class RepairCoordinator(
 
         if (database is null)
         {
-            Interlocked.Exchange(ref _copyRefusedAtMs, Environment.TickCount64);
+            Interlocked.Exchange(ref _copyRefusedAtMs, time.GetTickMs());
             verifier.Hurry();
         }
         else
@@ -174,7 +175,7 @@ internal sealed partial class RepairCoordinator(
     /// <inheritdoc cref="WriteLoop.DiscardDatabase" path="/param"/>
     private void Discard(string reason, string? database)
     {
-        health.Update(h => h.MustBeReplaced(reason, DateTimeOffset.UtcNow));
+        health.Update(h => h.MustBeReplaced(reason, time.GetUtcNow()));
         writes.DiscardDatabase(reason, database);
     }
 
@@ -186,7 +187,7 @@ internal sealed partial class RepairCoordinator(
             throw new DatabaseTamperedException($"{reason} {NoDonor}");
         }
 
-        health.Update(h => h.MustBeReplaced(reason, DateTimeOffset.UtcNow));
+        health.Update(h => h.MustBeReplaced(reason, time.GetUtcNow()));
         LogRepairBegins(reason);
         sender.Discard();
         verifier.Forget();
@@ -326,7 +327,7 @@ internal sealed partial class RepairCoordinator(
         NodeId[] donors = [.. FindDonors()];
 
         // If a node does not answer, the next one is asked.
-        NodeId? donor = donors.Length == 0 ? null : donors[Environment.TickCount64 / DonorTimeoutMs % donors.Length];
+        NodeId? donor = donors.Length == 0 ? null : donors[time.GetTickMs() / DonorTimeoutMs % donors.Length];
         if (donor is { } asked)
         {
             if (asked != _donor && receiver.Progress is null)
@@ -349,7 +350,7 @@ internal sealed partial class RepairCoordinator(
     /// <summary>Transfers leadership if this leader cannot do its work.</summary>
     private void SweepLeadership()
     {
-        if (!raft.Leadership.IsLeader || Environment.TickCount64 - _transferAtMs <= TransferAgainMs)
+        if (!raft.Leadership.IsLeader || time.GetTickMs() - _transferAtMs <= TransferAgainMs)
         {
             return;
         }
@@ -357,7 +358,7 @@ internal sealed partial class RepairCoordinator(
         // This node was elected because its log is complete, but it can neither execute writes nor send snapshots.
         if ((!health.Current.IsSound && !WillResolveSoon) || BlocksPeer)
         {
-            _transferAtMs = Environment.TickCount64;
+            _transferAtMs = time.GetTickMs();
             _ = raft.TransferLeadershipAsync();
         }
     }
@@ -374,7 +375,7 @@ internal sealed partial class RepairCoordinator(
 
     private void ResolveDivergences()
     {
-        foreach (var question in resolver.Sweep(Environment.TickCount64))
+        foreach (var question in resolver.Sweep(time.GetTickMs()))
         {
             switch (question)
             {
@@ -414,7 +415,7 @@ internal sealed partial class RepairCoordinator(
     /// <summary>Logs each undecided entry once.</summary>
     private void ReportUndecided(OpenQuestion question)
     {
-        if (Environment.TickCount64 - question.SinceMs < UndecidedTimeoutMs || _undecidedLogged == question.Index)
+        if (time.GetTickMs() - question.SinceMs < UndecidedTimeoutMs || _undecidedLogged == question.Index)
         {
             return;
         }

@@ -20,6 +20,7 @@ internal sealed class ReplicaVerifier : IDisposable
     private readonly Func<LogIndex> _applied;
     private readonly Func<CompareOperation, Task<WriteResult>> _submit;
     private readonly IPeerTransport _transport;
+    private readonly TimeProvider _time;
     private readonly ILogger _logger;
     private readonly LocalComparisons _local;
     private readonly ComparisonClient _client;
@@ -46,6 +47,7 @@ internal sealed class ReplicaVerifier : IDisposable
     /// <param name="submit">Appends a comparison to the log.</param>
     /// <param name="transport">Reaches the peers.</param>
     /// <param name="problem">Called with problems that an operator should know about.</param>
+    /// <param name="time">The clock.</param>
     /// <param name="logger">Logs failures of background work.</param>
     public ReplicaVerifier(
         NodeId self,
@@ -57,6 +59,7 @@ internal sealed class ReplicaVerifier : IDisposable
         Func<CompareOperation, Task<WriteResult>> submit,
         IPeerTransport transport,
         Action<string> problem,
+        TimeProvider time,
         ILogger logger
     )
     {
@@ -69,9 +72,10 @@ internal sealed class ReplicaVerifier : IDisposable
             transport,
             logger
         );
-        _schedule = new(self, options, Environment.TickCount64, DateTimeOffset.UtcNow);
-        _local = new(databases, applied, findObstacle, Send, problem);
-        _client = new(node => node == self || transport.StateOf(node).IsConnected, Send);
+        _time = time;
+        _schedule = new(self, options, _time.GetTickMs(), _time.GetUtcNow());
+        _local = new(databases, applied, findObstacle, Send, time, problem);
+        _client = new(node => node == self || transport.StateOf(node).IsConnected, Send, time);
     }
 
     /// <summary>
@@ -136,7 +140,7 @@ internal sealed class ReplicaVerifier : IDisposable
     {
         lock (_lock)
         {
-            _schedule.Hurry(Environment.TickCount64);
+            _schedule.Hurry(_time.GetTickMs());
         }
     }
 
@@ -154,7 +158,7 @@ internal sealed class ReplicaVerifier : IDisposable
     {
         lock (_lock)
         {
-            _schedule.Demand(Environment.TickCount64);
+            _schedule.Demand(_time.GetTickMs());
         }
     }
 
@@ -220,7 +224,7 @@ internal sealed class ReplicaVerifier : IDisposable
                 OnRequest(from, request);
                 break;
             case VerificationNotice notice:
-                OnResult(VerificationCodec.DecodeResult(notice.Result.Span, DateTimeOffset.UtcNow));
+                OnResult(VerificationCodec.DecodeResult(notice.Result.Span, _time.GetUtcNow()));
                 break;
             default:
                 throw new UnreachableException(message.GetType().Name);
@@ -240,7 +244,7 @@ internal sealed class ReplicaVerifier : IDisposable
         VerificationRequest? request;
         lock (_lock)
         {
-            var now = Environment.TickCount64;
+            var now = _time.GetTickMs();
             request = _schedule.TakeRequest(now, _applied());
             if (leader == _self && request is null && Scheduled is null && _schedule.TakeRegular(now))
             {
@@ -315,7 +319,7 @@ internal sealed class ReplicaVerifier : IDisposable
         {
             if (result.Database is not { } name)
             {
-                isOfContent = _schedule.OnVerified(result, isOfContent, _databases.Names.Contains, Environment.TickCount64);
+                isOfContent = _schedule.OnVerified(result, isOfContent, _databases.Names.Contains, _time.GetTickMs());
                 if (result.Index == _lastOfAll?.Index)
                 {
                     // This node's request has crossed the result.
@@ -345,7 +349,7 @@ internal sealed class ReplicaVerifier : IDisposable
     private VerificationPlan PlanRegular()
     {
         var listedAt = _databases.AppliedIndex;
-        var isScrubbed = _schedule.FindScrubbed(DateTimeOffset.UtcNow);
+        var isScrubbed = _schedule.FindScrubbed(_time.GetUtcNow());
         var names = _databases
             .FindChangedAfter(_schedule.ComparedUpTo)
             .Union(_databases.Names.Where(name => isScrubbed(name) || _schedule.Differing.Contains(name)));
@@ -369,12 +373,12 @@ internal sealed class ReplicaVerifier : IDisposable
         {
             lock (_lock)
             {
-                _schedule.Examined(Environment.TickCount64);
+                _schedule.Examined(_time.GetTickMs());
             }
         }
     }
 
-    private VerificationRun Create(VerificationPlan plan) => new(plan, _members, _submit, _client, _local, Publish);
+    private VerificationRun Create(VerificationPlan plan) => new(plan, _members, _submit, _client, _local, _time, Publish);
 
     private Task<VerifyAnswer> Start(VerificationRun run) => Task.Run(() => run.RunAsync(_databases.ByteCount, _stop.Token));
 

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Comparison;
 using DistDb.Node.Raft;
@@ -29,6 +28,7 @@ internal sealed class VerificationRun(
     Func<CompareOperation, Task<WriteResult>> submit,
     ComparisonClient client,
     LocalComparisons local,
+    TimeProvider time,
     Action<VerificationResult> publish
 )
 {
@@ -46,7 +46,7 @@ internal sealed class VerificationRun(
     private const int AttemptsMax = 3;
 
     private readonly NodeId[] _nodes = [.. members().Members.Select(m => m.Id)];
-    private readonly long _started = Stopwatch.GetTimestamp();
+    private readonly long _started = time.GetTimestamp();
 
     // Nodes that have missed a comparison, with the reason. Waiting for them each time would take too long.
     private readonly Dictionary<NodeId, string> _leftOut = [];
@@ -77,10 +77,10 @@ internal sealed class VerificationRun(
         {
             for (; pause > TimeSpan.Zero && !_isHurried; pause -= _pauseStep)
             {
-                await Task.Delay(pause < _pauseStep ? pause : _pauseStep, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(pause < _pauseStep ? pause : _pauseStep, time, cancellationToken).ConfigureAwait(false);
             }
 
-            var started = Stopwatch.GetTimestamp();
+            var started = time.GetTimestamp();
             if (await CompareAsync(operation, cancellationToken).ConfigureAwait(false) is { } failure)
             {
                 if (_result is null)
@@ -93,7 +93,7 @@ internal sealed class VerificationRun(
                 break;
             }
 
-            pause = PauseFactor * Stopwatch.GetElapsedTime(started);
+            pause = PauseFactor * time.GetElapsedTime(started);
             _position = _position with { Databases = _position.Databases + operation.Databases.Count };
         }
 
@@ -103,7 +103,7 @@ internal sealed class VerificationRun(
             Database = null,
             ChecksIndexes = plan.Databases.All(plan.ChecksIndexes),
             DatabaseCount = _position.Databases,
-            Duration = Stopwatch.GetElapsedTime(_started),
+            Duration = time.GetElapsedTime(_started),
         };
         if (plan.Scope != VerificationScope.One)
         {
@@ -153,7 +153,7 @@ internal sealed class VerificationRun(
     /// <summary>Adds the results of a comparison. Returns the databases that must be compared again, alone.</summary>
     private async Task<List<string>> JudgeAsync(LogIndex index, CompareOperation operation, CancellationToken cancellationToken)
     {
-        var started = Stopwatch.GetTimestamp();
+        var started = time.GetTimestamp();
         NodeId[] asked = [.. _nodes.Where(node => !_leftOut.ContainsKey(node))];
         Dictionary<NodeId, IReadOnlyList<DatabaseReport>> reports = [];
         foreach (var (node, reply) in await client.GatherAsync(index, operation, asked, cancellationToken).ConfigureAwait(false))
@@ -177,9 +177,9 @@ internal sealed class VerificationRun(
             var result = ResultOf(index, tally) with { Database = name, ChecksIndexes = operation.ChecksIndexes };
             if (operation.Databases.Count == 1)
             {
-                using var limit = Deadline.After(_detailsTime + (2 * Stopwatch.GetElapsedTime(started))).CancelAfter(cancellationToken);
+                using var limit = time.DeadlineAfter(_detailsTime + (2 * time.GetElapsedTime(started))).CancelAfter(cancellationToken);
                 result = result with { Differences = await FindDifferencesAsync(index, name, tally, limit.Token).ConfigureAwait(false) };
-                publish(result with { Duration = Stopwatch.GetElapsedTime(started) });
+                publish(result with { Duration = time.GetElapsedTime(started) });
             }
             else if (tally.HasFindings)
             {
@@ -259,7 +259,7 @@ internal sealed class VerificationRun(
     }
 
     private VerificationResult ResultOf(LogIndex index, ComparisonTally tally) =>
-        new(index, DateTimeOffset.UtcNow, TimeSpan.Zero, plan.Repairs, tally.Outcome, tally.Verdicts, [])
+        new(index, time.GetUtcNow(), TimeSpan.Zero, plan.Repairs, tally.Outcome, tally.Verdicts, [])
         {
             FirstIndex = index,
             ListedAt = plan.ListedAt,

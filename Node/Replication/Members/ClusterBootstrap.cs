@@ -10,11 +10,11 @@ namespace DistDb.Node.Replication.Members;
 /// </summary>
 /// <param name="others">The other nodes of the new cluster.</param>
 /// <param name="timeout">How long to wait for all nodes; after that, a majority is enough.</param>
-internal sealed class ClusterBootstrap(IReadOnlyCollection<NodeId> others, TimeSpan timeout)
+internal sealed class ClusterBootstrap(IReadOnlyCollection<NodeId> others, TimeSpan timeout, TimeProvider time)
 {
     private const long WarningAfterMs = 1000;
 
-    private readonly long _started = Environment.TickCount64;
+    private readonly long _started = time.GetTickMs();
     private long? _majorityMetAtMs;
     private bool _hasWarned;
 
@@ -35,7 +35,7 @@ internal sealed class ClusterBootstrap(IReadOnlyCollection<NodeId> others, TimeS
             return false;
         }
 
-        var now = Environment.TickCount64;
+        var now = time.GetTickMs();
         _majorityMetAtMs ??= now;
         return ExpectsMoreNodes
             ? now - _majorityMetAtMs >= timeout.TotalMilliseconds
@@ -45,7 +45,7 @@ internal sealed class ClusterBootstrap(IReadOnlyCollection<NodeId> others, TimeS
     /// <summary>Returns true once, if this takes longer than it should when all nodes start together.</summary>
     public bool TakeWarning()
     {
-        if (_hasWarned || Environment.TickCount64 - _started < WarningAfterMs)
+        if (_hasWarned || time.GetTickMs() - _started < WarningAfterMs)
         {
             return false;
         }

@@ -19,11 +19,12 @@ internal sealed partial class MemberChanges(
     RaftLoop raft,
     IPeerTransport transport,
     NodeAvailability availability,
+    TimeProvider time,
     ILogger logger
 )
 {
     private readonly TaskCompletionSource<string> _removed = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly ClusterBootstrap _formation = new([.. cluster.Nodes.Where(n => n != self)], formationTimeout)
+    private readonly ClusterBootstrap _formation = new([.. cluster.Nodes.Where(n => n != self)], formationTimeout, time)
     {
         ExpectsMoreNodes = cluster.HasSeeds,
     };
@@ -36,7 +37,7 @@ internal sealed partial class MemberChanges(
     /// <summary>Makes a change. Returns null when it is committed, otherwise the reason for the failure.</summary>
     public async Task<Failure?> ChangeAsync(MembershipChange change, CancellationToken cancellationToken)
     {
-        using var timeout = availability.Limit(Deadline.After(requestTimeout), cancellationToken);
+        using var timeout = availability.Limit(time.DeadlineAfter(requestTimeout), cancellationToken);
         try
         {
             return await manager.ChangeAsync(change, timeout.Token).ConfigureAwait(false);

@@ -19,6 +19,7 @@ internal sealed partial class MembershipManager(
     Action<Membership, Membership> propose,
     Func<NodeId> master,
     TimeSpan removeDeadAfter,
+    TimeProvider time,
     ILogger logger
 )
 {
@@ -80,7 +81,7 @@ internal sealed partial class MembershipManager(
     /// <summary>Called every few dozen milliseconds.</summary>
     public void Sweep()
     {
-        var now = Environment.TickCount64;
+        var now = time.GetTickMs();
         var view = raft.View;
         List<(long Number, PendingChange PendingChange)> due;
         lock (_lock)
@@ -143,7 +144,7 @@ internal sealed partial class MembershipManager(
 
     private void Carry(long number, PendingChange wish)
     {
-        wish.AskedAtMs = Environment.TickCount64;
+        wish.AskedAtMs = time.GetTickMs();
         if (Submit(new(number, wish.Change)) is { } failure)
         {
             wish.Outcome.TrySetResult(failure);
@@ -200,7 +201,7 @@ internal sealed partial class MembershipManager(
         lock (_lock)
         {
             return view.IsCommitted
-                && !(_proposed is { } p && p.From == view.MembershipIndex && Environment.TickCount64 - p.AtMs < ProposeAgainMs);
+                && !(_proposed is { } p && p.From == view.MembershipIndex && time.GetTickMs() - p.AtMs < ProposeAgainMs);
         }
     }
 
@@ -208,7 +209,7 @@ internal sealed partial class MembershipManager(
     {
         lock (_lock)
         {
-            _proposed = (view.MembershipIndex, Environment.TickCount64);
+            _proposed = (view.MembershipIndex, time.GetTickMs());
         }
 
         propose(membership, view.Membership);
@@ -221,7 +222,7 @@ internal sealed partial class MembershipManager(
             cluster.AddressOf(self),
             master(),
             raft.CommitIndex,
-            Environment.TickCount64 - _leadsSinceMs < NewLeaderMs,
+            time.GetTickMs() - _leadsSinceMs < NewLeaderMs,
             view.Membership.Members.Where(m => m.Id != self)
                 .Select(m => (m.Id, transport.StateOf(m.Id).Identity))
                 .Where(m => m.Identity is not null)

@@ -27,6 +27,7 @@ internal sealed class ReadService(
     DamagePolicy damage,
     NodeAvailability availability,
     StalenessTracker staleness,
+    TimeProvider time,
     RequestMeter meter
 )
 {
@@ -51,8 +52,8 @@ internal sealed class ReadService(
     )
     {
         using var span = NodeTracing.Start("query");
-        var started = Stopwatch.GetTimestamp();
-        var deadline = Deadline.After(limits.Time);
+        var started = time.GetTimestamp();
+        var deadline = time.DeadlineAfter(limits.Time);
         if (availability.Refusal() is { } refusal)
         {
             return new QueryResult.NotDone(refusal);
@@ -135,7 +136,7 @@ internal sealed class ReadService(
             return null;
         }
 
-        using var timeout = Deadline.After(_logEndTimeout).CancelAfter(cancellationToken);
+        using var timeout = time.DeadlineAfter(_logEndTimeout).CancelAfter(cancellationToken);
         try
         {
             var end = await raft.ReadIndexAsync(timeout.Token).ConfigureAwait(false);
@@ -182,7 +183,7 @@ internal sealed class ReadService(
                 },
                 failure => failure.Code == FailureCode.Timeout ? new ChangesResult.NotDone(failure) : new ChangesResult.NoDatabase(failure),
                 goesOn: _ => false,
-                Deadline.After(requestTimeout),
+                time.DeadlineAfter(requestTimeout),
                 cancellationToken
             )
             .ConfigureAwait(false);
@@ -503,7 +504,7 @@ internal sealed class ReadService(
             }
 
             var reason = $"A query found damage. {databases.DescribeDamage(e)}";
-            health.Update(h => h.MustBeReplaced(reason, DateTimeOffset.UtcNow));
+            health.Update(h => h.MustBeReplaced(reason, time.GetUtcNow()));
             writes.DiscardDatabase(reason, databases.NameOf(e.Path));
         }
 

@@ -18,7 +18,7 @@ internal sealed class SnapshotReceiver(
     Func<NodeId, long> partCountOf,
     Action<ReceivedSnapshot> received,
     Action<string> problem,
-    TimeProvider? time = null,
+    TimeProvider time,
     NodeInstruments? instruments = null
 ) : IDisposable
 {
@@ -30,7 +30,6 @@ internal sealed class SnapshotReceiver(
     private const long RepeatProblemMs = 60_000;
 
     private readonly Lock _lock = new();
-    private readonly TimeProvider _time = time ?? TimeProvider.System;
     private Transfer? _transfer;
     private long? _requestedAtMs;
     private bool _isHandedOn;
@@ -64,7 +63,7 @@ internal sealed class SnapshotReceiver(
     }
 
     // Monotonic, not the time of day.
-    private long NowMs => (long)_time.GetElapsedTime(0).TotalMilliseconds;
+    private long NowMs => time.GetTickMs();
 
     /// <summary>
     /// Requests a snapshot, for a repair or because the leader's log lacks what this node needs. Called repeatedly until one is installed.

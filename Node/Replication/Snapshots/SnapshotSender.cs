@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Security.Cryptography;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
@@ -30,6 +29,7 @@ internal sealed class SnapshotSender(
     Action<NodeId, PeerMessage> send,
     Action<string> problem,
     long keptLogBytes,
+    TimeProvider time,
     NodeInstruments? instruments = null
 ) : IDisposable
 {
@@ -185,7 +185,7 @@ internal sealed class SnapshotSender(
         List<Snapshot> discarded;
         lock (_lock)
         {
-            Discard(s => Environment.TickCount64 - s.UsedAtMs > _keptUnused.TotalMilliseconds);
+            Discard(s => time.GetTickMs() - s.UsedAtMs > _keptUnused.TotalMilliseconds);
             discarded = [.. _discarded];
             _discarded.Clear();
         }
@@ -220,7 +220,7 @@ internal sealed class SnapshotSender(
         lock (_lock)
         {
             var snapshot = _current.Find(isIt);
-            snapshot?.UsedAtMs = Environment.TickCount64;
+            snapshot?.UsedAtMs = time.GetTickMs();
             return snapshot;
         }
     }
@@ -232,7 +232,7 @@ internal sealed class SnapshotSender(
             _makingFrom = database is null ? new(databases.AppliedIndex) : _makingFrom;
         }
 
-        var started = Stopwatch.GetTimestamp();
+        var started = time.GetTimestamp();
         var id = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8));
         var path = Path.Combine(folder, $"outgoing-{id:x16}");
         try
@@ -247,10 +247,11 @@ internal sealed class SnapshotSender(
                 }
 
                 Discard(s => s.Database == database);
+                snapshot.UsedAtMs = time.GetTickMs();
                 _current.Add(snapshot);
             }
 
-            instruments?.SnapshotMade(started);
+            instruments?.SnapshotMade(time.GetElapsedTime(started));
             return snapshot;
         }
         catch
@@ -316,7 +317,7 @@ internal sealed class SnapshotSender(
 
         public long ByteCount => _ends[^1];
 
-        public long UsedAtMs { get; set; } = Environment.TickCount64;
+        public long UsedAtMs { get; set; }
 
         /// <summary>Returns the file and the position in it for an offset in the snapshot.</summary>
         public (int Part, long Offset) Locate(long offset)

@@ -10,7 +10,7 @@ namespace DistDb.Node.Replication.Transactions;
 /// </summary>
 /// <param name="resendInterval">A request without a response is sent again after this time.</param>
 /// <param name="send">Sends a request to the leader, which may be this node.</param>
-internal sealed class LeaderConnection(TimeSpan resendInterval, Action<NodeId, TransactionRequest> send)
+internal sealed class LeaderConnection(TimeSpan resendInterval, TimeProvider time, Action<NodeId, TransactionRequest> send)
 {
     // The leader enforces the client's time limit. This much later, no response will come.
     private static readonly TimeSpan _grace = TimeSpan.FromSeconds(1);
@@ -47,7 +47,7 @@ internal sealed class LeaderConnection(TimeSpan resendInterval, Action<NodeId, T
 
             try
             {
-                await changed.WaitAsync(deadline.Remaining, cancellationToken).ConfigureAwait(false);
+                await changed.WaitAsync(deadline.Remaining, time, cancellationToken).ConfigureAwait(false);
             }
             catch (TimeoutException)
             {
@@ -61,7 +61,10 @@ internal sealed class LeaderConnection(TimeSpan resendInterval, Action<NodeId, T
     /// </summary>
     public Task<TransactionReply?> SendAsync(NodeId leader, TransactionRequest request)
     {
-        var call = new Call(leader, request, Deadline.After(TimeSpan.FromMilliseconds(request.RemainingMs) + _grace));
+        var call = new Call(leader, request, time.DeadlineAfter(TimeSpan.FromMilliseconds(request.RemainingMs) + _grace))
+        {
+            SentAtMs = time.GetTickMs(),
+        };
         lock (_lock)
         {
             if (_stopped || !IsCurrent(call))
@@ -121,7 +124,7 @@ internal sealed class LeaderConnection(TimeSpan resendInterval, Action<NodeId, T
     public void Sweep()
     {
         GiveUp(call => call.Deadline.HasPassed);
-        var now = Environment.TickCount64;
+        var now = time.GetTickMs();
         List<Call> due;
         lock (_lock)
         {
@@ -171,7 +174,7 @@ internal sealed class LeaderConnection(TimeSpan resendInterval, Action<NodeId, T
 
         public Deadline Deadline { get; } = deadline;
 
-        public long SentAtMs { get; set; } = Environment.TickCount64;
+        public long SentAtMs { get; set; }
 
         public TaskCompletionSource<TransactionReply?> Completion { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
     }

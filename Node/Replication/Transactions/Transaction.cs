@@ -48,9 +48,9 @@ internal sealed class Transaction : IDisposable
     /// <summary>
     /// While the transaction only reads: when it is rolled back if its client sends nothing. The leader has its own deadlines.
     /// </summary>
-    internal Deadline Idle { get; private set; } = new(long.MaxValue);
+    internal Deadline Idle { get; private set; }
 
-    internal Deadline End { get; private set; } = new(long.MaxValue);
+    internal Deadline End { get; private set; }
 
     internal bool IsReading => _reading is not null;
 
@@ -61,7 +61,7 @@ internal sealed class Transaction : IDisposable
     /// <returns>Null, or why the transaction could not begin and has ended.</returns>
     public async Task<Failure?> BeginAsync(TimeSpan limit, CancellationToken cancellationToken)
     {
-        var deadline = Deadline.After(limit);
+        var deadline = _owner.Time.DeadlineAfter(limit);
         if (_options.Mode == TransactionMode.Immediate)
         {
             return (await SendAsync(null, deadline, cancellationToken).ConfigureAwait(false)).Failure;
@@ -94,7 +94,7 @@ internal sealed class Transaction : IDisposable
         }
 
         Touch();
-        var deadline = Deadline.After(limit);
+        var deadline = _owner.Time.DeadlineAfter(limit);
         if (_leader is null && TransactionControl.Parse(statement.Sql) is { } control)
         {
             if (_options.Mode == TransactionMode.ReadOnly)
@@ -158,7 +158,8 @@ internal sealed class Transaction : IDisposable
     {
         if (_leader is not null && !IsOver)
         {
-            var outcome = await SendAsync(statement, Deadline.After(limit), cancellationToken, describes: true).ConfigureAwait(false);
+            var outcome = await SendAsync(statement, _owner.Time.DeadlineAfter(limit), cancellationToken, describes: true)
+                .ConfigureAwait(false);
             return (outcome.Result is { } result ? StatementDescription.From(result) : null, outcome.Failure);
         }
 
@@ -168,7 +169,7 @@ internal sealed class Transaction : IDisposable
         }
 
         return await _owner
-            .Reads.DescribeAsync(_options.Database, statement.Sql, Deadline.After(limit), cancellationToken)
+            .Reads.DescribeAsync(_options.Database, statement.Sql, _owner.Time.DeadlineAfter(limit), cancellationToken)
             .ConfigureAwait(false);
     }
 
@@ -249,12 +250,12 @@ internal sealed class Transaction : IDisposable
         return _loss;
     }
 
-    private void Touch() => Idle = Deadline.After(_owner.Limits.Idle);
+    private void Touch() => Idle = _owner.Time.DeadlineAfter(_owner.Limits.Idle);
 
     private async Task<Failure?> OpenSnapshotAsync(Deadline deadline, CancellationToken cancellationToken)
     {
         Touch();
-        End = Deadline.After(_owner.Limits.Timeout);
+        End = _owner.Time.DeadlineAfter(_owner.Limits.Timeout);
         var (snapshot, lease, refusal) = await _owner
             .Reads.OpenSnapshotAsync(_options.Database, deadline, cancellationToken)
             .ConfigureAwait(false);
@@ -277,7 +278,7 @@ internal sealed class Transaction : IDisposable
     private void EndSnapshot()
     {
         Interlocked.Exchange(ref _reading, null)?.Dispose();
-        End = Idle = new(long.MaxValue);
+        End = Idle = default;
     }
 
     private Task<StepOutcome> UpgradeAsync(Statement statement, Deadline deadline, CancellationToken cancellationToken)

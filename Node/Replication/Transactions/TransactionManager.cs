@@ -22,6 +22,7 @@ internal sealed class TransactionManager(
     DatabaseSet databases,
     WriteQueue queue,
     TransactionLimits limits,
+    TimeProvider time,
     Action<NodeId, TransactionReply> send
 )
 {
@@ -101,7 +102,7 @@ internal sealed class TransactionManager(
                 continue;
             }
 
-            transaction.End = Deadline.After(limits.Timeout);
+            transaction.End = time.DeadlineAfter(limits.Timeout);
             transaction.Idle = transaction.End;
             _ready.Add(transaction);
         }
@@ -248,7 +249,7 @@ internal sealed class TransactionManager(
 
         transaction.Number = request.Number;
         transaction.Request = request;
-        transaction.RequestDeadline = Deadline.After(TimeSpan.FromMilliseconds(request.RemainingMs));
+        transaction.RequestDeadline = time.DeadlineAfter(TimeSpan.FromMilliseconds(request.RemainingMs));
         transaction.Reply = null;
         if (transaction.Content is not null)
         {
@@ -357,7 +358,7 @@ internal sealed class TransactionManager(
         var reply = new TransactionReply(_term, transaction.Id, transaction.Number, isOver, result, failure);
         transaction.Request = null;
         transaction.Reply = reply;
-        transaction.Idle = Deadline.After(limits.Idle);
+        transaction.Idle = time.DeadlineAfter(limits.Idle);
         if (isOver)
         {
             End(transaction, failure);

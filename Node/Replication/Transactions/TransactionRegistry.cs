@@ -17,7 +17,8 @@ internal sealed class TransactionRegistry(
     WriteService writer,
     AppliedIndexWaiter applied,
     TokenDirectory tokens,
-    NodeAvailability availability
+    NodeAvailability availability,
+    TimeProvider time
 )
 {
     private readonly ConcurrentDictionary<Transaction, byte> _transactions = [];
@@ -25,6 +26,9 @@ internal sealed class TransactionRegistry(
 
     /// <summary>Settings.</summary>
     public TransactionLimits Limits => limits;
+
+    /// <summary>The clock.</summary>
+    public TimeProvider Time => time;
 
     /// <summary>Serves transactions that have not written yet.</summary>
     public ReadService Reads => reads;

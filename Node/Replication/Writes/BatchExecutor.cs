@@ -49,7 +49,8 @@ internal sealed class BatchExecutor(
     /// <summary>A node that has not responded for this long, many heartbeats, cannot become the master.</summary>
     private static readonly TimeSpan _candidateSilenceMax = TimeSpan.FromSeconds(2);
 
-    private readonly BatchPacer _pacer = new(TimeProvider.System);
+    private readonly TimeProvider _time = options.TimeProvider;
+    private readonly BatchPacer _pacer = new(options.TimeProvider);
     private readonly EntrySeeds _seeds = new();
     private ProposedMembership? _membership;
 
@@ -77,7 +78,7 @@ internal sealed class BatchExecutor(
     /// <param name="term">The term in which this node leads.</param>
     public void Execute(Term term)
     {
-        var batch = new OpenBatch(applied.Index.Next, term);
+        var batch = new OpenBatch(applied.Index.Next, term, _time.GetTimestamp());
 
         // A configuration without the master is dropped, because another node became the master in the meantime.
         if (
@@ -88,7 +89,7 @@ internal sealed class BatchExecutor(
             databases.Begin(new(batch.Index.Value, databases.AppliedTimeMs, 0));
             databases.SetMembership(MembershipCodec.Encode(membership));
             Open = batch;
-            batch.ProposedAt = Stopwatch.GetTimestamp();
+            batch.ProposedAt = _time.GetTimestamp();
             raft.Propose(batch.Term, batch.Index, membership, basis, () => Refused(batch));
             return;
         }
@@ -114,11 +115,11 @@ internal sealed class BatchExecutor(
                 transactions.Run(term);
             }
 
-            var started = Stopwatch.GetTimestamp();
+            var started = _time.GetTimestamp();
             command = batch.Content = ExecuteWrites(batch, isTrusted);
             if (command is not null)
             {
-                instruments.BatchExecuted(batch.Succeeded.Count, started);
+                instruments.BatchExecuted(batch.Succeeded.Count, _time.GetElapsedTime(started));
             }
         }
 
@@ -131,7 +132,7 @@ internal sealed class BatchExecutor(
 
         Open = batch;
         early.Prepare(batch.Index, batch.Term, batch.Succeeded.Select(s => s.Write.Command), () => AnswerSucceeded(batch));
-        batch.ProposedAt = Stopwatch.GetTimestamp();
+        batch.ProposedAt = _time.GetTimestamp();
         raft.Propose(batch.Term, batch.Index, LogCommandCodec.Encode(command), () => Refused(batch));
     }
 
@@ -140,9 +141,9 @@ internal sealed class BatchExecutor(
     public void Commit()
     {
         var batch = Open!;
-        instruments.EntryCommitted(batch.ProposedAt);
+        instruments.EntryCommitted(_time.GetElapsedTime(batch.ProposedAt));
         EndSpans("replicate", batch, batch.ProposedAt);
-        var started = Stopwatch.GetTimestamp();
+        var started = _time.GetTimestamp();
         early.SendIfCommitted(batch.Index);
         options.Writes.DelayApplying();
         try
@@ -169,7 +170,7 @@ internal sealed class BatchExecutor(
         }
 
         applied.Advance(batch.Index, batch.Succeeded.Count);
-        instruments.EntryApplied(Stopwatch.GetElapsedTime(started));
+        instruments.EntryApplied(_time.GetElapsedTime(started));
         EndSpans("apply", batch, started);
         foreach (var (write, _) in batch.Succeeded.Where(s => s.Write.Command.Interactive is not null))
         {
@@ -184,7 +185,7 @@ internal sealed class BatchExecutor(
         applied.ReachTerm(batch.Term);
         AnswerUnlogged(batch);
         applied.AnnounceComparison(batch.Succeeded is [.., var last] ? last.Write.Command : null);
-        _pacer.Committed(batch.Succeeded.Count, batch.WaitingCount, Stopwatch.GetElapsedTime(batch.BegunAt));
+        _pacer.Committed(batch.Succeeded.Count, batch.WaitingCount, _time.GetElapsedTime(batch.BegunAt));
     }
 
     /// <summary>Rolls back the open batch, because leadership was lost or the proposal came too late.</summary>
@@ -315,7 +316,7 @@ internal sealed class BatchExecutor(
                 || next.Command.Operation is LoadDatabaseOperation or UseSqliteOperation
             );
 
-        var started = Stopwatch.GetTimestamp();
+        var started = _time.GetTimestamp();
         while (true)
         {
             databases.Begin(context);
@@ -324,7 +325,7 @@ internal sealed class BatchExecutor(
             while (
                 executedCount < candidates.Count
                 && !databases.TransactionLost
-                && (executedCount == 0 || Stopwatch.GetElapsedTime(started) < options.Writes.BatchTimeMax)
+                && (executedCount == 0 || _time.GetElapsedTime(started) < options.Writes.BatchTimeMax)
                 && !MustWait(candidates[executedCount])
             )
             {
@@ -356,7 +357,7 @@ internal sealed class BatchExecutor(
                 candidates.RemoveRange(executedCount - 1, candidates.Count - executedCount + 1);
             }
 
-            started = Stopwatch.GetTimestamp();
+            started = _time.GetTimestamp();
         }
     }
 
@@ -440,7 +441,7 @@ internal sealed class BatchExecutor(
             };
         }
 
-        var started = Stopwatch.GetTimestamp();
+        var started = _time.GetTimestamp();
         WriteOutcome outcome;
         try
         {
@@ -461,7 +462,7 @@ internal sealed class BatchExecutor(
             throw;
         }
 
-        NodeTracing.Ended("execute", write.Trace, started, batch.Index.Value);
+        NodeTracing.Ended("execute", write.Trace, _time.GetElapsedTime(started), batch.Index.Value);
         if (outcome is WriteOutcome.Succeeded succeeded)
         {
             if (write.Command.Operation is DropDatabaseOperation { Name: var dropped })
@@ -523,7 +524,7 @@ internal sealed class BatchExecutor(
             );
     }
 
-    private static void EndSpans(string name, OpenBatch batch, long started)
+    private void EndSpans(string name, OpenBatch batch, long started)
     {
         if (!NodeTracing.IsOn)
         {
@@ -532,7 +533,7 @@ internal sealed class BatchExecutor(
 
         foreach (var (write, _) in batch.Succeeded)
         {
-            NodeTracing.Ended(name, write.Trace, started, batch.Index.Value);
+            NodeTracing.Ended(name, write.Trace, _time.GetElapsedTime(started), batch.Index.Value);
         }
     }
 

@@ -28,6 +28,7 @@ internal sealed class DatabaseReplacer(
     HealthMonitor health,
     IWriteEvents events,
     RepairTask? unfinished,
+    TimeProvider time,
     CancellationToken stopped
 )
 {
@@ -203,7 +204,7 @@ internal sealed class DatabaseReplacer(
         var reached = databases.IsOpen
             ? new(database is null ? databases.AppliedIndex : databases.MainIndex)
             : Repair?.MinIndex ?? LogIndex.Zero;
-        var repair = DatabaseQuarantine.Begin(folder, reason, LogIndex.Max(reached, log.BaseIndex), database);
+        var repair = DatabaseQuarantine.Begin(folder, time.GetUtcNow(), reason, LogIndex.Max(reached, log.BaseIndex), database);
         Volatile.Write(ref _repair, repair);
         databases.MoveAside(repair.QuarantineFolder, repair.Database);
         events.MovedAside(repair);

@@ -7,7 +7,7 @@ namespace DistDb.Node.Replication.Writes;
 /// overtake each other, and waiting for the repetition would be slow. Holding a write is like a delay in the network. Each node limits the
 /// size of the writes that it has forwarded, and so what is held here. Not thread safe.
 /// </summary>
-internal sealed class EarlyWrites
+internal sealed class EarlyWrites(TimeProvider time)
 {
     private readonly Dictionary<int, Origin> _origins = [];
 
@@ -20,7 +20,7 @@ internal sealed class EarlyWrites
             _origins[id.Node] = origin = new(id.Incarnation, []);
         }
 
-        origin.Writes[id.Sequence] = (write, Deadline.After(TimeSpan.FromMilliseconds(write.RemainingMs)));
+        origin.Writes[id.Sequence] = (write, time.DeadlineAfter(TimeSpan.FromMilliseconds(write.RemainingMs)));
     }
 
     /// <summary>Passes on a node's writes in order, until one is still early. Drops those whose deadline has passed.</summary>

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Writes;
@@ -23,6 +22,7 @@ internal sealed class EntryApplier(
     HealthMonitor health,
     NodeInstruments instruments,
     IWriteEvents events,
+    TimeProvider time,
     WriteOptions options
 )
 {
@@ -80,7 +80,7 @@ internal sealed class EntryApplier(
         if (_prepared is { Entry: var next } prepared && log.TermAt(next.Index) == next.Term)
         {
             _prepared = null;
-            Commit([prepared with { Started = Stopwatch.GetTimestamp() }]);
+            Commit([prepared with { Started = time.GetTimestamp() }]);
             return;
         }
 
@@ -103,7 +103,7 @@ internal sealed class EntryApplier(
     public void OnDivergence(ReplayMismatchException e)
     {
         databases.Rollback();
-        var divergence = new Divergence(new(e.Entry), e.Effect, e.Message, DateTimeOffset.UtcNow, IsOfCommit: e.CommitFailure is not null)
+        var divergence = new Divergence(new(e.Entry), e.Effect, e.Message, time.GetUtcNow(), IsOfCommit: e.CommitFailure is not null)
         {
             Database = databases.NameOf(e.Path),
         };
@@ -116,10 +116,10 @@ internal sealed class EntryApplier(
     public void ApplyOverruling()
     {
         var divergence = replayed.Divergence!;
-        var started = Stopwatch.GetTimestamp();
+        var started = time.GetTimestamp();
         var entry = log.Read(divergence.Index, divergence.Index, BytesAtOnce).Single();
         var batch = (WriteBatch)CommandOf(entry)!;
-        Finish(new(entry, batch, Apply(ContextOf(entry, batch), batch, divergence.Effect), started), Stopwatch.GetTimestamp());
+        Finish(new(entry, batch, Apply(ContextOf(entry, batch), batch, divergence.Effect), started), time.GetTimestamp());
         replayed.Overruled();
         health.Update(h => h.DivergenceEnded());
         events.Overruled(divergence);
@@ -151,7 +151,7 @@ internal sealed class EntryApplier(
 
             open.Add(Replay(entry, batch, previous: open.LastOrDefault()?.Batch));
             var isAwaited = open[^1].HasOwn || applied.IsAwaited(entry.Index);
-            if (!mayShareCommits || isAwaited || !databases.MayShareCommit || Stopwatch.GetElapsedTime(open[0].Started) > _sharedTimeMax)
+            if (!mayShareCommits || isAwaited || !databases.MayShareCommit || time.GetElapsedTime(open[0].Started) > _sharedTimeMax)
             {
                 Commit(open);
             }
@@ -162,7 +162,7 @@ internal sealed class EntryApplier(
 
     private void ApplyWithoutWrites(Entry entry, LogCommand? command)
     {
-        var started = Stopwatch.GetTimestamp();
+        var started = time.GetTimestamp();
         if (entry.Kind == EntryKind.Configuration)
         {
             databases.Begin(new(entry.Index.Value, databases.AppliedTimeMs, 0));
@@ -179,7 +179,7 @@ internal sealed class EntryApplier(
         }
 
         applied.Advance(entry.Index, 0);
-        instruments.EntryApplied(Stopwatch.GetElapsedTime(started));
+        instruments.EntryApplied(time.GetElapsedTime(started));
         applied.ReachTerm(entry.Term);
     }
 
@@ -195,18 +195,18 @@ internal sealed class EntryApplier(
         databases.Commit(last.Batch);
         for (var i = 0; i < open.Count; i++)
         {
-            Finish(open[i], ended: i + 1 < open.Count ? open[i + 1].Started : Stopwatch.GetTimestamp());
+            Finish(open[i], ended: i + 1 < open.Count ? open[i + 1].Started : time.GetTimestamp());
         }
 
         open.Clear();
     }
 
     /// <summary>Reports an entry that is committed to the databases.</summary>
-    /// <param name="ended">When the work on it ended, as a <see cref="Stopwatch"/> timestamp.</param>
+    /// <param name="ended">When the work on it ended, as a timestamp.</param>
     private void Finish(ReplayedEntry done, long ended)
     {
         applied.Advance(done.Entry.Index, done.Batch.Writes.Count);
-        instruments.EntryApplied(Stopwatch.GetElapsedTime(done.Started, ended));
+        instruments.EntryApplied(time.GetElapsedTime(done.Started, ended));
         Answer(done);
         applied.ReachTerm(done.Entry.Term);
         applied.AnnounceComparison(done.Batch.Writes is [.., var last] ? last.Command : null);
@@ -220,7 +220,7 @@ internal sealed class EntryApplier(
         {
             if (NodeTracing.IsOn)
             {
-                NodeTracing.Ended("apply", pending.TraceOf(id), started, entry.Index.Value);
+                NodeTracing.Ended("apply", pending.TraceOf(id), time.GetElapsedTime(started), entry.Index.Value);
             }
 
             if (outcome is WriteOutcome.Succeeded { Results: var results })
@@ -240,7 +240,7 @@ internal sealed class EntryApplier(
     /// <param name="previous">The writes of the entry before it, if that is still open.</param>
     private ReplayedEntry Replay(Entry entry, WriteBatch batch, WriteBatch? previous)
     {
-        var started = Stopwatch.GetTimestamp();
+        var started = time.GetTimestamp();
         if (previous is null)
         {
             databases.Begin(ContextOf(entry, batch));
@@ -331,7 +331,7 @@ internal sealed class EntryApplier(
 
     /// <summary>An entry whose writes were executed.</summary>
     /// <param name="Own">The outcomes of writes that clients of this node still wait for.</param>
-    /// <param name="Started">When its execution began, as a <see cref="Stopwatch"/> timestamp.</param>
+    /// <param name="Started">When its execution began, as a timestamp.</param>
     private sealed record ReplayedEntry(Entry Entry, WriteBatch Batch, List<(WriteId Id, WriteOutcome Outcome)> Own, long Started)
     {
         /// <summary>Whether clients of this node waited for it. Another thread may be answering them.</summary>

@@ -11,7 +11,7 @@ internal sealed class EntryClock(NodeId self, MemberDirectory directory, IPeerTr
     private readonly ClockSkewLimiter _clocks = new();
 
     /// <summary>Stores a peer's clock reading, in milliseconds since 1970 UTC.</summary>
-    public void Receive(NodeId peer, long clockMs) => _clocks.Receive(peer, clockMs, Environment.TickCount64);
+    public void Receive(NodeId peer, long clockMs) => _clocks.Receive(peer, clockMs, time.GetTickMs());
 
     /// <summary>The time for the next entry, in milliseconds since 1970 UTC. Must be called on one thread.</summary>
     /// <param name="lastMs">The last entry's time; the result is not earlier.</param>
@@ -23,10 +23,10 @@ internal sealed class EntryClock(NodeId self, MemberDirectory directory, IPeerTr
             // A leader has connected to a majority, but some nodes may not have reported since.
             if (transport.IdentityOf(voter) is { } identity)
             {
-                _clocks.Receive(voter, identity.ClockMs, identity.ReadAtMs);
+                _clocks.Receive(voter, identity.ClockMs, time.GetTickMs() - identity.GetAgeMs());
             }
         }
 
-        return _clocks.Next(lastMs, time.GetUtcNow().ToUnixTimeMilliseconds(), others, Environment.TickCount64);
+        return _clocks.Next(lastMs, time.GetUtcNow().ToUnixTimeMilliseconds(), others, time.GetTickMs());
     }
 }

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Raft;
@@ -9,7 +8,7 @@ namespace DistDb.Node.Replication.Writes;
 /// The writes that the leader has executed in its open SQLite transaction and proposed as a log entry. There is at most one; new writes
 /// wait while a majority confirms it.
 /// </summary>
-internal sealed class OpenBatch(LogIndex index, Term term)
+internal sealed class OpenBatch(LogIndex index, Term term, long begunAt)
 {
     private bool _isRefused;
 
@@ -22,10 +21,10 @@ internal sealed class OpenBatch(LogIndex index, Term term)
     /// <summary>Writes that are part of the log entry.</summary>
     public List<(QueuedWrite Write, WriteOutcome.Succeeded Outcome)> Succeeded { get; } = [];
 
-    /// <summary>When its execution began, as a <see cref="Stopwatch"/> timestamp.</summary>
-    public long BegunAt { get; } = Stopwatch.GetTimestamp();
+    /// <summary>When its execution began, as a timestamp.</summary>
+    public long BegunAt { get; } = begunAt;
 
-    /// <summary>When it was proposed, as a <see cref="Stopwatch"/> timestamp.</summary>
+    /// <summary>When it was proposed, as a timestamp.</summary>
     public long ProposedAt { get; set; }
 
     /// <summary>Whether the clients of <see cref="Succeeded"/> have been answered.</summary>

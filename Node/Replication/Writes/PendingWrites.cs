@@ -22,7 +22,7 @@ namespace DistDb.Node.Replication.Writes;
 /// <para>No write overtakes a queued one, whose client has not waited: each copy names the last queued write before it, and the leader
 /// accepts the copy only after that write.</para>
 /// </summary>
-internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions options)
+internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions options, TimeProvider time)
 {
     // The leader enforces the client's time limit. This much later, no response will come.
     private static readonly TimeSpan _verdictGrace = TimeSpan.FromSeconds(1);
@@ -216,7 +216,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     /// <summary>Repeats unanswered writes, and ends those past their deadline. Called every few dozen milliseconds.</summary>
     public void Sweep()
     {
-        var now = Environment.TickCount64;
+        var now = time.GetTickMs();
         var resendMs = (long)options.ResendInterval.TotalMilliseconds;
 
         // A large write takes longer to execute and replicate. While it is in transit, the transport drops its repetitions.
@@ -338,7 +338,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
 
         _heldBack.Remove(pending.Command.Id.Sequence);
         SetSentTerm(pending, term);
-        pending.SentAtMs = Environment.TickCount64;
+        pending.SentAtMs = time.GetTickMs();
         while (_oldest < _nextSequence && !_pending.ContainsKey(_oldest))
         {
             _oldest++;

@@ -46,6 +46,7 @@ internal sealed class WriteLoop : IDisposable
     private readonly RaftStorage _log;
     private readonly RaftLoop _raft;
     private readonly ReplicationOptions _options;
+    private readonly TimeProvider _time;
     private readonly HealthMonitor _health;
     private readonly LogRetention _retention;
     private readonly PendingWrites _pending;
@@ -82,7 +83,7 @@ internal sealed class WriteLoop : IDisposable
 
     // The smallest size of the log since the last checkpoint began.
     private long _logBytesMin;
-    private long _compactAtMs = Environment.TickCount64 + CompactionIntervalMs;
+    private long _compactAtMs;
 
     public WriteLoop(
         DatabaseSet databases,
@@ -106,14 +107,15 @@ internal sealed class WriteLoop : IDisposable
     )
     {
         (_databases, _log, _raft, _options, _health, _retention) = (databases, log, raft, options, health, retention);
-        (_pending, _waiter) = (pending, waiter);
+        (_pending, _waiter, _time) = (pending, waiter, options.TimeProvider);
+        _compactAtMs = _time.GetTickMs() + CompactionIntervalMs;
         ReplayResults = replayed;
-        Pacer = new(waiter, () => pending.Count > 0, TimeProvider.System);
+        Pacer = new(waiter, () => pending.Count > 0, _time);
         Applied = new(databases, raft, pending, waiter, events);
-        _queue = new(options.Writes);
+        _queue = new(options.Writes, _time);
         _responder = new(folder.Node, transport, pending, events);
         _early = new(databases, log, waiter);
-        _transactions = new(databases, _queue, options.Transactions, _responder.Reply)
+        _transactions = new(databases, _queue, options.Transactions, _time, _responder.Reply)
         {
             Tokens = () => Applied.Tokens,
             OriginOf = node => node == folder.Node ? default : OriginState.Of(node, transport, raft, options.Transactions),
@@ -140,8 +142,8 @@ internal sealed class WriteLoop : IDisposable
             Wake,
             _stopped.Token
         );
-        _entries = new(databases, log, pending, Applied, _early, replayed, health, instruments, events, options.Writes);
-        _replacer = new(folder, databases, log, raft, _batches, pending, Applied, replayed, health, events, repair, _stopped.Token);
+        _entries = new(databases, log, pending, Applied, _early, replayed, health, instruments, events, _time, options.Writes);
+        _replacer = new(folder, databases, log, raft, _batches, pending, Applied, replayed, health, events, repair, _time, _stopped.Token);
         _health.Changed += Wake;
         _waiter.Waiting += Wake;
         _databases.HistoryRequested += Wake;
@@ -416,7 +418,7 @@ internal sealed class WriteLoop : IDisposable
                 break;
             case Work.Compact:
                 var isBusy = _databases.Compact();
-                _compactAtMs = Environment.TickCount64 + (isBusy ? CompactionPauseMs : CompactionIntervalMs);
+                _compactAtMs = _time.GetTickMs() + (isBusy ? CompactionPauseMs : CompactionIntervalMs);
                 if (
                     _compactedAt == Applied.Index
                     && _databases is { IsCheckpointing: false, ChangedSinceCheckpointCount: > IdleChangedMax }
@@ -525,7 +527,7 @@ internal sealed class WriteLoop : IDisposable
         }
 
         var synced = _databases.Checkpoint(TimeSpan.FromMilliseconds(CheckpointStepMs));
-        _checkpointAtMs = Environment.TickCount64 + CheckpointStepMs;
+        _checkpointAtMs = _time.GetTickMs() + CheckpointStepMs;
         if (synced is { } durable)
         {
             _raft.AllowTrim(_retention.KeepAfter() is { } kept ? LogIndex.Min(kept, new(durable)) : new(durable));
@@ -565,7 +567,13 @@ internal sealed class WriteLoop : IDisposable
 
                 // Writes that wait for the voters' decision or a transaction can time out, and so can the transaction.
                 var waitMs = MayExecute && _batches.HasDeadlines ? ExpiryIntervalMs : long.MaxValue;
-                waitMs = Math.Min(waitMs, Math.Min(MsUntil(IsBetweenEntries ? _compactAtMs : null), MsUntil(_databases.HistoryDueAtMs)));
+                waitMs = Math.Min(
+                    waitMs,
+                    Math.Min(
+                        MsUntil(IsBetweenEntries ? _compactAtMs : null),
+                        (long?)_databases.HistoryDueIn?.TotalMilliseconds ?? long.MaxValue
+                    )
+                );
                 waitMs = Math.Min(waitMs, MsUntil(IsBetweenEntries && _databases.IsCheckpointing ? _checkpointAtMs : null));
                 timeout =
                     _isDelaying && delay.TotalMilliseconds < waitMs ? delay
@@ -577,11 +585,11 @@ internal sealed class WriteLoop : IDisposable
         }
     }
 
-    private static long MsUntil(long? atMs) => atMs is { } at ? Math.Max(1, at - Environment.TickCount64) : long.MaxValue;
+    private long MsUntil(long? atMs) => atMs is { } at ? Math.Max(1, at - _time.GetTickMs()) : long.MaxValue;
 
     private Work? FindWork(bool isDelayed)
     {
-        if (_databases.HistoryDueAtMs is { } dueAtMs && (_stopAfter is not null || Environment.TickCount64 >= dueAtMs))
+        if (_databases.HistoryDueIn is { } dueIn && (_stopAfter is not null || dueIn == TimeSpan.Zero))
         {
             return Work.FlushHistory;
         }
@@ -614,12 +622,12 @@ internal sealed class WriteLoop : IDisposable
             return _overruleWanted == divergence.Index ? Work.Overrule : null;
         }
 
-        if (IsBetweenEntries && Environment.TickCount64 >= _compactAtMs)
+        if (IsBetweenEntries && _time.GetTickMs() >= _compactAtMs)
         {
             return Work.Compact;
         }
 
-        if (IsBetweenEntries && _databases.IsCheckpointing && Environment.TickCount64 >= _checkpointAtMs)
+        if (IsBetweenEntries && _databases.IsCheckpointing && _time.GetTickMs() >= _checkpointAtMs)
         {
             return Work.Checkpoint;
         }

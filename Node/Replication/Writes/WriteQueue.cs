@@ -12,12 +12,12 @@ namespace DistDb.Node.Replication.Writes;
 /// turn ends, writes to that database wait aside, in order. So neither transactions nor writes overtake each other, and other databases are
 /// not affected.</para>
 /// </summary>
-internal sealed class WriteQueue(WriteOptions options)
+internal sealed class WriteQueue(WriteOptions options, TimeProvider time)
 {
     private readonly Lock _lock = new();
     private readonly LinkedList<QueuedWrite> _writes = new();
     private readonly DuplicateFilter _duplicates = new();
-    private readonly EarlyWrites _early = new();
+    private readonly EarlyWrites _early = new(time);
     private readonly Dictionary<string, Turn> _turns = [];
     private readonly WaitingWrites _waiting = new(2L * options.PendingWritesMax, 2 * options.PendingBytesMax);
     private Term? _term;
@@ -165,7 +165,7 @@ internal sealed class WriteQueue(WriteOptions options)
             new QueuedWrite(
                 write.Command,
                 bytes,
-                Deadline.After(TimeSpan.FromMilliseconds(write.RemainingMs)),
+                time.DeadlineAfter(TimeSpan.FromMilliseconds(write.RemainingMs)),
                 write.ResultBytesMax,
                 write.Trace
             )
@@ -188,7 +188,7 @@ internal sealed class WriteQueue(WriteOptions options)
             }
 
             _writes.AddLast(
-                new QueuedWrite(new WriteCommand { Database = transaction.Start.Database }, 0, new(long.MaxValue), 0) { Turn = transaction }
+                new QueuedWrite(new WriteCommand { Database = transaction.Start.Database }, 0, default, 0) { Turn = transaction }
             );
         }
     }

@@ -20,6 +20,7 @@ internal sealed class WriteService(
     ReadService reads,
     AppliedIndexWaiter applied,
     NodeAvailability availability,
+    TimeProvider time,
     RequestMeter meter
 )
 {
@@ -64,8 +65,8 @@ internal sealed class WriteService(
             return new WriteResult.NotDone(refusal);
         }
 
-        var started = Stopwatch.GetTimestamp();
-        var deadline = Deadline.After(timeout);
+        var started = time.GetTimestamp();
+        var deadline = time.DeadlineAfter(timeout);
         using var span = raft.Leadership.Leader == self ? null : NodeTracing.Start("forward", ActivityKind.Client);
         span?.SetTag("distdb.leader", raft.Leadership.Leader?.Value);
         var result = await (
@@ -110,7 +111,7 @@ internal sealed class WriteService(
     /// <summary>Replicates an operation.</summary>
     public async Task<WriteResult> SubmitAsync(Operation operation, CancellationToken cancellationToken) =>
         await pending
-            .SubmitAsync(new WriteCommand { Operation = operation }, Deadline.After(requestTimeout))
+            .SubmitAsync(new WriteCommand { Operation = operation }, time.DeadlineAfter(requestTimeout))
             .WaitAsync(cancellationToken)
             .ConfigureAwait(false);
 

@@ -103,16 +103,16 @@ public sealed class HistoryBufferTests : IDisposable
         Insert(3);
         var requestCount = 0;
         _delayed.HistoryRequested += () => requestCount++;
-        _delayed.HistoryDueAtMs.Should().BeGreaterThan(Environment.TickCount64);
+        _delayed.HistoryDueIn.Should().BePositive();
 
         var leasing = _delayed.LeaseAsync(History, default);
 
         requestCount.Should().Be(1);
-        _delayed.HistoryDueAtMs.Should().BeLessThanOrEqualTo(Environment.TickCount64);
+        _delayed.HistoryDueIn.Should().Be(TimeSpan.Zero);
         _delayed.FlushHistory();
         using var lease = await leasing;
         Insert(3);
-        _delayed.HistoryDueAtMs.Should().BeGreaterThan(Environment.TickCount64);
+        _delayed.HistoryDueIn.Should().BePositive();
     }
 
     [Fact]
@@ -122,7 +122,7 @@ public sealed class HistoryBufferTests : IDisposable
 
         Write(new() { Statements = [TestDatabase.Sql("INSERT INTO t VALUES (1)")] }, count: HistoryBuffer.WritesMax);
 
-        _delayed.HistoryDueAtMs.Should().BeLessThanOrEqualTo(Environment.TickCount64);
+        _delayed.HistoryDueIn.Should().Be(TimeSpan.Zero);
     }
 
     [Fact]
@@ -241,7 +241,7 @@ public sealed class HistoryBufferTests : IDisposable
 
     private void ExpectEqualContent()
     {
-        _delayed.HistoryDueAtMs.Should().BeNull();
+        _delayed.HistoryDueIn.Should().BeNull();
         Tables(_delayed).Should().Equal(Tables(_immediate));
     }
 
@@ -252,7 +252,7 @@ public sealed class HistoryBufferTests : IDisposable
             Write(new() { Statements = [TestDatabase.Sql($"INSERT INTO t VALUES ({i})")] });
         }
 
-        _delayed.HistoryDueAtMs.Should().NotBeNull();
+        _delayed.HistoryDueIn.Should().NotBeNull();
     }
 
     private void Write(WriteCommand command, int count = 1)

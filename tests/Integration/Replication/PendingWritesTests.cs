@@ -245,7 +245,10 @@ public sealed class PendingWritesTests
         var pending = Create(new() { ForwardedBytesMax = 10_000 });
         pending.LeadershipChanged(new(new(3), new(1), Role.Follower, default, false));
         _ = Submit(pending, 20_000);
-        var late = pending.SubmitAsync(new() { Statements = [InProcessCluster.Sql("x")] }, Deadline.After(TimeSpan.Zero));
+        var late = pending.SubmitAsync(
+            new() { Statements = [InProcessCluster.Sql("x")] },
+            TimeProvider.System.DeadlineAfter(TimeSpan.Zero)
+        );
         pending.Sweep();
         (await late).Should().BeOfType<WriteResult.NotDone>().Which.Failure.Code.Should().Be(FailureCode.Overloaded);
         _copies.Should().ContainSingle();
@@ -291,7 +294,7 @@ public sealed class PendingWritesTests
     }
 
     private PendingWrites Create(WriteOptions options) =>
-        new(new(0), Incarnation, options)
+        new(new(0), Incarnation, options, TimeProvider.System)
         {
             Forward = (leader, write) => _copies.Add((leader, write)),
             DescribeQuorum = () =>
@@ -302,12 +305,15 @@ public sealed class PendingWritesTests
         };
 
     private static Task<WriteResult> Submit(PendingWrites pending, int bytes) =>
-        pending.SubmitAsync(new() { Statements = [InProcessCluster.Sql(new string(' ', bytes))] }, Deadline.After(TimeSpan.FromMinutes(1)));
+        pending.SubmitAsync(
+            new() { Statements = [InProcessCluster.Sql(new string(' ', bytes))] },
+            TimeProvider.System.DeadlineAfter(TimeSpan.FromMinutes(1))
+        );
 
     private Task<WriteResult> Submit(TimeSpan? limit = null, string? key = null) =>
         _pending.SubmitAsync(
             new() { Statements = [InProcessCluster.Sql("x")], IdempotencyKey = key },
-            Deadline.After(limit ?? TimeSpan.FromMinutes(1))
+            TimeProvider.System.DeadlineAfter(limit ?? TimeSpan.FromMinutes(1))
         );
 
     private void Applied(long sequence) => _pending.Applied(new(0, Incarnation, sequence), new(7), []);

@@ -14,11 +14,14 @@ public sealed class SerialExecutorTests : IDisposable
 
     public SerialExecutorTests()
     {
-        _executor = new(() =>
-        {
-            _inbox.Drain([]).ForEach(action => action());
-            return _dueAt;
-        });
+        _executor = new(
+            () =>
+            {
+                _inbox.Drain([]).ForEach(action => action());
+                return _dueAt;
+            },
+            TimeProvider.System
+        );
         _running = LoopThread.Start("executor", _executor.Run);
     }
 

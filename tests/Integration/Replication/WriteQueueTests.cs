@@ -210,7 +210,7 @@ public sealed class WriteQueueTests
 
     private static WriteQueue Create(WriteOptions options)
     {
-        var queue = new WriteQueue(options);
+        var queue = new WriteQueue(options, TimeProvider.System);
         queue.Begin(_term);
         return queue;
     }

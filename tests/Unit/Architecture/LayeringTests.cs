@@ -185,6 +185,15 @@ public sealed partial class LayeringTests
             .Should()
             .BeEmpty();
 
+    /// <summary>Not a list of banned symbols, because that would apply to the whole assembly.</summary>
+    [Fact]
+    public void Replication_uses_only_the_injected_clock() =>
+        SourceFiles()
+            .Where(file => LayerOf(file.Folder) == "Node/Replication" && Path.GetFileName(file.Path) != "ReplicationOptions.cs")
+            .SelectMany(file => OtherClocks().Matches(File.ReadAllText(file.Path)).Select(m => $"{Path.GetFileName(file.Path)}: {m}"))
+            .Should()
+            .BeEmpty();
+
     [Fact]
     public void Types_of_the_node_are_internal() =>
         typeof(NodeHost).Assembly.GetExportedTypes().Should().BeEmpty("applications use the node through DistDb.Hosting");
@@ -226,7 +235,7 @@ public sealed partial class LayeringTests
     [InlineData("Node/Database/NotThere", "", false)]
     [InlineData("Node/Replication/Consensus", "using DistDb.Node.Replication.Writes;", false)]
     [InlineData("Node/Replication/Consensus", "var x = DistDb.Node.Replication.Writes.WriteSize.Max;", false)]
-    [InlineData("Node/Replication/Consensus", "var x = DistDb.Node.Replication.Deadline.None;", true)]
+    [InlineData("Node/Replication/Consensus", "var x = DistDb.Node.Replication.Clock.GetTickMs;", true)]
     [InlineData("Node/Replication/Consensus", "using DistDb.Node.Database.Writes;", true)]
     [InlineData("Node/Replication/Writes", "using DistDb.Node.Replication.Consensus;", true)]
     public void Forbidden_dependencies_are_detected(string folder, string code, bool isAllowed)
@@ -283,6 +292,12 @@ public sealed partial class LayeringTests
 
     [GeneratedRegex(@"\[(Library|Dll)Import|OperatingSystem\.Is|""/proc/")]
     private static partial Regex PlatformCalls();
+
+    [GeneratedRegex(
+        @"Environment\.TickCount|Stopwatch|DateTime(Offset)?\.(Utc)?Now|TimeProvider\.System"
+            + @"|(Task\.Delay|new PeriodicTimer|new CancellationTokenSource)\((?!\)|.*\b_?time\b)"
+    )]
+    private static partial Regex OtherClocks();
 
     [GeneratedRegex(@"//[^\n]*|/\*.*?\*/", RegexOptions.Singleline)]
     private static partial Regex Comments();

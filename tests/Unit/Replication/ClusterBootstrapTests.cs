@@ -11,7 +11,7 @@ public sealed class ClusterBootstrapTests
     [Fact]
     public void A_new_cluster_starts_when_all_nodes_are_connected_and_new()
     {
-        var watch = new ClusterBootstrap(_others, TimeSpan.FromHours(1));
+        var watch = new ClusterBootstrap(_others, TimeSpan.FromHours(1), TimeProvider.System);
         watch.IsNewCluster(Met()).Should().BeFalse();
         watch.IsNewCluster(Met(New(1))).Should().BeFalse("all are waited for");
         watch.IsNewCluster(Met(New(1), New(2))).Should().BeTrue();
@@ -20,7 +20,7 @@ public sealed class ClusterBootstrapTests
     [Fact]
     public void A_majority_can_start_a_new_cluster_after_a_timeout()
     {
-        var watch = new ClusterBootstrap(_others, TimeSpan.Zero);
+        var watch = new ClusterBootstrap(_others, TimeSpan.Zero, TimeProvider.System);
         watch.IsNewCluster(Met()).Should().BeFalse("one of three is no majority");
         watch.IsNewCluster(Met(New(1))).Should().BeTrue();
     }
@@ -28,18 +28,21 @@ public sealed class ClusterBootstrapTests
     [Fact]
     public void No_new_cluster_starts_if_another_node_has_a_history()
     {
-        var watch = new ClusterBootstrap(_others, TimeSpan.Zero);
+        var watch = new ClusterBootstrap(_others, TimeSpan.Zero, TimeProvider.System);
         watch.IsNewCluster(Met(New(1) with { HasHistory = true })).Should().BeFalse();
         watch.IsNewCluster(Met(New(1), New(2) with { HasHistory = true })).Should().BeFalse();
     }
 
     [Fact]
     public void Joining_nodes_do_not_count_when_a_cluster_starts() =>
-        new ClusterBootstrap(_others, TimeSpan.Zero).IsNewCluster(Met(New(1) with { IsJoining = true })).Should().BeFalse();
+        new ClusterBootstrap(_others, TimeSpan.Zero, TimeProvider.System)
+            .IsNewCluster(Met(New(1) with { IsJoining = true }))
+            .Should()
+            .BeFalse();
 
     [Fact]
     public void A_single_node_starts_a_cluster_immediately() =>
-        new ClusterBootstrap([], TimeSpan.FromHours(1)).IsNewCluster(Met()).Should().BeTrue();
+        new ClusterBootstrap([], TimeSpan.FromHours(1), TimeProvider.System).IsNewCluster(Met()).Should().BeTrue();
 
     private static Func<NodeId, PeerIdentity?> Met(params PeerIdentity[] met) => id => met.FirstOrDefault(m => m.Node == id.Value);
 

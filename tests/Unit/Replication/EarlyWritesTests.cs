@@ -7,7 +7,7 @@ namespace DistDb.Tests.Unit.Replication;
 /// <summary>Writes that overtake their predecessor on the way to the leader.</summary>
 public sealed class EarlyWritesTests
 {
-    private readonly EarlyWrites _early = new();
+    private readonly EarlyWrites _early = new(TimeProvider.System);
 
     [Fact]
     public void Writes_are_released_in_order_until_one_is_still_early()

@@ -39,7 +39,8 @@ public sealed class SnapshotSenderTests : IDisposable
             () => new(7),
             (_, message) => _sent.Enqueue(message),
             _problems.Enqueue,
-            KeptLogBytes
+            KeptLogBytes,
+            TimeProvider.System
         );
     }
 
