@@ -64,7 +64,7 @@ internal sealed class ClusterNode : BackgroundService
         var replica = _replica = new(folder, cluster, options, databaseOptions, transport, instruments, logger);
         _loops = new(replica, options.TransferTimeout, Time, lifetime, logger);
         var (databases, health, availability) = (replica.Databases, replica.Health, replica.Availability);
-        var (raft, writes, applied) = (replica.Raft, replica.Writes, replica.Applied);
+        var (raft, writes, position, barrier) = (replica.Raft, replica.Writes, replica.Position, replica.Barrier);
         var resultBytesMax = databaseOptions.ResultBytesMax;
 
         _reads = new(
@@ -72,24 +72,35 @@ internal sealed class ClusterNode : BackgroundService
             options.Writes.ChangesBytesMax,
             databases,
             raft,
-            writes,
-            applied,
+            writes.Scheduler,
+            barrier,
+            position,
             health,
             replica.Damage,
             availability,
-            replica.Staleness,
             Time,
             _meter
         );
-        _writer = new(Id, RequestTimeout, resultBytesMax, replica.Pending, raft, writes, _reads, applied, availability, Time, _meter);
-        _tokens = new(RequestTimeout, Time, cluster, writes, _writer, _reads, raft, health, availability, logger);
-        _transactions = new(options.Transactions, databases, replica.LeaderCalls, _reads, _writer, applied, _tokens, availability, Time);
+        _writer = new(Id, RequestTimeout, resultBytesMax, replica.Pending, raft, writes, barrier, position, availability, Time, _meter);
+        _tokens = new(RequestTimeout, Time, cluster, writes, _writer, barrier, raft, health, availability, logger);
+        _transactions = new(
+            options.Transactions,
+            databases,
+            replica.LeaderCalls,
+            _reads,
+            barrier,
+            _writer,
+            position,
+            _tokens,
+            availability,
+            Time
+        );
         _recorder = options.Writes.RecordsReads ? new(_writer, Time, logger) : null;
         _readiness = new(
             databases,
             raft,
             writes,
-            applied,
+            position,
             health,
             replica.Repair,
             replica.Receiver,
@@ -110,7 +121,7 @@ internal sealed class ClusterNode : BackgroundService
             databases,
             replica.Pending,
             writes,
-            _reads,
+            barrier,
             _writer,
             _sqlite,
             availability,
@@ -150,11 +161,11 @@ internal sealed class ClusterNode : BackgroundService
 
     public LogIndex CommitIndex => _replica.Raft.CommitIndex;
 
-    /// <summary>The last entry that reads on this node include.</summary>
-    public LogIndex AppliedIndex => _replica.Applied.Answered;
+    /// <inheritdoc cref="ReplicaPosition.Acknowledged"/>
+    public LogIndex AcknowledgedIndex => _replica.Position.Acknowledged;
 
-    /// <summary>The last entry in this node's files. They may lack <see cref="AppliedIndex"/> for a moment.</summary>
-    public LogIndex StoredIndex => _replica.Applied.Index;
+    /// <inheritdoc cref="ReplicaPosition.Applied"/>
+    public LogIndex AppliedIndex => _replica.Position.Applied;
 
     /// <summary>The oldest entry in the log, or the next index if the log is empty.</summary>
     public LogIndex FirstLogIndex => _replica.Log.BaseIndex.Next;
@@ -319,10 +330,10 @@ internal sealed class ClusterNode : BackgroundService
     /// </summary>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
     public Task WaitForAsync(LogIndex index, CancellationToken cancellationToken) =>
-        _replica.Applied.WaitForAsync(index, cancellationToken);
+        _replica.Position.WaitForAsync(index, cancellationToken);
 
-    /// <inheritdoc cref="ApplyPacer.CatchUpAsync"/>
-    public Task CatchUpAsync() => _replica.Writes.Pacer.CatchUpAsync();
+    /// <inheritdoc cref="ReadBarrier"/>
+    public ReadBarrier Barrier => _replica.Barrier;
 
     /// <inheritdoc cref="ReadService.FindBeyondLogAsync"/>
     public Task<ChangesResult.Gone?> FindBeyondLogAsync(ChangePosition position, CancellationToken cancellationToken) =>

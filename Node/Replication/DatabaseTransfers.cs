@@ -17,7 +17,7 @@ internal sealed partial class DatabaseTransfers(
     DatabaseSet databases,
     PendingWrites pending,
     WriteLoop writes,
-    ReadService reads,
+    ReadBarrier barrier,
     WriteService writer,
     SqliteUpgrade sqlite,
     NodeAvailability availability,
@@ -66,7 +66,10 @@ internal sealed partial class DatabaseTransfers(
             return ([], refusal);
         }
 
-        if (await reads.CatchUpAsync(isStrong, time.DeadlineAfter(requestTimeout), cancellationToken).ConfigureAwait(false) is { } behind)
+        if (
+            await barrier.WaitAsync(new(isStrong), time.DeadlineAfter(requestTimeout), cancellationToken).ConfigureAwait(false) is
+            { } behind
+        )
         {
             return ([], behind with { Detail = $"No backup was made, because it could lack acknowledged writes. {behind.Detail}" });
         }

@@ -4,12 +4,13 @@ namespace DistDb.Node.Replication;
 internal readonly struct Deadline(TimeProvider time, long tickMs)
 {
     private readonly TimeProvider? _time = time;
+    private readonly long _tickMs = tickMs;
 
     /// <summary>The remaining time; zero if the deadline has passed.</summary>
     /// <exception cref="InvalidOperationException">It is the default.</exception>
-    public TimeSpan Remaining => TimeSpan.FromMilliseconds(Math.Max(0, tickMs - Time.GetTickMs()));
+    public TimeSpan Remaining => TimeSpan.FromMilliseconds(Math.Max(0, _tickMs - Time.GetTickMs()));
 
-    public bool HasPassed => _time?.GetTickMs() >= tickMs;
+    public bool HasPassed => _time?.GetTickMs() >= _tickMs;
 
     private TimeProvider Time => _time ?? throw new InvalidOperationException("There is no deadline.");
 
@@ -17,7 +18,10 @@ internal readonly struct Deadline(TimeProvider time, long tickMs)
     public CancellationTokenSource CancelAfter(CancellationToken first, CancellationToken second = default) =>
         new LinkedSource(Remaining, Time, first, second);
 
-    public Deadline Plus(TimeSpan duration) => new(Time, tickMs + (long)duration.TotalMilliseconds);
+    /// <summary>This deadline or another one on the same clock, whichever is first. Neither may be the default.</summary>
+    public Deadline Earlier(Deadline other) => _tickMs <= other._tickMs ? this : other;
+
+    public Deadline Plus(TimeSpan duration) => new(Time, _tickMs + (long)duration.TotalMilliseconds);
 
     /// <summary>The linked sources of .NET cannot use another clock than the machine's.</summary>
     private sealed class LinkedSource : CancellationTokenSource

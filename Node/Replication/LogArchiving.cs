@@ -3,7 +3,6 @@ using DistDb.Node.Database;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
-using DistDb.Node.Replication.Reads;
 using DistDb.Node.Storage;
 
 namespace DistDb.Node.Replication;
@@ -27,7 +26,7 @@ internal sealed partial class LogArchiving : IDisposable
         LogArchiveOptions options,
         RaftStorage storage,
         DatabaseSet databases,
-        AppliedIndexWaiter applied,
+        ReplicaPosition position,
         LocalReplayResults replayed,
         TimeProvider time,
         ILogger logger
@@ -38,7 +37,7 @@ internal sealed partial class LogArchiving : IDisposable
             options,
             self,
             storage,
-            () => applied.Index,
+            () => position.Applied,
             () => storage.ClusterId ?? Guid.Empty,
             replayed.OverruledAt,
             index => databases.FingerprintAt(index.Value),

@@ -4,6 +4,7 @@ using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Members;
+using DistDb.Node.Replication.Reads;
 using DistDb.Node.Storage;
 using DistDb.Node.Transport;
 
@@ -21,7 +22,7 @@ internal sealed class NodeAvailability(
     RaftLoop raft,
     bool startsFromBackup,
     Func<ClusterPhase> phase
-)
+) : IAvailability
 {
     // Never disposed: it has no timer, and requests may use it at any time.
     private readonly CancellationTokenSource _stopping = new();
@@ -45,14 +46,11 @@ internal sealed class NodeAvailability(
     /// <summary>Whether <see cref="Stop"/> was called.</summary>
     public bool IsStopping => _stopping.IsCancellationRequested;
 
-    /// <summary>Ends the waits that <see cref="Limit"/> limits, now and later, because the node stops.</summary>
+    public CancellationToken Stopped => _stopping.Token;
+
+    /// <summary>Ends the waits of requests, now and later, because the node stops.</summary>
     public void Stop() => _stopping.Cancel();
 
-    /// <summary>A source that is cancelled at the deadline, with the given token, or when the node stops. Dispose it.</summary>
-    public CancellationTokenSource Limit(Deadline deadline, CancellationToken cancellationToken) =>
-        deadline.CancelAfter(cancellationToken, _stopping.Token);
-
-    /// <summary>Why this node does not serve clients now, or null.</summary>
     public Failure? Refusal() =>
         !health.Current.CanServe ? Unavailable()
         : AwaitsRestore ? Restoring
@@ -64,7 +62,6 @@ internal sealed class NodeAvailability(
                 : "This node is joining the cluster and does not have its data yet. Nothing was done; use another node, or try again later."
         );
 
-    /// <summary>The error while this node's content cannot be used.</summary>
     public Failure Unavailable() =>
         new(
             FailureCode.Repairing,
@@ -77,7 +74,6 @@ internal sealed class NodeAvailability(
                     + "again in a moment."
         );
 
-    /// <summary>Explains why there is no majority, as far as this node knows.</summary>
     public string DescribeQuorum()
     {
         if (IsStopping)

@@ -3,7 +3,6 @@ using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Members;
-using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Snapshots;
 using DistDb.Node.Replication.Writes;
 
@@ -14,7 +13,7 @@ internal sealed partial class NodeReadiness(
     DatabaseSet databases,
     RaftLoop raft,
     WriteLoop writes,
-    AppliedIndexWaiter applied,
+    ReplicaPosition position,
     HealthMonitor health,
     RepairCoordinator repair,
     SnapshotReceiver receiver,
@@ -46,7 +45,7 @@ internal sealed partial class NodeReadiness(
     public bool IsUpToDate =>
         raft.Leadership.Leader is not null
         && writes.Applied.ClusterId != Guid.Empty
-        && raft.CommitIndex - applied.Index < LagMax
+        && raft.CommitIndex - position.Applied < LagMax
         && availability.IsMember
         && tokens.HasCaughtUp
         && health.Current.CanServe;
@@ -63,8 +62,8 @@ internal sealed partial class NodeReadiness(
             ReadinessAspect.Membership when !availability.IsMember => "This node is not a member of the cluster, or not yet.",
             ReadinessAspect.Progress when receiver.Progress is { } s =>
                 $"This node is receiving a snapshot: {s.Arrived >> 20} of {s.Total >> 20} MiB.",
-            ReadinessAspect.Progress when raft.CommitIndex - applied.Index >= LagMax =>
-                $"This node has applied entry {applied.Index} of {raft.CommitIndex}.",
+            ReadinessAspect.Progress when raft.CommitIndex - position.Applied >= LagMax =>
+                $"This node has applied entry {position.Applied} of {raft.CommitIndex}.",
             ReadinessAspect.Progress when !tokens.HasCaughtUp => "This node has not caught up with the cluster since its start.",
             ReadinessAspect.Content when repair.Repair is { } task => $"{task.Reason} {task.Step}",
             ReadinessAspect.Content when health.Current.IsDisputed =>
@@ -136,10 +135,10 @@ internal sealed partial class NodeReadiness(
             _catchUpLoggedAtMs = now;
             LogSnapshotProgress(snapshot.Arrived >> 20, snapshot.Total >> 20);
         }
-        else if (raft.CommitIndex - applied.Index > LagMax)
+        else if (raft.CommitIndex - position.Applied > LagMax)
         {
             _catchUpLoggedAtMs = now;
-            LogCatchUp(applied.Index, raft.CommitIndex);
+            LogCatchUp(position.Applied, raft.CommitIndex);
         }
     }
 

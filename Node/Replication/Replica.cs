@@ -45,7 +45,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
         (Id, _options, _transport, _logger) = (folder.Node, options, transport, logger);
         _leadershipReporter = new(instruments, logger);
         var time = options.TimeProvider;
-        Staleness = new(Applied, time);
+        Staleness = new(Position, time);
         try
         {
             // Files
@@ -81,7 +81,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
                 options.Maintenance,
                 Databases,
                 () => Directory.Membership,
-                () => Applied.Index,
+                () => Position.Applied,
                 database => Repair!.FindObstacle(database),
                 operation => Pending!.SubmitAsync(new() { Operation = operation }, time.DeadlineAfter(options.RequestTimeout)),
                 transport,
@@ -93,9 +93,9 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
                 Finished = (result, isOfContent) => Repair!.OnVerified(result, isOfContent),
             };
             Damage = new(Id, Databases, Verifier, Directory, transport, Reports, time);
-            var replayed = new LocalReplayResults(Applied);
+            var replayed = new LocalReplayResults(Position);
             var resolver = new DivergenceResolver(Id, replayed, () => Directory.Membership, () => Directory.Peers, transport.Send, Health);
-            Archiver = options.Log.Archive is { } archive ? new(Id, archive, Log, Databases, Applied, replayed, time, logger) : null;
+            Archiver = options.Log.Archive is { } archive ? new(Id, archive, Log, Databases, Position, replayed, time, logger) : null;
             _sender = new(
                 folder.SnapshotPath,
                 Databases,
@@ -126,7 +126,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
                 Log,
                 Raft,
                 Pending,
-                Applied,
+                Position,
                 replayed,
                 Health,
                 Directory,
@@ -141,12 +141,16 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
                 logger
             );
 
+            Barrier = new(Writes.Scheduler, Position, Health, Availability, Raft.ReadIndexAsync, () =>
+                Staleness.Measure(Raft.MajorityContact)
+            );
+
             // Repair
             Receiver = new(
                 folder.SnapshotPath,
                 transport.Send,
                 peer => transport.PartsOf(peer).Snapshots,
-                Writes.Install,
+                Writes.Scheduler.Install,
                 LogSnapshotProblem,
                 time,
                 instruments
@@ -181,7 +185,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
                 cluster,
                 Raft,
                 transport,
-                Writes.Propose,
+                Writes.Scheduler.Propose,
                 () => Writes.Applied.MasterNode,
                 options.Maintenance.RemoveDeadAfter,
                 time,
@@ -260,7 +264,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
 
     public NodeAvailability Availability { get; }
 
-    public AppliedIndexWaiter Applied { get; } = new();
+    public ReplicaPosition Position { get; } = new();
 
     public StalenessTracker Staleness { get; }
 
@@ -278,6 +282,8 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
 
     public WriteLoop Writes { get; }
 
+    public ReadBarrier Barrier { get; }
+
     public SnapshotReceiver Receiver { get; }
 
     public RepairCoordinator Repair { get; }
@@ -288,6 +294,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
     /// <param name="isUpToDate">Whether this node knows a leader, and has nearly caught up.</param>
     public void Sweep(bool isUpToDate)
     {
+        Writes.Sweep();
         Pending.Sweep();
         LeaderCalls.Sweep();
         Members.Sweep();
@@ -324,15 +331,15 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
     void IRaftEvents.LeadershipChanged(Leadership leadership)
     {
         // First the write loop, so that the writes it drops can be sent to the new leader.
-        Writes.LeadershipChanged(leadership);
+        Writes.Scheduler.LeadershipChanged(leadership);
         Pending.LeadershipChanged(leadership);
         LeaderCalls.LeadershipChanged(leadership);
         _leadershipReporter.Report(leadership);
     }
 
-    void IRaftEvents.EntryReceived(Entry entry) => Writes.EntryReceived(entry);
+    void IRaftEvents.EntryReceived(Entry entry) => Writes.Scheduler.Received(entry);
 
-    void IRaftEvents.Committed(LogIndex index) => Writes.Committed(index);
+    void IRaftEvents.Committed(LogIndex index) => Writes.Scheduler.Committed(index);
 
     void IRaftEvents.CommitIndexReceived(LogIndex index) => Staleness.Receive(index);
 

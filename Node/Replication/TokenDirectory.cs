@@ -1,6 +1,5 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
-using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Reads;
@@ -16,7 +15,7 @@ internal sealed partial class TokenDirectory(
     ClusterSettings cluster,
     WriteLoop writes,
     WriteService writer,
-    ReadService reads,
+    ReadBarrier barrier,
     RaftLoop raft,
     HealthMonitor health,
     NodeAvailability availability,
@@ -83,11 +82,7 @@ internal sealed partial class TokenDirectory(
     }
 
     private async Task CatchUpAsync() =>
-        _hasCaughtUp =
-            await reads
-                .WaitForFreshnessAsync(isStrong: true, LogIndex.Zero, time.DeadlineAfter(requestTimeout), CancellationToken.None)
-                .ConfigureAwait(false)
-                is null;
+        _hasCaughtUp = await barrier.CatchUpAsync(time.DeadlineAfter(requestTimeout), CancellationToken.None).ConfigureAwait(false) is null;
 
     /// <summary>Proposes the initial token until there is one. If several nodes do, the first in the log wins.</summary>
     private void SweepInitialToken()

@@ -323,7 +323,7 @@ internal sealed class InProcessCluster : IAsyncDisposable
                     n.Leader == leader.Id
                     && n.Term == leader.Term
                     && n.LastLogIndex == leader.LastLogIndex
-                    && n.AppliedIndex == leader.LastLogIndex
+                    && n.AcknowledgedIndex == leader.LastLogIndex
                     && n.ClusterId != Guid.Empty
                     && n.Counters.PendingWrites == 0
                 ),
@@ -331,7 +331,7 @@ internal sealed class InProcessCluster : IAsyncDisposable
         );
 
         // The last write may have been answered before it was committed to the files.
-        await Task.WhenAll(Running.Select(n => n.WaitForAsync(n.AppliedIndex, default)));
+        await Task.WhenAll(Running.Select(n => n.WaitForAsync(n.AcknowledgedIndex, default)));
     }
 
     /// <summary>
@@ -438,7 +438,7 @@ internal sealed class InProcessCluster : IAsyncDisposable
             "\n",
             Running.Select(n =>
                 $"node {n.Id}: {n.Role} in term {n.Term}, leader {n.Leader}, log {n.LastLogIndex}, committed "
-                + $"{n.CommitIndex}, applied {n.AppliedIndex}, {n.Counters.PendingWrites} writes pending, repair "
+                + $"{n.CommitIndex}, applied {n.AcknowledgedIndex}, {n.Counters.PendingWrites} writes pending, repair "
                 + $"{n.Repair}"
             )
         )

@@ -36,7 +36,7 @@ internal sealed class DatabaseCatalog(ClusterNode node)
     public async Task<DatabasesAnswer> ReadAsync(ClientAccess access, MemoryReservation memory, CancellationToken cancellationToken)
     {
         var deadline = node.Time.DeadlineAfter(node.RequestTimeout);
-        var index = node.AppliedIndex;
+        var index = node.AcknowledgedIndex;
         List<DatabaseAnswer> databases = [];
         var names = node.Databases.Where(access.MayUse).ToList();
         var share = deadline;

@@ -72,8 +72,16 @@ internal static class ChangesEndpoint
         public async Task RunAsync()
         {
             var isFromNow = request.From is null;
-            await node.CatchUpAsync().ConfigureAwait(false);
-            _position = request.From ?? new(node.AppliedIndex.Value);
+            if (
+                await node.Barrier.WaitAsync(default, node.Time.DeadlineAfter(node.RequestTimeout), end).ConfigureAwait(false) is
+                { } refusal
+            )
+            {
+                await Problem.AnswerAsync(context, refusal).ConfigureAwait(false);
+                return;
+            }
+
+            _position = request.From ?? new(node.AcknowledgedIndex.Value);
             if (await node.FindBeyondLogAsync(_position, end).ConfigureAwait(false) is { } beyond)
             {
                 await RefuseAsync(beyond.Failure, beyond.Oldest).ConfigureAwait(false);

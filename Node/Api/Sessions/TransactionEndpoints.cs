@@ -295,7 +295,7 @@ internal static class TransactionEndpoints
 
         var (isPretty, asObjects) = AnswerFormat.JsonOptionsOf(context.Request);
         context.Response.ContentType = "application/json";
-        var at = native.CommittedIndex ?? node.AppliedIndex.Value;
+        var at = native.CommittedIndex ?? node.AcknowledgedIndex.Value;
         AnswerHeaders.Set(context.Response, new(at), node.Id);
         var json = new Utf8JsonWriter(context.Response.BodyWriter, ResultJson.Options(isPretty));
         await using (json.ConfigureAwait(false))

@@ -31,7 +31,7 @@ internal sealed class StatusBuilder(ClusterNode node, MachineMonitor machine, Ba
             Upstream = node.Upstream?.Value,
             Term = node.Term.Value,
             CommitIndex = node.CommitIndex.Value,
-            AppliedIndex = node.StoredIndex.Value,
+            AppliedIndex = node.AppliedIndex.Value,
             FirstLogIndex = node.FirstLogIndex.Value,
             LastLogIndex = node.LastLogIndex.Value,
             StalenessMs = (long?)node.Staleness?.TotalMilliseconds,

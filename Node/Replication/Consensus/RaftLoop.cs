@@ -99,7 +99,7 @@ internal sealed class RaftLoop : IDisposable
         _leadership = new(core.Term, null, Role.Follower, LogIndex.Zero, IsTransferring: false);
         _commitIndex = core.CommitIndex.Value;
         _view = BuildView(isNew: false);
-        _reads = new(core, roundTicksMax: 2 * options.Raft.HeartbeatTicks);
+        _reads = new(core, roundTicksMax: 2 * options.Raft.HeartbeatTicks, firstContext: Random.Shared.NextInt64());
     }
 
     public Leadership Leadership => Volatile.Read(ref _leadership);

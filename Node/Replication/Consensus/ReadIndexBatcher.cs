@@ -6,13 +6,14 @@ namespace DistDb.Node.Replication.Consensus;
 /// Confirms linearizable reads in rounds: while a majority confirms one round, new reads wait for the next. So one exchange serves any
 /// number of reads. A round without a response (the leader failed, a message was lost) is repeated. Used by the Raft loop only.
 /// </summary>
-internal sealed class ReadIndexBatcher(RaftNode core, int roundTicksMax)
+/// <param name="core">Confirms the rounds.</param>
+/// <param name="roundTicksMax">A round is repeated after this many ticks.</param>
+/// <param name="firstContext">Random, because a response to an earlier process may still arrive in the same term.</param>
+internal sealed class ReadIndexBatcher(RaftNode core, int roundTicksMax, long firstContext)
 {
     private List<TaskCompletionSource<LogIndex>> _waiting = [];
     private List<TaskCompletionSource<LogIndex>> _asked = [];
-
-    // Starts at a random number, because a response to an earlier process may still arrive in the same term.
-    private long _context = Random.Shared.NextInt64();
+    private long _context = firstContext;
     private int _roundTicks;
     private bool _isAsked;
 

@@ -88,8 +88,8 @@ internal sealed class LocalComparisons(
     {
         var obstacle = findObstacle(request.Database);
 
-        // The write loop reports an entry as applied just before it calls Begin.
-        var isPast = applied() > request.Index;
+        // The write loop calls Begin before it reports the entry as applied.
+        var isPast = applied() >= request.Index;
         ComparisonReply reply;
         lock (_lock)
         {

@@ -1,10 +1,9 @@
 using DistDb.Node.Raft;
-using DistDb.Node.Replication.Reads;
 
 namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>The effects of log entries on this node, which it reports to nodes that ask. Written by the write loop; thread safe.</summary>
-internal sealed class LocalReplayResults(AppliedIndexWaiter applied)
+internal sealed class LocalReplayResults(ReplicaPosition position)
 {
     /// <summary>The effect that the leader recorded.</summary>
     public const ulong AsRecorded = 0;
@@ -86,7 +85,7 @@ internal sealed class LocalReplayResults(AppliedIndexWaiter applied)
         {
             return index == _disagreement?.Index ? _disagreement.Effect
                 : _since is not { } since || index <= since ? null
-                : index <= applied.Index ? _overruled.GetValueOrDefault(index.Value, AsRecorded)
+                : index <= position.Applied ? _overruled.GetValueOrDefault(index.Value, AsRecorded)
                 : null;
         }
     }

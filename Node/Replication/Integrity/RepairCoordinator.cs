@@ -172,11 +172,11 @@ internal sealed partial class RepairCoordinator(
     }
 
     /// <summary>Marks the content as bad, and has it replaced. Thread safe.</summary>
-    /// <inheritdoc cref="WriteLoop.DiscardDatabase" path="/param"/>
+    /// <inheritdoc cref="RepairRequest" path="/param"/>
     private void Discard(string reason, string? database)
     {
         health.Update(h => h.MustBeReplaced(reason, time.GetUtcNow()));
-        writes.DiscardDatabase(reason, database);
+        writes.Scheduler.Repair(new(reason, database));
     }
 
     /// <summary>Called on the write loop's thread before the databases are discarded.</summary>
@@ -227,12 +227,12 @@ internal sealed partial class RepairCoordinator(
         }
         else if (divergence.IsOfCommit)
         {
-            writes.Overrule(divergence.Index);
+            writes.Scheduler.Overrule(divergence.Index);
         }
         else
         {
             // There is no other node, so the result recorded in the log decides.
-            writes.DiscardDatabase(divergence.Reason, divergence.Database);
+            writes.Scheduler.Repair(new(divergence.Reason, divergence.Database));
         }
     }
 
@@ -383,7 +383,7 @@ internal sealed partial class RepairCoordinator(
                     ReportUndecided(question);
                     break;
                 case { Majority: var majority } when majority == question.Own:
-                    writes.Overrule(question.Index);
+                    writes.Scheduler.Overrule(question.Index);
                     break;
                 default:
                     DiscardContent(question);

@@ -37,7 +37,7 @@ internal sealed partial class MemberChanges(
     /// <summary>Makes a change. Returns null when it is committed, otherwise the reason for the failure.</summary>
     public async Task<Failure?> ChangeAsync(MembershipChange change, CancellationToken cancellationToken)
     {
-        using var timeout = availability.Limit(time.DeadlineAfter(requestTimeout), cancellationToken);
+        using var timeout = time.DeadlineAfter(requestTimeout).CancelAfter(cancellationToken, availability.Stopped);
         try
         {
             return await manager.ChangeAsync(change, timeout.Token).ConfigureAwait(false);

@@ -6,7 +6,6 @@ using DistDb.Node.Database.Changes;
 using DistDb.Node.Database.Reads;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
-using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Transactions;
@@ -21,12 +20,12 @@ internal sealed class ReadService(
     long changesBytesMax,
     DatabaseSet databases,
     RaftLoop raft,
-    WriteLoop writes,
-    AppliedIndexWaiter applied,
+    WriteScheduler scheduler,
+    ReadBarrier barrier,
+    ReplicaPosition position,
     HealthMonitor health,
     DamagePolicy damage,
     NodeAvailability availability,
-    StalenessTracker staleness,
     TimeProvider time,
     RequestMeter meter
 )
@@ -54,37 +53,12 @@ internal sealed class ReadService(
         using var span = NodeTracing.Start("query");
         var started = time.GetTimestamp();
         var deadline = time.DeadlineAfter(limits.Time);
-        if (availability.Refusal() is { } refusal)
+        if (await barrier.WaitAsync(consistency, deadline, cancellationToken).ConfigureAwait(false) is { } failure)
         {
-            return new QueryResult.NotDone(refusal);
+            return new QueryResult.NotDone(failure);
         }
 
-        await writes.Pacer.CatchUpAsync().ConfigureAwait(false);
-        var isTooOld = consistency.StalenessMax is { } max && !(staleness.Measure(raft.MajorityContact) <= max);
-        var (isStrong, minIndex) = (consistency.IsStrong || isTooOld, LogIndex.Max(consistency.MinIndex, applied.Answered));
-        if (isStrong && await WaitUntilTrustedAsync(deadline, cancellationToken).ConfigureAwait(false) is { } distrust)
-        {
-            return new QueryResult.NotDone(distrust);
-        }
-
-        if (
-            (isStrong || minIndex > applied.Index)
-            && await WaitForFreshnessAsync(isStrong, minIndex, deadline, cancellationToken).ConfigureAwait(false) is { } failure
-        )
-        {
-            return new QueryResult.NotDone(
-                consistency.IsStrong || !isTooOld
-                    ? failure
-                    : failure with
-                    {
-                        Detail =
-                            $"This node's data may be older than \"max_staleness_ms\" allows, and newer data is not available. "
-                            + failure.Detail,
-                    }
-            );
-        }
-
-        var index = applied.Index;
+        var index = position.Applied;
         var (outcome, lease) = await ReadAsync<ReadOutcome>(
                 database,
                 readers => readers.QueryAsync(statement, limits with { Time = deadline.Remaining }, cancellationToken),
@@ -129,9 +103,9 @@ internal sealed class ReadService(
     /// before this one was restored.
     /// </summary>
     /// <returns>Null if it is not, or if that is unknown.</returns>
-    public async Task<ChangesResult.Gone?> FindBeyondLogAsync(ChangePosition position, CancellationToken cancellationToken)
+    public async Task<ChangesResult.Gone?> FindBeyondLogAsync(ChangePosition from, CancellationToken cancellationToken)
     {
-        if (position.Index <= applied.Answered.Value)
+        if (from.Index <= position.Acknowledged.Value)
         {
             return null;
         }
@@ -140,7 +114,7 @@ internal sealed class ReadService(
         try
         {
             var end = await raft.ReadIndexAsync(timeout.Token).ConfigureAwait(false);
-            return position.Index <= end.Value
+            return from.Index <= end.Value
                 ? null
                 : new(
                     end.Value,
@@ -148,7 +122,7 @@ internal sealed class ReadService(
                         FailureCode.ChangesGone,
                         string.Create(
                             CultureInfo.InvariantCulture,
-                            $"Entry {position.Index} is beyond the end of this cluster's log ({end}): the index "
+                            $"Entry {from.Index} is beyond the end of this cluster's log ({end}): the index "
                                 + $"belongs to another cluster, or to the state before a restore. Read the tables again, "
                                 + $"then continue from the index of that response (X-DistDb-Index)."
                         )
@@ -166,12 +140,12 @@ internal sealed class ReadService(
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
     public async Task<ChangesResult> ReadChangesAsync(string database, ChangePosition after, CancellationToken cancellationToken)
     {
-        if (availability.Refusal() is { } refusal)
+        var deadline = time.DeadlineAfter(requestTimeout);
+        if (await barrier.WaitAsync(default, deadline, cancellationToken).ConfigureAwait(false) is { } refusal)
         {
             return new ChangesResult.NotDone(refusal);
         }
 
-        await writes.Pacer.CatchUpAsync().ConfigureAwait(false);
         var (result, _) = await ReadAsync<ChangesResult>(
                 database,
                 async readers =>
@@ -183,7 +157,7 @@ internal sealed class ReadService(
                 },
                 failure => failure.Code == FailureCode.Timeout ? new ChangesResult.NotDone(failure) : new ChangesResult.NoDatabase(failure),
                 goesOn: _ => false,
-                time.DeadlineAfter(requestTimeout),
+                deadline,
                 cancellationToken
             )
             .ConfigureAwait(false);
@@ -221,12 +195,7 @@ internal sealed class ReadService(
         DatabaseLease? lease = null;
         try
         {
-            if (!health.Current.CanServe)
-            {
-                return (null, null, availability.Unavailable());
-            }
-
-            if (await CatchUpAsync(isStrong: false, deadline, cancellationToken).ConfigureAwait(false) is { } behind)
+            if (await barrier.WaitAsync(default, deadline, cancellationToken).ConfigureAwait(false) is { } behind)
             {
                 return (null, null, behind);
             }
@@ -306,49 +275,6 @@ internal sealed class ReadService(
         }
     }
 
-    /// <summary>Waits until this node's files have all writes that it has answered. Returns null, or why that is not possible.</summary>
-    /// <param name="isStrong">Whether they must also have the writes that other nodes have answered, and not be in doubt.</param>
-    public async Task<Failure?> CatchUpAsync(bool isStrong, Deadline deadline, CancellationToken cancellationToken)
-    {
-        await writes.Pacer.CatchUpAsync().ConfigureAwait(false);
-        return (isStrong ? await WaitUntilTrustedAsync(deadline, cancellationToken).ConfigureAwait(false) : null)
-            ?? await WaitForFreshnessAsync(isStrong, applied.Answered, deadline, cancellationToken).ConfigureAwait(false);
-    }
-
-    /// <summary>Waits until this node is as up to date as requested. Returns null, or why that is not possible.</summary>
-    public async Task<Failure?> WaitForFreshnessAsync(
-        bool isStrong,
-        LogIndex minIndex,
-        Deadline deadline,
-        CancellationToken cancellationToken
-    )
-    {
-        using var timeout = availability.Limit(deadline, cancellationToken);
-        var wanted = minIndex;
-        var isConfirmed = !isStrong;
-        try
-        {
-            if (isStrong)
-            {
-                wanted = LogIndex.Max(wanted, await raft.ReadIndexAsync(timeout.Token).ConfigureAwait(false));
-                isConfirmed = true;
-            }
-
-            await applied.WaitForAsync(wanted, timeout.Token).ConfigureAwait(false);
-            return null;
-        }
-        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
-        {
-            return availability.IsStopping ? NodeAvailability.Stopping
-                : isConfirmed ? BehindFailure(wanted)
-                : new(
-                    FailureCode.NoQuorum,
-                    $"A strong read needs a majority of nodes: {availability.DescribeQuorum()} Use consistency "
-                        + "\"local\" to read what this node has."
-                );
-        }
-    }
-
     /// <summary>Keeps a database open for reading. Returns null and the reason if that is not possible.</summary>
     private async Task<(DatabaseLease? Lease, Failure? Failure)> LeaseAsync(
         string database,
@@ -369,42 +295,6 @@ internal sealed class ReadService(
             return (null, new(FailureCode.Timeout, detail));
         }
     }
-
-    /// <summary>Waits until this node's content is not in doubt. Returns null, or why it is not.</summary>
-    private async Task<Failure?> WaitUntilTrustedAsync(Deadline deadline, CancellationToken cancellationToken)
-    {
-        if (health.Current.IsTrusted)
-        {
-            return null;
-        }
-
-        using var timeout = availability.Limit(deadline, cancellationToken);
-        try
-        {
-            await health.WaitForAsync(h => h.IsTrusted || !h.CanServe, timeout.Token).ConfigureAwait(false);
-            return health.Current.CanServe ? null : availability.Unavailable();
-        }
-        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
-        {
-            return availability.IsStopping ? NodeAvailability.Stopping
-                : !health.Current.CanServe ? availability.Unavailable()
-                : new(
-                    FailureCode.NoQuorum,
-                    health.Current.IsDisputed
-                        ? "Nodes disagree about the result of a log entry, and no majority confirmed this node's "
-                            + "result in time; see \"repair\" in GET /status of the other nodes. Use consistency "
-                            + "\"local\" to read this node's data."
-                        : "A verification found that this node's data differs from the majority's; see \"verification\" in GET /status. "
-                            + "Use another node, and run distdb verify --repair."
-                );
-        }
-    }
-
-    private Failure BehindFailure(LogIndex wanted) =>
-        new(
-            FailureCode.Timeout,
-            $"This node has applied the log up to {applied.Index} and did not reach {wanted} in time. Try again, or use another node."
-        );
 
     private static Failure ChangesOff() => new(FailureCode.Conflict, "The change feed is disabled: the nodes run with --changes-bytes 0.");
 
@@ -505,7 +395,7 @@ internal sealed class ReadService(
 
             var reason = $"A query found damage. {databases.DescribeDamage(e)}";
             health.Update(h => h.MustBeReplaced(reason, time.GetUtcNow()));
-            writes.DiscardDatabase(reason, databases.NameOf(e.Path));
+            scheduler.Repair(new(reason, databases.NameOf(e.Path)));
         }
 
         return null;

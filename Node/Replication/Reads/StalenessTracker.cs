@@ -6,7 +6,7 @@ namespace DistDb.Node.Replication.Reads;
 /// Measures how old this node's data can be: the time since the leader reported a commit index that this node has applied by now. A leader
 /// reports every 50 ms. The time that a report was in transit is not included. Thread safe.
 /// </summary>
-internal sealed class StalenessTracker(AppliedIndexWaiter applied, TimeProvider time)
+internal sealed class StalenessTracker(ReplicaPosition position, TimeProvider time)
 {
     private const int ReportsMax = 1000;
     private static readonly TimeSpan _resolution = TimeSpan.FromMilliseconds(10);
@@ -39,7 +39,7 @@ internal sealed class StalenessTracker(AppliedIndexWaiter applied, TimeProvider 
     public TimeSpan? Measure((LogIndex TermStart, TimeSpan Silence)? leading)
     {
         // A new leader may still have to apply entries of the previous one.
-        if (leading is { } contact && applied.Index >= contact.TermStart)
+        if (leading is { } contact && position.Applied >= contact.TermStart)
         {
             return contact.Silence;
         }
@@ -53,7 +53,7 @@ internal sealed class StalenessTracker(AppliedIndexWaiter applied, TimeProvider 
 
     private void RemoveApplied()
     {
-        while (_reports.TryPeek(out var report) && report.Committed <= applied.Index)
+        while (_reports.TryPeek(out var report) && report.Committed <= position.Applied)
         {
             _currentAt = report.At;
             _reports.Dequeue();

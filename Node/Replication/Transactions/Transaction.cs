@@ -69,9 +69,7 @@ internal sealed class Transaction : IDisposable
 
         if (
             _options.MinIndex > _owner.AppliedIndex
-            && await _owner
-                .Reads.WaitForFreshnessAsync(isStrong: false, _options.MinIndex, deadline, cancellationToken)
-                .ConfigureAwait(false)
+            && await _owner.Barrier.WaitAsync(new(MinIndex: _options.MinIndex), deadline, cancellationToken).ConfigureAwait(false)
                 is { } behind
         )
         {

@@ -15,7 +15,7 @@ namespace DistDb.Node.Replication.Transactions;
 /// The interactive transactions of all clients, at the leader (docs/adr/0018). It executes their statements between two batches, in the
 /// order of arrival and during the transaction's turn for its database (<see cref="WriteQueue"/>), and ends transactions that take too
 /// long. A commit is queued like any other write and receives the statements here. Transactions end with the leader's term. Used on the
-/// write loop's thread, except for <see cref="Receive"/> and <see cref="Clear"/>.
+/// write loop's thread, except for <see cref="Receive"/>.
 /// </summary>
 /// <param name="send">Sends a response to a node.</param>
 internal sealed class TransactionManager(
@@ -54,14 +54,8 @@ internal sealed class TransactionManager(
     /// <summary>Whether there are transactions, which may reach a deadline.</summary>
     public bool HasTransactions => _all.Count > 0;
 
-    /// <summary>Whether there are neither transactions nor requests. On other threads, the result may be out of date.</summary>
-    public bool IsIdle => _inbox.IsEmpty && !HasTransactions;
-
-    /// <summary>Queues a request. This node must be the leader.</summary>
+    /// <summary>Queues a request. It is ignored if its term ends first.</summary>
     public void Receive(NodeId from, TransactionRequest request) => _inbox.Enqueue((from, OriginOf(from).Incarnation, request));
-
-    /// <summary>Discards the requests of a term that has ended.</summary>
-    public void Clear() => _inbox.Clear();
 
     /// <summary>Processes requests and deadlines between two batches.</summary>
     /// <param name="term">The term in which this node leads.</param>

@@ -14,8 +14,9 @@ internal sealed class TransactionRegistry(
     DatabaseSet databases,
     LeaderConnection leaderCalls,
     ReadService reads,
+    ReadBarrier barrier,
     WriteService writer,
-    AppliedIndexWaiter applied,
+    ReplicaPosition position,
     TokenDirectory tokens,
     NodeAvailability availability,
     TimeProvider time
@@ -33,8 +34,11 @@ internal sealed class TransactionRegistry(
     /// <summary>Serves transactions that have not written yet.</summary>
     public ReadService Reads => reads;
 
+    /// <inheritdoc cref="ReadBarrier"/>
+    public ReadBarrier Barrier => barrier;
+
     /// <summary>The last entry that this node has applied.</summary>
-    public LogIndex AppliedIndex => applied.Index;
+    public LogIndex AppliedIndex => position.Applied;
 
     /// <summary>
     /// Creates a transaction, which uses nothing until <see cref="Transaction.BeginAsync"/>. The caller must dispose it.

@@ -3,21 +3,13 @@ using DistDb.Node.Database;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
-using DistDb.Node.Replication.Reads;
 
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>The cluster's state as of the last applied entry. Changed on the write loop's thread; other threads may read it.</summary>
-internal sealed class AppliedState(
-    DatabaseSet databases,
-    RaftLoop raft,
-    PendingWrites pending,
-    AppliedIndexWaiter waiter,
-    IWriteEvents events
-)
+internal sealed class AppliedState(DatabaseSet databases, RaftLoop raft, IWriteEvents events)
 {
     private readonly Lock _lock = new();
-    private Term _term;
     private Guid _clusterId;
     private TokenSet? _tokens;
     private long _writeCount;
@@ -58,9 +50,6 @@ internal sealed class AppliedState(
     /// <summary>Client writes applied since the start, and the log entries that contained them.</summary>
     public (long Writes, long Batches) Counts => (Interlocked.Read(ref _writeCount), Interlocked.Read(ref _batchCount));
 
-    /// <inheritdoc cref="AppliedIndexWaiter.IsAwaited"/>
-    public bool IsAwaited(LogIndex index) => waiter.IsAwaited(index);
-
     /// <summary>Reads the state of databases that were just opened.</summary>
     /// <param name="index">The last entry that they include.</param>
     public void Load(LogIndex index, Guid? clusterId)
@@ -69,7 +58,7 @@ internal sealed class AppliedState(
         Advance(index, 0);
     }
 
-    /// <summary>The databases include one more entry. Reads that wait for it continue.</summary>
+    /// <summary>The databases include one more entry. Must be called before reads and clients learn that.</summary>
     /// <param name="writeCount">The number of clients' writes in it.</param>
     public void Advance(LogIndex index, int writeCount)
     {
@@ -88,24 +77,7 @@ internal sealed class AppliedState(
         SchemaPolicy = databases.SchemaPolicy;
         SavedQueries = databases.SavedQueries;
         Volatile.Write(ref _tokens, databases.Tokens);
-        waiter.Advance(index);
     }
-
-    /// <summary>
-    /// An entry of this term is applied, and with it all entries of earlier ones. Must be called after the entry's own writes were
-    /// reported; <see cref="PendingWrites"/> explains why.
-    /// </summary>
-    public void ReachTerm(Term term)
-    {
-        if (term > _term)
-        {
-            _term = term;
-            pending.AppliedTerm(term);
-        }
-    }
-
-    /// <summary>Makes reads wait for an entry that a database already includes.</summary>
-    public void HoldReadsUntil(LogIndex index) => waiter.Answer(index);
 
     /// <summary>Reports a comparison in the last entry, before the next one is applied.</summary>
     /// <param name="last">The entry's last write, which is the only one that can have an operation; null if it has none.</param>

@@ -1,15 +1,14 @@
 using DistDb.Node.Raft;
-using DistDb.Node.Replication.Reads;
 
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>
 /// Lets a follower without active clients collect entries, so that they share one SQLite commit (ADR 34). The entries are already in its
-/// log. A client that needs them ends the delay. Thread safe.
+/// log. A client that needs them ends the delay. Part of the <see cref="WriteScheduler"/>; not thread safe.
 /// </summary>
-/// <param name="applied">The last applied entry, and the requests that wait for a later one.</param>
+/// <param name="position">The last applied entry, and the requests that wait for a later one.</param>
 /// <param name="hasOwnWrites">Whether clients of this node wait for writes.</param>
-internal sealed class ApplyPacer(AppliedIndexWaiter applied, Func<bool> hasOwnWrites, TimeProvider time)
+internal sealed class ApplyPacer(ReplicaPosition position, Func<bool> hasOwnWrites, TimeProvider time)
 {
     /// <summary>Long enough for a dozen entries of a single client.</summary>
     public static readonly TimeSpan Delay = TimeSpan.FromMilliseconds(10);
@@ -17,66 +16,48 @@ internal sealed class ApplyPacer(AppliedIndexWaiter applied, Func<bool> hasOwnWr
     /// <summary>Entries are delayed only after this many have followed each other closely, without a read.</summary>
     public const int StreakMin = 8;
 
-    private readonly Lock _lock = new();
     private long _appliedAt;
     private long _streak;
     private LogIndex _delayed;
+    private (LogIndex Index, Deadline Deadline) _catchUp;
 
     /// <summary>
-    /// Returns how long the entries up to <paramref name="committed"/> should wait, and remembers them for <see cref="CatchUpAsync"/>. Zero
-    /// if they should be applied now. More entries do not extend the delay.
+    /// Returns how long the entries up to <paramref name="committed"/> should wait, and remembers them for <see cref="EndDelay"/>. Zero if
+    /// they should be applied now. More entries do not extend the delay.
     /// </summary>
     public TimeSpan DelayOf(LogIndex committed)
     {
-        lock (_lock)
+        var remaining = Delay - time.GetElapsedTime(_appliedAt);
+        if (_streak < StreakMin || remaining <= TimeSpan.Zero || position.IsAwaited(committed) || hasOwnWrites())
         {
-            var remaining = Delay - time.GetElapsedTime(_appliedAt);
-            if (_streak < StreakMin || remaining <= TimeSpan.Zero || HasClients(committed))
-            {
-                return TimeSpan.Zero;
-            }
-
-            _delayed = committed;
-            return remaining;
+            return TimeSpan.Zero;
         }
+
+        _delayed = committed;
+        return remaining;
     }
 
     /// <summary>Notes that entries were applied from the log.</summary>
     /// <param name="isBehind">Whether more entries were due, but did not fit.</param>
     public void Applied(long count, bool isBehind)
     {
-        lock (_lock)
-        {
-            var followsClosely = time.GetElapsedTime(_appliedAt) < 2 * Delay;
-            _streak = isBehind ? 0 : count + (followsClosely ? _streak : 0);
-            _appliedAt = time.GetTimestamp();
-        }
+        var followsClosely = time.GetElapsedTime(_appliedAt) < 2 * Delay;
+        _streak = isBehind ? 0 : count + (followsClosely ? _streak : 0);
+        _appliedAt = time.GetTimestamp();
     }
 
-    /// <summary>
-    /// Ends the delay before a read, so that it sees what it would have seen without one. Waits for the delayed entries, but at most for
-    /// <see cref="Delay"/>, because a local read must not wait for a long write.
-    /// </summary>
-    public async Task CatchUpAsync()
+    /// <summary>Ends a follower's delay before a read, so that the read sees what it would have seen without one.</summary>
+    /// <returns>The entry that the read should wait for, and until when: a local read must not wait for a long write. Null if there is
+    /// none.</returns>
+    public (LogIndex Index, Deadline Deadline)? EndDelay()
     {
-        LogIndex delayed;
-        lock (_lock)
+        _streak = 0;
+        if (_delayed <= position.Applied)
         {
-            (delayed, _streak) = (_delayed, 0);
+            return null;
         }
 
-        if (delayed > applied.Index)
-        {
-            using var timeout = new CancellationTokenSource(Delay, time);
-            await applied.WaitForAsync(delayed, timeout.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            lock (_lock)
-            {
-                // If they are still being applied, later reads need not wait again.
-                _delayed = _delayed == delayed ? LogIndex.Zero : _delayed;
-            }
-        }
+        _catchUp = _catchUp.Index == _delayed ? _catchUp : (_delayed, time.DeadlineAfter(Delay));
+        return _catchUp.Deadline.HasPassed ? null : _catchUp;
     }
-
-    /// <summary>Whether clients wait for the entries, or have just been answered.</summary>
-    private bool HasClients(LogIndex committed) => applied.IsAwaited(committed) || hasOwnWrites() || applied.Answered > applied.Index;
 }

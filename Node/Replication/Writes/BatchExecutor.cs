@@ -13,28 +13,23 @@ namespace DistDb.Node.Replication.Writes;
 
 /// <summary>
 /// Executes clients' writes at the leader: the waiting ones in one open SQLite transaction per database, each in its own savepoint.
-/// Proposes them as one log entry, and commits or rolls back when the log has decided. Used on the write loop's thread, unless stated
-/// otherwise.
+/// Proposes them as one log entry, and commits it when the scheduler says so. Used on the write loop's thread, unless stated otherwise.
 /// </summary>
-/// <param name="pending">The writes of this node's clients.</param>
 /// <param name="applied">The state as of the last applied entry.</param>
-/// <param name="early">Answers clients before the commit to the databases.</param>
 /// <param name="health">Decides which writes may be executed.</param>
 /// <param name="clock">The time of new entries.</param>
 /// <param name="damage">What happens to damaged databases.</param>
 /// <param name="logger">Logs failures of background work.</param>
-/// <param name="wake">Wakes the write loop. Thread safe.</param>
 /// <param name="stopped">Cancelled when the node stops.</param>
 internal sealed class BatchExecutor(
     NodeId self,
     DatabaseSet databases,
     RaftLoop raft,
+    WriteScheduler scheduler,
     WriteQueue queue,
     TransactionManager transactions,
-    PendingWrites pending,
     AppliedState applied,
     WriteResponder responder,
-    EarlyAnswer early,
     HealthMonitor health,
     MemberDirectory directory,
     EntryClock clock,
@@ -42,58 +37,48 @@ internal sealed class BatchExecutor(
     ReplicationOptions options,
     NodeInstruments instruments,
     ILogger logger,
-    Action wake,
     CancellationToken stopped
 )
 {
     /// <summary>A node that has not responded for this long, many heartbeats, cannot become the master.</summary>
     private static readonly TimeSpan _candidateSilenceMax = TimeSpan.FromSeconds(2);
 
-    private readonly TimeProvider _time = options.TimeProvider;
-    private readonly BatchPacer _pacer = new(options.TimeProvider);
-    private readonly EntrySeeds _seeds = new();
-    private ProposedMembership? _membership;
-
-    /// <summary>The batch that was executed and proposed, until the log has decided about it; otherwise null.</summary>
-    public OpenBatch? Open { get; private set; }
-
-    /// <summary>Whether there is something to execute.</summary>
-    public bool HasWork =>
-        databases.ClusterId is null
-        || Volatile.Read(ref _membership) is not null
-        || (health.Current.IsTrusted ? !queue.IsEmpty || queue.HasExpiredAside || transactions.HasWork : queue.HasExpired);
-
     /// <summary>
-    /// How long the next batch should wait for more writes; zero if not. Interactive transactions are never delayed. Thread safe.
+    /// A write may delay the others in its batch this far beyond their time limits. Their nodes wait twice as long for the answer.
     /// </summary>
-    public TimeSpan Delay => transactions.IsIdle ? _pacer.DelayOf(queue.Size.Writes) : TimeSpan.Zero;
+    private static readonly TimeSpan _overrunMax = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>Whether writes or transactions wait that can time out.</summary>
-    public bool HasDeadlines => !queue.IsEmpty || queue.HasAside || transactions.HasTransactions;
+    /// <summary>A write that runs for longer than this is long. It is also the most time that is lost to find that out.</summary>
+    private static readonly TimeSpan _longWrite = TimeSpan.FromSeconds(1);
 
-    /// <summary>Stores a configuration for the next entry; null if this node no longer leads. Thread safe.</summary>
-    public void SetProposal(ProposedMembership? membership) => Volatile.Write(ref _membership, membership);
+    private readonly TimeProvider _time = options.TimeProvider;
+    private readonly EntrySeeds _seeds = new();
 
-    /// <summary>Proposes the next entry: a new configuration, the cluster's id, or the waiting writes that fit into one batch.</summary>
+    // The database of the write that is being executed, and when that began. Other threads read them to explain timeouts.
+    private volatile string? _executing;
+    private long _executingSince;
+
+    /// <summary>Proposes a configuration.</summary>
     /// <param name="term">The term in which this node leads.</param>
-    public void Execute(Term term)
+    /// <param name="proposal">The configuration. It is dropped if it lacks a node that has become the master in the meantime.</param>
+    public void Configure(Term term, ProposedMembership proposal)
     {
-        var batch = new OpenBatch(applied.Index.Next, term, _time.GetTimestamp());
-
-        // A configuration without the master is dropped, because another node became the master in the meantime.
-        if (
-            Interlocked.Exchange(ref _membership, null) is var (membership, basis)
-            && membership.Find(new(databases.MasterNode)) is not null
-        )
+        if (proposal.Membership.Find(new(databases.MasterNode)) is null)
         {
-            databases.Begin(new(batch.Index.Value, databases.AppliedTimeMs, 0));
-            databases.SetMembership(MembershipCodec.Encode(membership));
-            Open = batch;
-            batch.ProposedAt = _time.GetTimestamp();
-            raft.Propose(batch.Term, batch.Index, membership, basis, () => Refused(batch));
             return;
         }
 
+        var batch = new ExecutedBatch(applied.Index.Next, term, _time.GetTimestamp());
+        databases.Begin(new(batch.Index.Value, databases.AppliedTimeMs, 0));
+        databases.SetMembership(MembershipCodec.Encode(proposal.Membership));
+        raft.Propose(term, batch.Index, proposal.Membership, proposal.Basis, refused: Open(batch));
+    }
+
+    /// <summary>Proposes the next entry: the cluster's id, or the waiting writes that fit into one batch.</summary>
+    /// <param name="term">The term in which this node leads.</param>
+    public void Execute(Term term)
+    {
+        var batch = new ExecutedBatch(applied.Index.Next, term, _time.GetTimestamp());
         LogCommand? command;
         if (options.StartsFromBackup && applied.Phase == ClusterPhase.Unformed)
         {
@@ -108,15 +93,9 @@ internal sealed class BatchExecutor(
         }
         else
         {
-            // Read once: the batch must not contain commits of transactions that were not updated for this term.
-            var isTrusted = health.Current.IsTrusted;
-            if (isTrusted)
-            {
-                transactions.Run(term);
-            }
-
+            transactions.Run(term);
             var started = _time.GetTimestamp();
-            command = batch.Content = ExecuteWrites(batch, isTrusted);
+            command = batch.Content = ExecuteWrites(batch);
             if (command is not null)
             {
                 instruments.BatchExecuted(batch.Succeeded.Count, _time.GetElapsedTime(started));
@@ -130,108 +109,78 @@ internal sealed class BatchExecutor(
             return;
         }
 
-        Open = batch;
-        early.Prepare(batch.Index, batch.Term, batch.Succeeded.Select(s => s.Write.Command), () => AnswerSucceeded(batch));
-        batch.ProposedAt = _time.GetTimestamp();
-        raft.Propose(batch.Term, batch.Index, LogCommandCodec.Encode(command), () => Refused(batch));
+        raft.Propose(term, batch.Index, LogCommandCodec.Encode(command), refused: Open(batch));
     }
 
-    /// <summary>The log contains the open batch, so it is committed and answered.</summary>
+    /// <summary>Commits this node's proposal to the databases.</summary>
     /// <exception cref="ReplayMismatchException">A database rejected the commit. The entry must be applied like any other.</exception>
-    public void Commit()
+    public void Commit(OpenEntry entry)
     {
-        var batch = Open!;
+        var batch = entry.Batch!;
         instruments.EntryCommitted(_time.GetElapsedTime(batch.ProposedAt));
         EndSpans("replicate", batch, batch.ProposedAt);
+        foreach (var (write, _) in batch.Succeeded.Where(s => s.Write.Command.Interactive is not null))
+        {
+            transactions.Committed(write.Command);
+        }
+
         var started = _time.GetTimestamp();
-        early.SendIfCommitted(batch.Index);
         options.Writes.DelayApplying();
-        try
-        {
-            databases.Commit(batch.Content);
-        }
-        catch (ReplayMismatchException)
-        {
-            // From here on it is an entry like any other. Clients are answered when it is applied.
-            Open = null;
-            PutBackOrDrop(batch.Unlogged.Select(u => u.Write), batch.Term);
-            foreach (var (write, _) in batch.Succeeded.Where(s => s.Write.Command.Interactive is not null))
-            {
-                transactions.Committed(write.Command);
-            }
-
-            throw;
-        }
-
-        Open = null;
+        databases.Commit(batch.Content);
         if (applied.ClusterId == Guid.Empty)
         {
             applied.SetClusterId(databases.ClusterId);
         }
 
         applied.Advance(batch.Index, batch.Succeeded.Count);
+        applied.AnnounceComparison(batch.Succeeded is [.., var last] ? last.Write.Command : null);
         instruments.EntryApplied(_time.GetElapsedTime(started));
         EndSpans("apply", batch, started);
-        foreach (var (write, _) in batch.Succeeded.Where(s => s.Write.Command.Interactive is not null))
-        {
-            transactions.Committed(write.Command);
-        }
-
-        if (!batch.IsAnswered)
-        {
-            AnswerSucceeded(batch);
-        }
-
-        applied.ReachTerm(batch.Term);
+        scheduler.Applied(entry);
         AnswerUnlogged(batch);
-        applied.AnnounceComparison(batch.Succeeded is [.., var last] ? last.Write.Command : null);
-        _pacer.Committed(batch.Succeeded.Count, batch.WaitingCount, _time.GetElapsedTime(batch.BegunAt));
     }
 
-    /// <summary>Rolls back the open batch, because leadership was lost or the proposal came too late.</summary>
-    public void Abandon()
+    /// <summary>Rejects the waiting writes that have timed out, even while a write is being executed. Thread safe.</summary>
+    public void RefuseExpired()
     {
-        var batch = Open!;
-        RollBack();
-
-        // A rejected proposal is certainly not in the log. If it was accepted, only the log can tell; but writes that were not part of it
-        // can be sent again at once. (A rejection within the term means a leadership transfer, which may fail.)
-        PutBackOrDrop(batch.IsRefused ? batch.Writes : batch.Unlogged.Select(u => u.Write), batch.Term);
-    }
-
-    /// <summary>Rolls back the open batch, because the log contains another entry at its index.</summary>
-    public void RollBack()
-    {
-        Open = null;
-        early.Discard();
-        databases.Rollback();
-    }
-
-    /// <summary>The databases are discarded, and the open batch, if any, with them.</summary>
-    public void Discard()
-    {
-        early.Discard();
-        if (Open is { } batch)
+        foreach (var (id, term, failure) in queue.RefuseExpired(TimedOut))
         {
-            Open = null;
-            PutBackOrDrop(batch.Unlogged.Select(u => u.Write), batch.Term);
+            responder.Refuse(id, term, failure);
         }
     }
 
-    /// <summary>This node no longer leads a term. Its writes are sent to the next leader.</summary>
-    public void Drop(IEnumerable<QueuedWrite> writes, Term term)
+    /// <summary>Reports an executed batch to the scheduler. Returns what the Raft loop calls if it rejects the proposal.</summary>
+    private Action Open(ExecutedBatch batch)
     {
-        foreach (var write in writes.Where(w => w.Command.Id.Node == self.Value))
-        {
-            pending.Dropped(write.Command.Id, term);
-        }
+        var entry = batch.ToEntry(self, databases.MayRejectCommit);
+        scheduler.Opened(entry);
+        batch.ProposedAt = _time.GetTimestamp();
+        return () => scheduler.Refused(entry);
     }
 
-    /// <summary>Called by the Raft loop.</summary>
-    private void Refused(OpenBatch batch)
+    /// <summary>The error for a write that has timed out before its execution. Thread safe.</summary>
+    private Failure TimedOut(WriteCommand write, bool isBehindTransaction)
     {
-        batch.IsRefused = true;
-        wake();
+        if (!health.Current.IsTrusted)
+        {
+            return new(
+                FailureCode.Timeout,
+                "The leader does not accept writes, because another node observed a different result and no majority has "
+                    + "confirmed its data. The write was not executed; send it again in a moment."
+            );
+        }
+
+        // Other databases are not named, because the client may not be allowed to know them.
+        var (database, elapsed) = (_executing, _time.GetElapsedTime(Volatile.Read(ref _executingSince)));
+        var cause =
+            database is not null && elapsed >= _longWrite
+                ? $"a write to {(database == write.Database ? "this" : "another")} database that has run for {(long)elapsed.TotalSeconds} s"
+            : isBehindTransaction ? "another client's transaction"
+            : "earlier writes";
+        return new(
+            FailureCode.Timeout,
+            $"The write exceeded its time limit while waiting for {cause}. It was not executed; send it again."
+        );
     }
 
     /// <summary>Marks the cluster as restoring. This entry precedes the cluster's id, and therefore all writes of clients.</summary>
@@ -249,11 +198,9 @@ internal sealed class BatchExecutor(
     }
 
     /// <summary>Executes the batch. Returns the content for the log, or null if no write succeeded.</summary>
-    private WriteBatch? ExecuteWrites(OpenBatch batch, bool isTrusted)
+    private WriteBatch? ExecuteWrites(ExecutedBatch batch)
     {
-        List<LeaderTransaction> begun = [];
-        var candidates = isTrusted ? queue.TakeBatch(batch.Term, out begun) : queue.TakeExpired(batch.Term);
-
+        var candidates = queue.TakeBatch(batch.Term, out var begun);
         transactions.TurnsBegin(begun);
         if (candidates.Count == 0)
         {
@@ -273,7 +220,7 @@ internal sealed class BatchExecutor(
         catch
         {
             // The databases cannot be used, and nothing was proposed. The next leader can execute the writes at once.
-            PutBackOrDrop(
+            queue.PutBack(
                 [
                     .. batch
                         .Unlogged.Select(u => u.Write)
@@ -305,7 +252,7 @@ internal sealed class BatchExecutor(
     }
 
     /// <summary>Executes the writes that fit into the batch, and puts the others back.</summary>
-    private void ExecuteInOrder(List<QueuedWrite> candidates, OpenBatch batch, EntryContext context)
+    private void ExecuteInOrder(List<QueuedWrite> candidates, ExecutedBatch batch, EntryContext context)
     {
         // An operation ends its batch, because later writes must see its effect. Loading a file and changing the SQLite library roll back
         // earlier writes of the batch, so they need their own.
@@ -316,12 +263,13 @@ internal sealed class BatchExecutor(
                 || next.Command.Operation is LoadDatabaseOperation or UseSqliteOperation
             );
 
+        var urgent = candidates.Select(write => write.Deadline).Aggregate((one, other) => one.Earlier(other));
         var started = _time.GetTimestamp();
         while (true)
         {
             databases.Begin(context);
             var settledCount = batch.Unlogged.Count;
-            var executedCount = 0;
+            var (executedCount, isPostponed) = (0, false);
             while (
                 executedCount < candidates.Count
                 && !databases.TransactionLost
@@ -329,22 +277,32 @@ internal sealed class BatchExecutor(
                 && !MustWait(candidates[executedCount])
             )
             {
-                ExecuteOne(candidates[executedCount++], batch);
+                if (!TryExecute(candidates[executedCount], batch, urgent))
+                {
+                    (candidates[executedCount], isPostponed) = (candidates[executedCount] with { RunsAlone = true }, true);
+                    break;
+                }
+
+                executedCount++;
             }
 
             if (!databases.TransactionLost)
             {
-                PutBackOrDrop(candidates.Skip(executedCount), batch.Term);
-                break;
+                PutBack(from: executedCount);
+                return;
             }
 
             // The last write has rolled back the whole transaction. All results in this batch are void; the other writes are executed
             // again without it.
             databases.Rollback();
-            var culprit = batch.Unlogged[^1];
+            var culprit = batch.Unlogged.LastOrDefault();
             batch.Succeeded.Clear();
             batch.Unlogged.RemoveRange(settledCount, batch.Unlogged.Count - settledCount);
-            if (executedCount == 1 || culprit.Outcome is WriteOutcome.Failed { Failure.Code: FailureCode.Timeout })
+            if (isPostponed)
+            {
+                PutBack(from: executedCount);
+            }
+            else if (executedCount == 1 || culprit.Outcome is WriteOutcome.Failed { Failure.Code: FailureCode.Timeout })
             {
                 batch.Unlogged.Add(culprit);
                 candidates.RemoveAt(executedCount - 1);
@@ -353,15 +311,20 @@ internal sealed class BatchExecutor(
             {
                 // The failure may depend on one of the others, so this write is executed again too: first in the next batch, where only
                 // committed data affects it.
-                PutBackOrDrop(candidates.Skip(executedCount - 1), batch.Term);
-                candidates.RemoveRange(executedCount - 1, candidates.Count - executedCount + 1);
+                PutBack(from: executedCount - 1);
             }
 
             started = _time.GetTimestamp();
         }
+
+        void PutBack(int from)
+        {
+            queue.PutBack(candidates[from..], batch.Term);
+            candidates.RemoveRange(from, candidates.Count - from);
+        }
     }
 
-    private HistorySettings? HistorySettingsOf(OpenBatch batch) =>
+    private HistorySettings? HistorySettingsOf(ExecutedBatch batch) =>
         options.Writes.HistoryRowsMax == 0
             ? null
             : new(
@@ -370,31 +333,24 @@ internal sealed class BatchExecutor(
                 batch.Succeeded.Select(s => s.Write.Command.Id.Node).Distinct().ToDictionary(n => n, n => directory.AddressOf(new(n)))
             );
 
-    private void ExecuteOne(QueuedWrite write, OpenBatch batch)
+    /// <summary>Executes a write, and adds its outcome to the batch.</summary>
+    /// <param name="write">The write.</param>
+    /// <param name="batch">Its batch.</param>
+    /// <param name="urgent">The first deadline in the batch. Its writes cannot be answered while another one runs.</param>
+    /// <returns>False if the write was interrupted to keep that deadline, and must be executed alone.</returns>
+    private bool TryExecute(QueuedWrite write, ExecutedBatch batch, Deadline urgent)
     {
-        if (write.Deadline.HasPassed)
+        var limit = write.Deadline.Remaining;
+        if (limit == TimeSpan.Zero)
         {
-            batch.Unlogged.Add(
-                (
-                    write,
-                    new WriteOutcome.Failed(
-                        new(
-                            FailureCode.Timeout,
-                            health.Current.IsTrusted
-                                ? "The write exceeded its time limit while waiting for earlier writes. It was not executed; send it again."
-                                : "The leader does not accept writes, because another node observed a different result and no majority has "
-                                    + "confirmed its data. The write was not executed; send it again in a moment."
-                        )
-                    )
-                )
-            );
-            return;
+            batch.Unlogged.Add((write, new WriteOutcome.Failed(TimedOut(write.Command, isBehindTransaction: false))));
+            return true;
         }
 
         if (RefusalOf(write.Command) is { } refusal)
         {
             batch.Unlogged.Add((write, new WriteOutcome.Failed(refusal)));
-            return;
+            return true;
         }
 
         if (write.Command.Token is null && ClientAddress.NeedsToken(write.Command.Client) && applied.Tokens is { All.Count: > 0 })
@@ -403,7 +359,7 @@ internal sealed class BatchExecutor(
             batch.Unlogged.Add(
                 (write, new WriteOutcome.Failed(new(FailureCode.Unauthorized, "This cluster now requires a token. Nothing was done.")))
             );
-            return;
+            return true;
         }
 
         var rights = new WriteRights(
@@ -413,20 +369,20 @@ internal sealed class BatchExecutor(
         )
         {
             KeepsDamaged = damage.KeepsDamaged,
-            DiscardsRows = write.DiscardsRows,
+            DiscardsRows = write.IsQueued,
         };
         if (write.Command.Interactive is not null)
         {
             if (transactions.TryCommitWithoutWrites(write.Command))
             {
                 batch.Unlogged.Add((write, new WriteOutcome.Duplicate([], databases.AppliedIndex)));
-                return;
+                return true;
             }
 
             if (transactions.Find(write.Command, out var content) is { } lost)
             {
                 batch.Unlogged.Add((write, new WriteOutcome.Failed(lost)));
-                return;
+                return true;
             }
 
             rights = rights with { Expected = content!.Effect };
@@ -441,11 +397,15 @@ internal sealed class BatchExecutor(
             };
         }
 
+        var isShortened = write.Command.Operation is null && limit > urgent.Remaining + _overrunMax;
+        limit = isShortened ? new(Math.Clamp(urgent.Remaining.Ticks / 2, _overrunMax.Ticks / 2, _longWrite.Ticks)) : limit;
         var started = _time.GetTimestamp();
+        Volatile.Write(ref _executingSince, started);
+        _executing = write.Command.Database;
         WriteOutcome outcome;
         try
         {
-            outcome = databases.Execute(write.Command, batch.Succeeded.Count, rights, write.Deadline.Remaining);
+            outcome = databases.Execute(write.Command, batch.Succeeded.Count, rights, limit);
         }
         catch (Exception e) when (e is not (DatabaseTamperedException or StorageFailedException { IsOfFile: true }))
         {
@@ -460,6 +420,15 @@ internal sealed class BatchExecutor(
                 )
             );
             throw;
+        }
+        finally
+        {
+            _executing = null;
+        }
+
+        if (isShortened && outcome is WriteOutcome.Failed { Failure.Code: FailureCode.Timeout })
+        {
+            return false;
         }
 
         NodeTracing.Ended("execute", write.Trace, _time.GetElapsedTime(started), batch.Index.Value);
@@ -489,6 +458,8 @@ internal sealed class BatchExecutor(
         {
             batch.Unlogged.Add((write, outcome));
         }
+
+        return true;
     }
 
     /// <summary>Why the state of the cluster does not allow a write, or null.</summary>
@@ -524,7 +495,7 @@ internal sealed class BatchExecutor(
             );
     }
 
-    private void EndSpans(string name, OpenBatch batch, long started)
+    private void EndSpans(string name, ExecutedBatch batch, long started)
     {
         if (!NodeTracing.IsOn)
         {
@@ -541,7 +512,7 @@ internal sealed class BatchExecutor(
     /// Answers a batch without log entry. No entry confirms that this node was still the leader when it read the data that the answers
     /// depend on, so a read round does. If this node is no longer the leader, the clients' nodes send the writes to the new one.
     /// </summary>
-    private void AnswerOnceStillLeader(OpenBatch batch)
+    private void AnswerOnceStillLeader(ExecutedBatch batch)
     {
         if (batch.Unlogged.Count == 0)
         {
@@ -564,19 +535,7 @@ internal sealed class BatchExecutor(
             .LogFailureAsync(logger, "Answering writes without a log entry");
     }
 
-    /// <summary>Answers this node's clients, on any thread. Other nodes answer theirs when they apply the entry.</summary>
-    private void AnswerSucceeded(OpenBatch batch)
-    {
-        // Counted before the answers, because their clients send the next writes at once.
-        batch.WaitingCount = queue.Size.Writes;
-        batch.IsAnswered = true;
-        foreach (var (write, outcome) in batch.Succeeded.Where(s => s.Write.Command.Id.Node == self.Value))
-        {
-            pending.Applied(write.Command.Id, batch.Index, outcome.Results);
-        }
-    }
-
-    private void AnswerUnlogged(OpenBatch batch)
+    private void AnswerUnlogged(ExecutedBatch batch)
     {
         foreach (var (write, outcome) in batch.Unlogged)
         {
@@ -594,18 +553,6 @@ internal sealed class BatchExecutor(
                 default:
                     throw new UnreachableException(outcome.GetType().Name);
             }
-        }
-    }
-
-    /// <summary>
-    /// Puts writes back into the queue if this node still leads the same term. Otherwise drops them, because they must not be appended in
-    /// another term.
-    /// </summary>
-    private void PutBackOrDrop(IEnumerable<QueuedWrite> writes, Term term)
-    {
-        if (!queue.TryPutBack(writes, term))
-        {
-            Drop(writes, term);
         }
     }
 }

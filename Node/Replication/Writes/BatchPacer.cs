@@ -3,7 +3,7 @@ namespace DistDb.Node.Replication.Writes;
 /// <summary>
 /// Lets the leader wait briefly for the clients that it has just answered. Otherwise the first of their next writes would get its own log
 /// entry, and all others would wait for that (ADR 34). This helps only if the clients write again at once, so the pacer pauses if they do
-/// not. It does not wait after a batch of a single client. Thread safe.
+/// not. It does not wait after a batch of a single client. Part of the <see cref="WriteScheduler"/>; not thread safe.
 /// </summary>
 internal sealed class BatchPacer(TimeProvider time)
 {
@@ -22,7 +22,6 @@ internal sealed class BatchPacer(TimeProvider time)
     /// <summary>With more clients than this covers, batches are large enough anyway.</summary>
     private static readonly TimeSpan _delayMax = TimeSpan.FromMilliseconds(6);
 
-    private readonly Lock _lock = new();
     private int _expectedCount;
     private long _committedAt;
     private TimeSpan _delay;
@@ -36,30 +35,20 @@ internal sealed class BatchPacer(TimeProvider time)
     public void Committed(int writeCount, int waitingCount, TimeSpan duration)
     {
         var clientCount = writeCount + waitingCount;
-        lock (_lock)
+        if (_expectedCount > 1)
         {
-            if (_expectedCount > 1)
-            {
-                var hasNearlyAll = 8 * writeCount >= 7 * Math.Max(_expectedCount, clientCount);
-                _missCount = hasNearlyAll ? 0 : _missCount + 1;
-            }
-
-            (_missCount, _pausedCount) = _missCount == MissesMax ? (0, PausedBatches) : (_missCount, Math.Max(0, _pausedCount - 1));
-            _expectedCount = _pausedCount > 0 ? 0 : clientCount;
-            _committedAt = time.GetTimestamp();
-            _delay = new(Math.Min(Math.Min(DurationFactor * duration.Ticks, clientCount * _delayPerClient.Ticks), _delayMax.Ticks));
+            var hasNearlyAll = 8 * writeCount >= 7 * Math.Max(_expectedCount, clientCount);
+            _missCount = hasNearlyAll ? 0 : _missCount + 1;
         }
+
+        (_missCount, _pausedCount) = _missCount == MissesMax ? (0, PausedBatches) : (_missCount, Math.Max(0, _pausedCount - 1));
+        _expectedCount = _pausedCount > 0 ? 0 : clientCount;
+        _committedAt = time.GetTimestamp();
+        _delay = new(Math.Min(Math.Min(DurationFactor * duration.Ticks, clientCount * _delayPerClient.Ticks), _delayMax.Ticks));
     }
 
     /// <summary>Returns how long the next batch should wait for more writes; zero if it should begin now.</summary>
     /// <param name="waitingCount">The number of waiting writes.</param>
-    public TimeSpan DelayOf(int waitingCount)
-    {
-        lock (_lock)
-        {
-            return _expectedCount <= Math.Max(waitingCount, 1)
-                ? TimeSpan.Zero
-                : new(Math.Max(0, (_delay - time.GetElapsedTime(_committedAt)).Ticks));
-        }
-    }
+    public TimeSpan DelayOf(int waitingCount) =>
+        _expectedCount <= Math.Max(waitingCount, 1) ? TimeSpan.Zero : new(Math.Max(0, (_delay - time.GetElapsedTime(_committedAt)).Ticks));
 }

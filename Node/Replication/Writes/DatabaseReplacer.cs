@@ -21,8 +21,9 @@ internal sealed class DatabaseReplacer(
     DatabaseSet databases,
     RaftStorage log,
     RaftLoop raft,
-    BatchExecutor batches,
+    WriteScheduler scheduler,
     PendingWrites pending,
+    ReplicaPosition position,
     AppliedState applied,
     LocalReplayResults replayed,
     HealthMonitor health,
@@ -33,7 +34,6 @@ internal sealed class DatabaseReplacer(
 )
 {
     private RepairTask? _repair = unfinished;
-    private RepairRequest? _request;
 
     // If a database is bad for the second time, the cause may be in another one.
     private readonly HashSet<string> _replacedAlone = [];
@@ -41,15 +41,8 @@ internal sealed class DatabaseReplacer(
     /// <summary>Set while the databases are being replaced. Nothing is applied until a snapshot is installed. Thread safe.</summary>
     public RepairTask? Repair => Volatile.Read(ref _repair);
 
-    /// <summary>The repair that must begin next, or null.</summary>
-    public RepairRequest? Request => Volatile.Read(ref _request);
-
-    /// <summary>Requests a repair, unless there is a request already. Thread safe.</summary>
-    public void Add(RepairRequest request) => Interlocked.CompareExchange(ref _request, request, null);
-
     /// <summary>Replaces one database with a snapshot; or all of them, and starts the log after it.</summary>
-    /// <returns>Whether it was installed.</returns>
-    public bool Install(ReceivedSnapshot snapshot)
+    public void Install(ReceivedSnapshot snapshot)
     {
         var repair = Repair;
         if (snapshot.Database is { } name)
@@ -57,7 +50,7 @@ internal sealed class DatabaseReplacer(
             var isInstalled = repair?.Database == name && snapshot.Index >= repair.MinIndex && InstallOne(snapshot, repair);
             Directory.Delete(snapshot.Folder, recursive: true);
             events.SnapshotDone(snapshot, isInstalled);
-            return isInstalled;
+            return;
         }
 
         var isAhead = snapshot.Index > applied.Index;
@@ -73,7 +66,7 @@ internal sealed class DatabaseReplacer(
         }
         catch (OperationCanceledException)
         {
-            return false;
+            return;
         }
 
         if (isNeeded)
@@ -93,7 +86,7 @@ internal sealed class DatabaseReplacer(
                 // Another snapshot is needed, and this one is no longer in the way.
                 BeginRepair(new($"The snapshot at entry {snapshot.Index} is damaged: {e.Reason}."));
                 events.SnapshotDone(snapshot, false);
-                return false;
+                return;
             }
 
             try
@@ -103,21 +96,22 @@ internal sealed class DatabaseReplacer(
             catch (OperationCanceledException)
             {
                 // The node stops during the installation; the next start completes it.
-                return false;
+                return;
             }
 
             SnapshotInstallation.End(folder);
-            Volatile.Write(ref _request, null);
+            scheduler.ContentReplaced();
             Volatile.Write(ref _repair, null);
             replayed.Begin(snapshot.Index, databases.ReadOverruled());
             applied.Load(snapshot.Index, databases.ClusterId);
+            position.Advance(snapshot.Index);
             if (isAhead)
             {
                 // The skipped entries may contain writes of this node's clients.
                 pending.Skipped();
             }
 
-            applied.ReachTerm(snapshot.Term);
+            pending.AppliedTerm(snapshot.Term);
         }
         else
         {
@@ -126,7 +120,6 @@ internal sealed class DatabaseReplacer(
         }
 
         events.SnapshotDone(snapshot, isNeeded);
-        return isNeeded;
     }
 
     /// <summary>
@@ -158,11 +151,14 @@ internal sealed class DatabaseReplacer(
         }
 
         DatabaseQuarantine.End(folder);
-        Volatile.Write(ref _request, null);
+        scheduler.ContentReplaced();
         Volatile.Write(ref _repair, null);
         replayed.Begin(DatabaseQuarantine.FindCopied(folder), databases.ReadOverruled());
         applied.Load(new(databases.AppliedIndex), log.ClusterId ?? databases.ClusterId);
-        applied.HoldReadsUntil(snapshot.Index);
+        position.Advance(applied.Index);
+
+        // Reads must wait until the other databases have reached the copy.
+        position.Acknowledge(snapshot.Index);
         pending.Skipped();
         return true;
     }
@@ -192,7 +188,7 @@ internal sealed class DatabaseReplacer(
     {
         var reason = request.Reason;
         var database = request.Database is { } name && _replacedAlone.Add(name) ? name : null;
-        batches.Discard();
+        scheduler.Discard();
         replayed.End();
         events.ReplacementBegins(reason);
         health.Update(h => h.DivergenceEnded());

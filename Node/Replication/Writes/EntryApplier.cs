@@ -9,15 +9,16 @@ using DistDb.Node.Telemetry;
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>
-/// Applies committed entries in order, on every node: with the effect that was recorded, or that a majority sees. Used on the write loop's
-/// thread. Entries that are applied together share a SQLite commit if they can (ADR 34).
+/// Applies the entries of the log in order, on every node: with the effect that was recorded, or that a majority sees. Used on the write
+/// loop's thread. Consecutive entries share a SQLite commit if they can (ADR 34).
 /// </summary>
 internal sealed class EntryApplier(
     DatabaseSet databases,
     RaftStorage log,
+    WriteScheduler scheduler,
     PendingWrites pending,
+    ReplicaPosition position,
     AppliedState applied,
-    EarlyAnswer early,
     LocalReplayResults replayed,
     HealthMonitor health,
     NodeInstruments instruments,
@@ -31,26 +32,29 @@ internal sealed class EntryApplier(
     /// <summary>No further entry joins a commit after this time, because readers see none of its entries before it.</summary>
     private static readonly TimeSpan _sharedTimeMax = TimeSpan.FromMilliseconds(10);
 
-    // The next entry, if it was executed before it was known to be committed.
-    private ReplayedEntry? _prepared;
+    // The entries in the open transactions, each with the timestamp of its start.
+    private readonly List<(Entry Entry, LogCommand? Command, long Started)> _open = [];
+    private bool _isPrepared;
 
-    /// <summary>Whether an entry from <see cref="Prepare"/> is open.</summary>
-    public bool HasPrepared => _prepared is not null;
+    // Committed entries that were read from the log, and not executed yet.
+    private Queue<Entry> _read = new();
 
-    /// <summary>
-    /// Executes an entry that may not be committed yet, if it is the next one, so that its clients can be answered sooner. Like the
-    /// leader's batch, it stays invisible until <see cref="ApplyUpTo"/> finds it in the committed log.
-    /// </summary>
+    // Entries up to this one share no commit, because it has an unexpected effect.
+    private LogIndex _aloneUpTo;
+
+    /// <summary>Opens an entry that may not be committed yet, so that its clients can be answered sooner.</summary>
     public void Prepare(Entry entry)
     {
-        if (entry.Index != applied.Index.Next || CommandOf(entry) is not WriteBatch { HasOperation: false } batch)
+        if (CommandOf(entry) is not WriteBatch { HasOperation: false } batch)
         {
             return;
         }
 
         try
         {
-            _prepared = Replay(entry, batch, previous: null);
+            _open.Clear();
+            _isPrepared = true;
+            Open(Execute(entry, batch));
         }
         catch (ReplayMismatchException)
         {
@@ -59,50 +63,72 @@ internal sealed class EntryApplier(
         }
     }
 
-    /// <summary>Undoes <see cref="Prepare"/>, if an entry is prepared.</summary>
-    public void RollBackPrepared()
-    {
-        if (_prepared is not null)
-        {
-            _prepared = null;
-            early.Discard();
-            databases.Rollback();
-        }
-    }
-
-    /// <summary>Applies the next entries. If there are many, not all of them.</summary>
+    /// <summary>Opens the next entry, and those that can share its commit.</summary>
     /// <param name="committed">The last committed entry.</param>
     /// <exception cref="ReplayMismatchException">An entry has a different effect here than recorded; see
-    /// <see cref="OnDivergence"/>.</exception>
-    public void ApplyUpTo(LogIndex committed)
+    /// <see cref="OnMismatch"/>.</exception>
+    public void Replay(LogIndex committed)
     {
-        options.DelayApplying();
-        if (_prepared is { Entry: var next } prepared && log.TermAt(next.Index) == next.Term)
+        if (!_read.TryPeek(out var first) || first.Index != applied.Index.Next)
         {
-            _prepared = null;
-            Commit([prepared with { Started = time.GetTimestamp() }]);
+            options.DelayApplying();
+            _read = new(log.Read(applied.Index.Next, committed, BytesAtOnce));
+        }
+
+        _open.Clear();
+        _isPrepared = false;
+        var entry = _read.Dequeue();
+        var command = CommandOf(entry);
+        if (command is not WriteBatch batch)
+        {
+            ExecuteWithoutWrites(entry, command);
+            Open([]);
             return;
         }
 
-        RollBackPrepared();
-        var entries = log.Read(applied.Index.Next, committed, BytesAtOnce);
-        List<ReplayedEntry> open = [];
-        try
+        var own = Execute(entry, batch);
+        while (
+            own.Count == 0 && MayShareCommit() && _read.TryPeek(out entry) && CommandOf(entry) is WriteBatch { HasOperation: false } next
+        )
         {
-            Apply(entries, open, mayShareCommits: true);
+            own = Execute(_read.Dequeue(), next);
         }
-        catch (ReplayMismatchException e) when (open.Count > 0 && open[0].Entry.Index.Value < e.Entry)
+
+        Open(own);
+    }
+
+    /// <summary>Commits the open entries to the databases.</summary>
+    /// <inheritdoc cref="Replay" path="/exception"/>
+    public void Commit(OpenEntry entry)
+    {
+        if (_isPrepared)
         {
-            // The earlier entries are rolled back too, but the voters must compare this one on top of them.
-            databases.Rollback();
-            Apply(entries.Where(entry => entry.Index > applied.Index), [], mayShareCommits: false);
+            // The wait for the log is not part of its duration.
+            options.DelayApplying();
+            _open[0] = _open[0] with { Started = time.GetTimestamp() };
         }
+
+        var (last, command, _) = _open[^1];
+        if (last.Kind == EntryKind.Configuration || command is not null)
+        {
+            databases.Commit(command as WriteBatch);
+        }
+
+        applied.SetClusterId((command as BootstrapCommand)?.ClusterId);
+        Finish(entry);
     }
 
     /// <summary>Either this node's file is bad or the leader's was. Nothing more is applied until the voters have decided.</summary>
-    public void OnDivergence(ReplayMismatchException e)
+    public void OnMismatch(ReplayMismatchException e)
     {
         databases.Rollback();
+        if (e.Entry > applied.Index.Next.Value)
+        {
+            // Earlier entries were rolled back too, but the voters must compare this one on top of them.
+            _aloneUpTo = new(e.Entry);
+            return;
+        }
+
         var divergence = new Divergence(new(e.Entry), e.Effect, e.Message, time.GetUtcNow(), IsOfCommit: e.CommitFailure is not null)
         {
             Database = databases.NameOf(e.Path),
@@ -116,10 +142,26 @@ internal sealed class EntryApplier(
     public void ApplyOverruling()
     {
         var divergence = replayed.Divergence!;
-        var started = time.GetTimestamp();
         var entry = log.Read(divergence.Index, divergence.Index, BytesAtOnce).Single();
         var batch = (WriteBatch)CommandOf(entry)!;
-        Finish(new(entry, batch, Apply(ContextOf(entry, batch), batch, divergence.Effect), started), time.GetTimestamp());
+        _open.Clear();
+        _open.Add((entry, batch, time.GetTimestamp()));
+        List<(WriteId, IReadOnlyList<StatementResult>)> own = [];
+        foreach (var (id, outcome) in Apply(ContextOf(entry, batch), batch, divergence.Effect))
+        {
+            if (outcome is WriteOutcome.Succeeded { Results: var results })
+            {
+                own.Add((id, results));
+            }
+            else
+            {
+                pending.Refused(id, entry.Term, ((WriteOutcome.Failed)outcome).Failure);
+            }
+        }
+
+        var overruled = new OpenEntry(entry.Index, entry.Term, own);
+        scheduler.Opened(overruled);
+        Finish(overruled);
         replayed.Overruled();
         health.Update(h => h.DivergenceEnded());
         events.Overruled(divergence);
@@ -130,128 +172,74 @@ internal sealed class EntryApplier(
     private static EntryContext ContextOf(Entry entry, WriteBatch batch) =>
         new(entry.Index.Value, batch.TimeMs, batch.Seed, batch.ChangesBytesMax);
 
-    /// <param name="open">An empty list. After an exception, it contains the entries that were executed but not committed.</param>
-    /// <param name="mayShareCommits">False to commit each entry separately.</param>
-    private void Apply(IEnumerable<Entry> entries, List<ReplayedEntry> open, bool mayShareCommits)
+    /// <summary>Whether another entry may join the open ones.</summary>
+    private bool MayShareCommit() =>
+        _open[^1].Entry.Index is var last
+        && last > _aloneUpTo
+        && databases.MayShareCommit
+        && !position.IsAwaited(last)
+        && time.GetElapsedTime(_open[0].Started) <= _sharedTimeMax;
+
+    /// <summary>Reports the executed entries to the scheduler.</summary>
+    /// <param name="own">The results that clients of this node wait for, which are all in the last entry.</param>
+    private void Open(List<(WriteId Id, IReadOnlyList<StatementResult> Results)> own)
     {
-        foreach (var entry in entries)
+        var (entry, command, started) = _open[^1];
+        foreach (var (id, _) in NodeTracing.IsOn ? own : [])
         {
-            var command = CommandOf(entry);
-            if (command is not WriteBatch batch)
-            {
-                Commit(open);
-                ApplyWithoutWrites(entry, command);
-                continue;
-            }
-
-            if (batch.HasOperation)
-            {
-                Commit(open);
-            }
-
-            open.Add(Replay(entry, batch, previous: open.LastOrDefault()?.Batch));
-            var isAwaited = open[^1].HasOwn || applied.IsAwaited(entry.Index);
-            if (!mayShareCommits || isAwaited || !databases.MayShareCommit || time.GetElapsedTime(open[0].Started) > _sharedTimeMax)
-            {
-                Commit(open);
-            }
+            NodeTracing.Ended("apply", pending.TraceOf(id), time.GetElapsedTime(started), entry.Index.Value);
         }
 
-        Commit(open);
+        var isFinal =
+            own.Count > 0 && !databases.MayRejectCommit && OpenEntry.ArePlain(((WriteBatch)command!).Writes.Select(w => w.Command));
+        scheduler.Opened(new(entry.Index, entry.Term, own) { IsFinal = isFinal });
     }
 
-    private void ApplyWithoutWrites(Entry entry, LogCommand? command)
+    /// <summary>Reports the open entries, which are in the databases now.</summary>
+    private void Finish(OpenEntry entry)
     {
-        var started = time.GetTimestamp();
+        foreach (var (i, (done, command, started)) in _open.Index())
+        {
+            applied.Advance(done.Index, (command as WriteBatch)?.Writes.Count ?? 0);
+            instruments.EntryApplied(time.GetElapsedTime(started, i + 1 < _open.Count ? _open[i + 1].Started : time.GetTimestamp()));
+        }
+
+        applied.AnnounceComparison(_open[^1].Command is WriteBatch { Writes: [.., var last] } ? last.Command : null);
+        _open.Clear();
+        scheduler.Applied(entry);
+    }
+
+    private void ExecuteWithoutWrites(Entry entry, LogCommand? command)
+    {
+        _open.Add((entry, command, time.GetTimestamp()));
         if (entry.Kind == EntryKind.Configuration)
         {
             databases.Begin(new(entry.Index.Value, databases.AppliedTimeMs, 0));
             databases.SetMembership(entry.Data.Span);
-            databases.Commit();
         }
         else if (command is not null)
         {
             var bootstrap = (BootstrapCommand)command;
             databases.Begin(new(entry.Index.Value, databases.AppliedTimeMs, 0));
             databases.SetClusterId(bootstrap.ClusterId, bootstrap.Sqlite, bootstrap.SchemaPolicy);
-            databases.Commit();
-            applied.SetClusterId(bootstrap.ClusterId);
         }
-
-        applied.Advance(entry.Index, 0);
-        instruments.EntryApplied(time.GetElapsedTime(started));
-        applied.ReachTerm(entry.Term);
     }
 
-    /// <summary>Commits the open entries, if any, and empties the list. Only the last one may have writes of this node's clients.</summary>
-    private void Commit(List<ReplayedEntry> open)
+    /// <summary>Executes an entry as recorded, after the open ones. Returns the results that clients of this node wait for.</summary>
+    private List<(WriteId Id, IReadOnlyList<StatementResult> Results)> Execute(Entry entry, WriteBatch batch)
     {
-        if (open is not [.., var last])
-        {
-            return;
-        }
-
-        early.SendIfCommitted(last.Entry.Index);
-        databases.Commit(last.Batch);
-        for (var i = 0; i < open.Count; i++)
-        {
-            Finish(open[i], ended: i + 1 < open.Count ? open[i + 1].Started : time.GetTimestamp());
-        }
-
-        open.Clear();
-    }
-
-    /// <summary>Reports an entry that is committed to the databases.</summary>
-    /// <param name="ended">When the work on it ended, as a timestamp.</param>
-    private void Finish(ReplayedEntry done, long ended)
-    {
-        applied.Advance(done.Entry.Index, done.Batch.Writes.Count);
-        instruments.EntryApplied(time.GetElapsedTime(done.Started, ended));
-        Answer(done);
-        applied.ReachTerm(done.Entry.Term);
-        applied.AnnounceComparison(done.Batch.Writes is [.., var last] ? last.Command : null);
-    }
-
-    /// <summary>Answers the clients that still wait for an entry, on any thread.</summary>
-    private void Answer(ReplayedEntry done)
-    {
-        var (entry, _, own, started) = done;
-        foreach (var (id, outcome) in own)
-        {
-            if (NodeTracing.IsOn)
-            {
-                NodeTracing.Ended("apply", pending.TraceOf(id), time.GetElapsedTime(started), entry.Index.Value);
-            }
-
-            if (outcome is WriteOutcome.Succeeded { Results: var results })
-            {
-                pending.Applied(id, entry.Index, results);
-            }
-            else
-            {
-                pending.Refused(id, entry.Term, ((WriteOutcome.Failed)outcome).Failure);
-            }
-        }
-
-        own.Clear();
-    }
-
-    /// <summary>Executes an entry as recorded, and leaves it open.</summary>
-    /// <param name="previous">The writes of the entry before it, if that is still open.</param>
-    private ReplayedEntry Replay(Entry entry, WriteBatch batch, WriteBatch? previous)
-    {
-        var started = time.GetTimestamp();
-        if (previous is null)
-        {
-            databases.Begin(ContextOf(entry, batch));
-        }
-        else
+        _open.Add((entry, batch, time.GetTimestamp()));
+        if (_open is [.., (_, WriteBatch previous, _), _])
         {
             databases.BeginNext(previous, ContextOf(entry, batch));
         }
+        else
+        {
+            databases.Begin(ContextOf(entry, batch));
+        }
 
         var writes = batch.Writes;
-        List<(WriteId, WriteOutcome)> own = [];
+        List<(WriteId, IReadOnlyList<StatementResult>)> own = [];
         for (var i = 0; i < writes.Count; i++)
         {
             var id = writes[i].Command.Id;
@@ -259,17 +247,11 @@ internal sealed class EntryApplier(
             var results = databases.Replay(writes[i], i, isAwaited && pending.NeedsRows(id));
             if (isAwaited && results is not null)
             {
-                own.Add((id, new WriteOutcome.Succeeded(results, writes[i].Effect)));
+                own.Add((id, results));
             }
         }
 
-        ReplayedEntry done = new(entry, batch, own, started);
-        if (done.HasOwn)
-        {
-            early.Prepare(entry.Index, entry.Term, writes.Select(w => w.Command), () => Answer(done));
-        }
-
-        return done;
+        return own;
     }
 
     /// <summary>Executes and commits an entry with the effect that it has on this node, and records that.</summary>
@@ -327,14 +309,5 @@ internal sealed class EntryApplier(
 
             databases.Rollback();
         }
-    }
-
-    /// <summary>An entry whose writes were executed.</summary>
-    /// <param name="Own">The outcomes of writes that clients of this node still wait for.</param>
-    /// <param name="Started">When its execution began, as a timestamp.</param>
-    private sealed record ReplayedEntry(Entry Entry, WriteBatch Batch, List<(WriteId Id, WriteOutcome Outcome)> Own, long Started)
-    {
-        /// <summary>Whether clients of this node waited for it. Another thread may be answering them.</summary>
-        public bool HasOwn { get; } = Own.Count > 0;
     }
 }

@@ -10,8 +10,8 @@ namespace DistDb.Node.Replication.Writes;
 internal interface IWriteEvents
 {
     /// <summary>
-    /// An entry has a different effect here than recorded: see <see cref="WriteLoop.Overrule"/> and
-    /// <see cref="WriteLoop.DiscardDatabase"/>.
+    /// An entry has a different effect here than recorded: see <see cref="WriteScheduler.Overrule"/> and
+    /// <see cref="WriteScheduler.Repair"/>.
     /// </summary>
     void Diverged(Divergence divergence);
 

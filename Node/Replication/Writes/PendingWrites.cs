@@ -162,6 +162,11 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     {
         lock (_lock)
         {
+            if (term <= _appliedTerm)
+            {
+                return;
+            }
+
             _appliedTerm = term;
         }
 
@@ -181,6 +186,9 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
                 pending.MayBeSkipped |= pending.SentTerm != Term.Zero;
             }
         }
+
+        // A comparison is not worth waiting for, because it can be repeated.
+        Expire((pending, _) => pending is { MayBeSkipped: true, Command.Operation: CompareOperation }, NoQuorum);
     }
 
     public void LeadershipChanged(Leadership leadership)
@@ -201,7 +209,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     public void Duplicate(WriteId id, Term term, LogIndex index, IReadOnlyList<StatementResult> results) =>
         Complete(id, term, new WriteResult.Done(index, results));
 
-    /// <summary>This node was the leader and dropped its own client's write before it was proposed, as if it had never been sent.</summary>
+    /// <summary>This node was the leader and dropped a write before it was proposed. If it is its own, it counts as never sent.</summary>
     public void Dropped(WriteId id, Term term)
     {
         lock (_lock)

@@ -20,6 +20,9 @@ internal sealed record QueuedWrite(
     /// </summary>
     public LeaderTransaction? Turn { get; init; }
 
-    /// <summary>Whether its client needs no rows.</summary>
-    public bool DiscardsRows { get; init; }
+    /// <summary>Whether it took too long to share a batch, so that the writes behind it must stay in the queue.</summary>
+    public bool RunsAlone { get; init; }
+
+    /// <summary>Whether its client does not wait. Then it needs no rows, and later writes must not overtake it.</summary>
+    public bool IsQueued { get; init; }
 }

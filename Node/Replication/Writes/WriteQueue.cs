@@ -12,7 +12,10 @@ namespace DistDb.Node.Replication.Writes;
 /// turn ends, writes to that database wait aside, in order. So neither transactions nor writes overtake each other, and other databases are
 /// not affected.</para>
 /// </summary>
-internal sealed class WriteQueue(WriteOptions options, TimeProvider time)
+/// <param name="options">The limits.</param>
+/// <param name="time">The clock.</param>
+/// <param name="dropped">Called with each write that is dropped because its term has ended. It is not in the log.</param>
+internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action<WriteId, Term> dropped)
 {
     private readonly Lock _lock = new();
     private readonly LinkedList<QueuedWrite> _writes = new();
@@ -47,66 +50,38 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time)
         }
     }
 
-    /// <summary>Whether writes wait for the end of a turn.</summary>
-    public bool HasAside
-    {
-        get
-        {
-            lock (_lock)
-            {
-                return _asideCount > 0;
-            }
-        }
-    }
-
-    /// <summary>Whether a write that waits for the end of a turn has timed out.</summary>
-    public bool HasExpiredAside
-    {
-        get
-        {
-            lock (_lock)
-            {
-                return AnyExpiredAside();
-            }
-        }
-    }
-
-    /// <summary>Whether writes have timed out. They are answered even if this node may not execute any.</summary>
-    public bool HasExpired
-    {
-        get
-        {
-            lock (_lock)
-            {
-                return _writes.Any(IsExpired) || AnyExpiredAside();
-            }
-        }
-    }
-
-    /// <summary>This node is the leader of a term, and accepts writes that were sent to it as such.</summary>
-    public void Begin(Term term)
+    /// <summary>Whether this node is the leader of a term.</summary>
+    public bool Leads(Term term)
     {
         lock (_lock)
         {
-            _term = term;
+            return term == _term;
         }
     }
 
-    /// <summary>This node is no longer the leader. Removes and returns all writes.</summary>
-    public List<QueuedWrite> End()
+    /// <summary>Accepts the writes that are sent to the leader of a term from now on, and drops those of another term.</summary>
+    /// <param name="term">The term; null if this node is not the leader.</param>
+    public void Lead(Term? term)
     {
+        List<QueuedWrite> writes;
+        Term? ended;
         lock (_lock)
         {
-            List<QueuedWrite> dropped = [.. _writes.Concat(_turns.Values.SelectMany(t => t.Aside)).Where(w => w.Turn is null)];
-            _term = null;
+            if (term == _term)
+            {
+                return;
+            }
+
+            writes = [.. _writes.Concat(_turns.Values.SelectMany(t => t.Aside)).Where(w => w.Turn is null)];
+            (ended, _term, _asideCount) = (_term, term, 0);
             _writes.Clear();
             _turns.Clear();
-            _asideCount = 0;
             _duplicates.Clear();
             _early.Clear();
             _waiting.Clear();
-            return dropped;
         }
+
+        writes.ForEach(write => dropped(write.Command.Id, ended!.Value));
     }
 
     /// <summary>
@@ -170,7 +145,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time)
                 write.Trace
             )
             {
-                DiscardsRows = write.IsQueued,
+                IsQueued = write.IsQueued,
             }
         );
         _waiting.Add(write.Command, bytes);
@@ -207,10 +182,10 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time)
 
     private List<QueuedWrite> Take(List<LeaderTransaction> begun)
     {
-        var taken = TakeExpiredAside();
+        List<QueuedWrite> taken = [];
         HashSet<string> written = [];
         long bytes = 0;
-        while (_writes.First is { Value: var next } && taken.Count < options.BatchWritesMax)
+        while (_writes.First is { Value: var next } && taken.Count < options.BatchWritesMax && taken is not [{ RunsAlone: true }])
         {
             var database = next.Command.Database;
             if (next.Command.Operation is null && _turns.TryGetValue(database, out var turn) && !turn.IsOf(next))
@@ -236,7 +211,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time)
             }
 
             bytes += next.Bytes;
-            if (taken.Count > 0 && bytes > options.BatchBytesMax)
+            if (taken.Count > 0 && (bytes > options.BatchBytesMax || next.RunsAlone))
             {
                 break;
             }
@@ -293,48 +268,61 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time)
         }
     }
 
-    /// <summary>Takes the writes that have timed out. None if this node does not lead the term.</summary>
-    public List<QueuedWrite> TakeExpired(Term term)
+    /// <summary>Rejects the writes that have timed out. This depends on no data, so it needs no confirmation of the leader.</summary>
+    /// <param name="explain">Returns the error for a write; the flag says whether a transaction has the turn for its database.</param>
+    /// <returns>The answers to send.</returns>
+    public List<WriteRefused> RefuseExpired(Func<WriteCommand, bool, Failure> explain)
     {
+        List<WriteRefused> refused = [];
         lock (_lock)
         {
-            if (term != _term)
+            Expire(_writes);
+            _asideCount -= _turns.Values.Sum(turn => Expire(turn.Aside));
+        }
+
+        return refused;
+
+        int Expire(LinkedList<QueuedWrite> writes)
+        {
+            var before = writes.Count;
+            for (var (node, next) = (writes.First, writes.First?.Next); node is not null; (node, next) = (next, next?.Next))
             {
-                return [];
+                if (node.Value is { Deadline.HasPassed: true, Command: var command })
+                {
+                    writes.Remove(node);
+                    _waiting.Remove(command, node.Value.Bytes);
+                    refused.Add(new(command.Id, _term!.Value, explain(command, _turns.ContainsKey(command.Database))));
+                    _duplicates.Refuse(command.Id, refused[^1].Failure);
+                }
             }
 
-            var taken = TakeExpiredAside();
-            foreach (var write in _writes.Where(IsExpired).ToList())
-            {
-                _writes.Remove(write);
-                _waiting.Remove(write.Command, write.Bytes);
-                taken.Add(write);
-            }
-
-            return taken;
+            return before - writes.Count;
         }
     }
 
     /// <summary>
-    /// Puts writes of a batch back at the front, in their order. Returns false if this node no longer leads the batch's term, because they
-    /// must not be appended in another one.
+    /// Puts writes of a batch back at the front, in their order. If this node no longer leads the batch's term, they are dropped, because
+    /// they must not be appended in another one.
     /// </summary>
-    public bool TryPutBack(IEnumerable<QueuedWrite> writes, Term term)
+    public void PutBack(IReadOnlyList<QueuedWrite> writes, Term term)
     {
         lock (_lock)
         {
-            if (term != _term)
+            if (term == _term)
             {
-                return false;
-            }
+                foreach (var write in writes.Reverse())
+                {
+                    _writes.AddFirst(write);
+                    _waiting.Add(write.Command, write.Bytes);
+                }
 
-            foreach (var write in writes.Reverse())
-            {
-                _writes.AddFirst(write);
-                _waiting.Add(write.Command, write.Bytes);
+                return;
             }
+        }
 
-            return true;
+        foreach (var write in writes)
+        {
+            dropped(write.Command.Id, term);
         }
     }
 
@@ -361,27 +349,6 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time)
             }
         }
     }
-
-    private bool AnyExpiredAside() => _turns.Values.Any(t => t.Aside.Any(IsExpired));
-
-    private List<QueuedWrite> TakeExpiredAside()
-    {
-        List<QueuedWrite> taken = [];
-        foreach (var turn in _turns.Values)
-        {
-            foreach (var write in turn.Aside.Where(IsExpired).ToList())
-            {
-                turn.Aside.Remove(write);
-                _asideCount--;
-                _waiting.Remove(write.Command, write.Bytes);
-                taken.Add(write);
-            }
-        }
-
-        return taken;
-    }
-
-    private static bool IsExpired(QueuedWrite write) => write.Turn is null && write.Deadline.HasPassed;
 
     /// <summary>A transaction's turn for a database, and the writes that wait for its end.</summary>
     private sealed record Turn(Guid Transaction)

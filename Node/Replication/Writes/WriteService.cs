@@ -17,8 +17,8 @@ internal sealed class WriteService(
     PendingWrites pending,
     RaftLoop raft,
     WriteLoop writes,
-    ReadService reads,
-    AppliedIndexWaiter applied,
+    ReadBarrier barrier,
+    ReplicaPosition position,
     NodeAvailability availability,
     TimeProvider time,
     RequestMeter meter
@@ -74,13 +74,13 @@ internal sealed class WriteService(
                 ? pending.SubmitAsync(write, deadline, resultBytesMax, isQueued).WaitAsync(cancellationToken)
                 : SubmitAsync(write, deadline, memory, cancellationToken)
         ).ConfigureAwait(false);
-        if (result is WriteResult.Done { Index: var index } && index > applied.Answered)
+        if (result is WriteResult.Done { Index: var index } && index > position.Acknowledged)
         {
             // The write was done earlier, under the same idempotency key, but this node is behind: the client must be able to read it here.
             using var timeoutSource = deadline.CancelAfter(cancellationToken);
             try
             {
-                await applied.WaitForAsync(index, timeoutSource.Token).ConfigureAwait(false);
+                await position.WaitForAsync(index, timeoutSource.Token).ConfigureAwait(false);
             }
             catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
             {
@@ -97,7 +97,7 @@ internal sealed class WriteService(
         if (result is WriteResult.NotDone { Failure.Code: FailureCode.NotMaster } && writes.Applied.MasterNode == self)
         {
             // This node may have missed a change of the master. It must catch up before it names the master.
-            await reads.WaitForFreshnessAsync(isStrong: true, LogIndex.Zero, deadline, cancellationToken).ConfigureAwait(false);
+            await barrier.CatchUpAsync(deadline, cancellationToken).ConfigureAwait(false);
         }
 
         if (result is WriteResult.Done)

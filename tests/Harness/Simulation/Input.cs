@@ -1,4 +1,5 @@
 using DistDb.Node.Raft;
+using DistDb.Node.Transport;
 
 namespace DistDb.Tests.Harness.Simulation;
 
@@ -17,6 +18,18 @@ internal abstract record Input
     public sealed record Write(long Command, bool IsForwarded) : Input;
 
     public sealed record Read(long Context) : Input;
+
+    /// <summary>A copy of a write for the leader, from a <see cref="SimulatedWritePath"/>.</summary>
+    public sealed record Forwarded(ForwardedWrite Copy) : Input;
+
+    /// <summary>The leader's answer if that write has failed.</summary>
+    public sealed record Refused(WriteRefused Refusal) : Input;
+
+    /// <summary>An entry from this node's write loop.</summary>
+    public sealed record Proposal(Entry Entry, Action OnRefused) : Input;
+
+    /// <summary>A strong read on this node needs an index.</summary>
+    public sealed record ReadIndex(TaskCompletionSource<LogIndex> Waiter) : Input;
 
     public sealed record Transfer(NodeId Target) : Input;
 

@@ -48,7 +48,8 @@ internal static class SimulateCommand
                         + $"{sum.CommittedCount} commits, {sum.ReadCount} reads, {sum.CrashCount} crashes, "
                         + $"{sum.ReplacedCount} replaced entries, {sum.SnapshotCount} snapshots, "
                         + $"{sum.ChangeCount} membership changes, {sum.WipeCount} lost logs, "
-                        + $"{sum.ConflictCount} conflicts, {sum.DamageCount} damaged databases, {sum.StuckCount} stuck"
+                        + $"{sum.ConflictCount} conflicts, {sum.DamageCount} damaged databases, {sum.StuckCount} stuck, "
+                        + $"{sum.AcknowledgedCount} acknowledged writes"
                 );
             }
         }

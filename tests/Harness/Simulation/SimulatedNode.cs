@@ -11,12 +11,7 @@ namespace DistDb.Tests.Harness.Simulation;
 internal sealed class SimulatedNode(
     NodeId id,
     Membership initial,
-    SimulationParameters parameters,
-    VirtualClock clock,
-    Random random,
-    Trace trace,
-    SafetyChecker checker,
-    SimulatedNetwork network,
+    SimulatedWorld world,
     IReadOnlyList<SimulatedNode> cluster,
     Action<SimulatedNode> elected,
     Action<SimulatedNode> vulnerable,
@@ -41,6 +36,9 @@ internal sealed class SimulatedNode(
     private LogIndex _commitHandedOut;
     private Snapshot? _kept;
     private Snapshot? _arrived;
+
+    // With a write path, a snapshot waits here until the scheduler chooses to install it.
+    private Snapshot? _offered;
 
     // Durable from the first to the last step of an installation; a restart completes it.
     private Snapshot? _installing;
@@ -70,13 +68,13 @@ internal sealed class SimulatedNode(
     public SimulatedLogFile? LogFile { get; init; }
 
     /// <summary>The identity of the log on <see cref="Disk"/>.</summary>
-    public ulong LogId { get; private set; } = NewLogId(random);
+    public ulong LogId { get; private set; } = NewLogId(world.Random);
 
     /// <summary>The identity that the node reports to others.</summary>
     public ulong ShownLogId { get; private set; }
 
     /// <summary>Whether the node must not vote yet. Stored on disk.</summary>
-    public bool IsVotingSuspended { get; private set; } = parameters.BeginsHeldBack || !initial.IsVoter(id);
+    public bool IsVotingSuspended { get; private set; } = world.Parameters.BeginsHeldBack || !initial.IsVoter(id);
 
     /// <summary>Whether the node was started as a founding member of the cluster.</summary>
     public bool IsFounder => _initial.IsVoter(id);
@@ -95,7 +93,11 @@ internal sealed class SimulatedNode(
     public SimulatedDatabase Database { get; } = new();
 
     /// <summary>Decides what the node may do with its database.</summary>
-    public SimulatedIntegrity Integrity => field ??= new(this, parameters, clock, random, trace, network, sabotage);
+    public SimulatedIntegrity Integrity =>
+        field ??= new(this, world.Parameters, world.Clock, world.Random, world.Trace, world.Network, sabotage);
+
+    /// <summary>Null while the node is down, or if the simulation does not run it.</summary>
+    public SimulatedWritePath? WritePath { get; private set; }
 
     public LogIndex Applied => Database.Applied;
 
@@ -126,26 +128,45 @@ internal sealed class SimulatedNode(
 
         ShownLogId = ShownLogId == 0 || sabotage != Sabotage.VoterForgetsAndVotes ? LogId : ShownLogId;
         var isVotingSuspended = IsVotingSuspended && ShownLogId == LogId;
-        _manager = parameters.ChangesMembers ? new(this, _initial, random, trace, checker, network, sabotage) : null;
-        trace.Add("start", id, number: Applied.Value);
+        _manager = world.Parameters.ChangesMembers
+            ? new(this, _initial, world.Random, world.Trace, world.Checker, world.Network, sabotage)
+            : null;
+        world.Trace.Add("start", id, number: Applied.Value);
         var commit = sabotage == Sabotage.RestartCommitsAll ? Disk.LastIndex : Applied;
-        Core = new(id, ShownLogId, _initial, isVotingSuspended, Disk.HardState, Disk, commit, parameters.Options, new(random.Next()))
+        Core = new(
+            id,
+            ShownLogId,
+            _initial,
+            isVotingSuspended,
+            Disk.HardState,
+            Disk,
+            commit,
+            world.Parameters.Options,
+            new(world.Random.Next())
+        )
         {
-            Upstream = parameters.HasUpstreams ? new((id.Value + random.Next(1, cluster.Count)) % cluster.Count) : null,
+            Upstream = world.Parameters.HasUpstreams ? new((id.Value + world.Random.Next(1, cluster.Count)) % cluster.Count) : null,
         };
         _commitHandedOut = commit;
-        checker.OnStart(this);
-        PlanTick(random.NextInt64(SimulationParameters.TickLengthMin, SimulationParameters.TickLengthMax + 1), Life);
+        WritePath = world.Parameters.RunsWritePath ? new(this, world) : null;
+        world.Checker.OnStart(this);
+        PlanTick(world.Random.NextInt64(SimulationParameters.TickLengthMin, SimulationParameters.TickLengthMax + 1), Life);
     }
 
     /// <summary>
-    /// Loses everything that is not on disk. A write in progress is either completed or lost. If content is verified, some crashes are
-    /// orderly stops, after which it need not be verified again.
+    /// Loses everything that is not on disk. A write in progress is either completed or lost. In some simulations, some crashes are
+    /// orderly stops.
     /// </summary>
     public void Crash()
     {
-        var isOrderly = parameters.VerifiesContent && _phase == Phase.Idle && _installing is null && random.Next(4) == 0;
-        trace.Add(
+        var mayStop = world.Parameters.VerifiesContent || (WritePath is not null && _arrived is null);
+        var isOrderly = mayStop && _phase == Phase.Idle && _installing is null && world.Random.Next(4) == 0;
+        if (isOrderly)
+        {
+            WritePath?.Writer.Stop();
+        }
+
+        world.Trace.Add(
             isOrderly ? "stops"
                 : _phase == Phase.Idle ? "crash"
                 : $"crash while {_phase}",
@@ -153,12 +174,13 @@ internal sealed class SimulatedNode(
         );
         Life++;
         var interrupted = _phase == Phase.Writing ? _ready : null;
-        if (LogFile?.CutPower(interrupted, Disk) ?? (interrupted is not null && random.Next(2) == 0))
+        if (LogFile?.CutPower(interrupted, Disk) ?? (interrupted is not null && world.Random.Next(2) == 0))
         {
             Write(interrupted!);
         }
 
         Core = null;
+        WritePath = null;
         _phase = Phase.Idle;
         _ready = null;
         _isAwake = false;
@@ -170,10 +192,10 @@ internal sealed class SimulatedNode(
         _arrived = null;
 
         // After a crash, the database file may lack applied entries.
-        Database.Crash(kept: isOrderly ? Applied : new(random.NextInt64(Database.Durable.Value, Applied.Value + 1)));
+        Database.Crash(kept: isOrderly ? Applied : new(world.Random.NextInt64(Database.Durable.Value, Applied.Value + 1)));
         Integrity.Stop(isOrderly);
         BreakDisk();
-        checker.OnCrash(this);
+        world.Checker.OnCrash(this);
     }
 
     /// <summary>
@@ -183,17 +205,17 @@ internal sealed class SimulatedNode(
     /// <param name="isReleased">Whether the node wrongly assumes that the cluster is new, and allows itself to vote.</param>
     public void Wipe(bool isReleased)
     {
-        trace.Add("loses its disk", id);
+        world.Trace.Add("loses its disk", id);
         var lost = LogId;
         Disk = new();
         LogFile?.Wipe();
-        LogId = NewLogId(random);
+        LogId = NewLogId(world.Random);
         IsVotingSuspended = !isReleased;
         _initial = cluster.Any(n => n.IsFounder && n.HasHistory) ? _initial : Membership.Empty;
         Database.Replace(LogIndex.Zero, state: 0);
         (_installing, _isStateReplaced) = (null, false);
-        checker.OnWiped(this, lost);
-        network.DeliverLastWords(id);
+        world.Checker.OnWiped(this, lost);
+        world.Network.DeliverLastWords(id);
     }
 
     /// <summary>After a crash, returns to the state of an earlier crash, or saves the current one for later.</summary>
@@ -204,16 +226,16 @@ internal sealed class SimulatedNode(
             return;
         }
 
-        if (_copy is not { } copy || random.Next(3) == 0)
+        if (_copy is not { } copy || world.Random.Next(3) == 0)
         {
-            _copy = (Disk.Copy(), Applied, Database.State, checker.ChainOf(this, Disk.LastIndex));
+            _copy = (Disk.Copy(), Applied, Database.State, world.Checker.ChainOf(this, Disk.LastIndex));
             return;
         }
 
-        trace.Add("reverts to", id, number: copy.Disk.LastIndex.Value);
+        world.Trace.Add("reverts to", id, number: copy.Disk.LastIndex.Value);
         Disk = copy.Disk.Copy();
         Database.Replace(copy.Applied, copy.State);
-        checker.OnReverted(this, copy.Chain);
+        world.Checker.OnReverted(this, copy.Chain);
     }
 
     /// <summary>Allows the node to vote, because its log is new in a new cluster.</summary>
@@ -226,7 +248,7 @@ internal sealed class SimulatedNode(
     /// <summary>Pauses the node like SIGSTOP. <see cref="Resume"/> then processes everything at once.</summary>
     public void Pause()
     {
-        trace.Add("pause", id);
+        world.Trace.Add("pause", id);
         _isPaused = true;
     }
 
@@ -237,8 +259,9 @@ internal sealed class SimulatedNode(
             return;
         }
 
-        trace.Add("resume", id);
+        world.Trace.Add("resume", id);
         _isPaused = false;
+        WritePath?.Process.Resume();
         if (_phase == Phase.Written)
         {
             Finish();
@@ -257,7 +280,14 @@ internal sealed class SimulatedNode(
         }
     }
 
-    private void PlanTick(long length, int life) => clock.After(length, () =>
+    /// <summary>Begins to install the last snapshot that was offered to the scheduler.</summary>
+    public void InstallOffered()
+    {
+        _arrived = _offered;
+        WakeUp();
+    }
+
+    private void PlanTick(long length, int life) => world.Clock.After(length, () =>
         {
             if (life == Life)
             {
@@ -270,7 +300,7 @@ internal sealed class SimulatedNode(
     private void Plan(long delayMax, Action action)
     {
         var life = Life;
-        clock.After(random.NextInt64(1, delayMax), () =>
+        world.Clock.After(world.Random.NextInt64(1, delayMax), () =>
         {
             if (life == Life)
             {
@@ -298,6 +328,7 @@ internal sealed class SimulatedNode(
 
         if (_isStateReplaced)
         {
+            WritePath?.EndPass();
             if (Core!.HasReady)
             {
                 ProcessReady(Core.TakeReady());
@@ -310,15 +341,19 @@ internal sealed class SimulatedNode(
         BeginInstallation();
 
         // Usually process all waiting inputs, like the real server.
-        for (var count = random.Next(3) == 0 ? random.Next(1, 4) : _inbox.Count; count > 0 && _inbox.TryDequeue(out var input); count--)
+        for (
+            var count = world.Random.Next(3) == 0 ? world.Random.Next(1, 4) : _inbox.Count;
+            count > 0 && _inbox.TryDequeue(out var input);
+            count--
+        )
         {
             var role = Core!.Role;
             Take(input);
-            checker.OnStep(this);
+            world.Checker.OnStep(this);
             if (Core.Conflict is { } conflict)
             {
-                trace.Add("conflicts with the cluster", id, number: conflict.Index.Value);
-                checker.OnConflict();
+                world.Trace.Add("conflicts with the cluster", id, number: conflict.Index.Value);
+                world.Checker.OnConflict();
                 Crash();
                 return;
             }
@@ -331,6 +366,7 @@ internal sealed class SimulatedNode(
 
         Apply();
         Propose();
+        WritePath?.EndPass();
         if (Core!.HasReady)
         {
             ProcessReady(Core.TakeReady());
@@ -349,21 +385,26 @@ internal sealed class SimulatedNode(
 
     private void Take(Input input)
     {
+        if (WritePath?.TryTake(input) == true)
+        {
+            return;
+        }
+
         switch (input)
         {
             case Input.TimePassed:
                 Core!.IsLeaderDisconnected =
-                    parameters.NoticesDisconnects
+                    world.Parameters.NoticesDisconnects
                     && Core.Leader is { } followed
-                    && (cluster[followed.Value].Core is null || !network.IsConnected(id, followed));
+                    && (cluster[followed.Value].Core is null || !world.Network.IsConnected(id, followed));
                 var mayAct = Core.TicksUntilDue == 1 || Core.HasReady;
                 Core.Tick();
-                checker.OnTick(this, mayAct);
+                world.Checker.OnTick(this, mayAct);
                 _manager?.Tick();
                 Integrity.Tick();
                 break;
             case Input.Peer m:
-                trace.Add("takes", id, m.Message);
+                world.Trace.Add("takes", id, m.Message);
                 Core!.Step(Receive(m.Message));
                 break;
             case Input.Write m when Core!.Role == Role.Leader:
@@ -376,7 +417,7 @@ internal sealed class SimulatedNode(
             case Input.Write m:
                 if (!m.IsForwarded && Core!.Leader is { } leader)
                 {
-                    network.Send(id, leader, m with { IsForwarded = true });
+                    world.Network.Send(id, leader, m with { IsForwarded = true });
                 }
 
                 break;
@@ -384,14 +425,14 @@ internal sealed class SimulatedNode(
                 BeginRead(m.Context);
                 break;
             case Input.Transfer m:
-                trace.Add("transfers to", id, number: m.Target.Value);
+                world.Trace.Add("transfers to", id, number: m.Target.Value);
                 Core!.TransferLeadership(m.Target);
                 break;
             case Input.Change m:
                 _manager!.Wish(m.Wish);
                 break;
             case Input.SnapshotRequest m when _installing is null && Integrity.MayGiveSnapshotTo(m.From):
-                network.Send(id, m.From, new Input.SnapshotOffer(SnapshotFor(m.MinIndex)));
+                world.Network.Send(id, m.From, new Input.SnapshotOffer(SnapshotFor(m.MinIndex)));
                 break;
             case Input.SnapshotRequest:
                 break;
@@ -413,12 +454,12 @@ internal sealed class SimulatedNode(
     {
         if (sabotage == Sabotage.ReadsUnconfirmed && Core!.Role == Role.Leader)
         {
-            checker.OnRead(this, Core.CommitIndex, checker.Committed);
+            world.Checker.OnRead(this, Core.CommitIndex, world.Checker.Committed);
             ReadsDone.Add(context);
         }
         else if (Core!.RequestRead(context))
         {
-            _reads.Add(context, checker.Committed);
+            _reads.Add(context, world.Checker.Committed);
         }
     }
 
@@ -431,11 +472,14 @@ internal sealed class SimulatedNode(
 
         // The real server executes a command before it proposes it, so there is only one at a time.
         while (
-            _pending.Count > 0 && _installing is null && Integrity.Health.IsTrusted && (parameters.IsPipelined || Core.LastIndex == Applied)
+            _pending.Count > 0
+            && _installing is null
+            && Integrity.Health.IsTrusted
+            && (world.Parameters.IsPipelined || Core.LastIndex == Applied)
         )
         {
             var command = _pending.Peek();
-            var data = new byte[sizeof(long) + random.Next(100)];
+            var data = new byte[sizeof(long) + world.Random.Next(100)];
             BinaryPrimitives.WriteInt64LittleEndian(data, command);
             if (!Core.TryPropose(Core.Term, Core.LastIndex.Next, data))
             {
@@ -443,15 +487,16 @@ internal sealed class SimulatedNode(
             }
 
             _pending.Dequeue();
-            trace.Add("proposes", id, number: command);
-            checker.OnStep(this);
+            world.Trace.Add("proposes", id, number: command);
+            world.Checker.OnStep(this);
         }
     }
 
     private void ProcessReady(Ready ready)
     {
-        checker.OnReady(this, ready);
+        world.Checker.OnReady(this, ready);
         _ready = ready;
+        WritePath?.BeforeSync(ready);
         Send(ready.MessagesBeforeSync);
         Send(ready.Messages.Where(LeavesTooEarly));
 
@@ -467,7 +512,7 @@ internal sealed class SimulatedNode(
             vulnerable(this);
         }
 
-        Plan(network.IsHealthy ? HealthyDiskDelayMax : parameters.DiskDelayMax, () =>
+        Plan(world.Network.IsHealthy ? HealthyDiskDelayMax : world.Parameters.DiskDelayMax, () =>
         {
             LogFile?.Log.Append(ready.HardState, ready.Entries);
             Write(ready);
@@ -484,9 +529,9 @@ internal sealed class SimulatedNode(
 
     private void Write(Ready ready)
     {
-        trace.Add("writes", id, number: ready.Entries.Count);
+        world.Trace.Add("writes", id, number: ready.Entries.Count);
         Disk.Write(ready.HardState, ready.Entries);
-        checker.OnWritten(this);
+        world.Checker.OnWritten(this);
     }
 
     private void Finish()
@@ -496,22 +541,24 @@ internal sealed class SimulatedNode(
         _phase = Phase.Idle;
         Send(ready.Messages.Where(m => !LeavesTooEarly(m)));
         Core!.Advance();
-        checker.OnStep(this);
+        world.Checker.OnStep(this);
         _commitHandedOut = sabotage == Sabotage.UncommittedApplied ? Disk.LastIndex : LogIndex.Max(_commitHandedOut, ready.CommitIndex);
         if (ready.SnapshotWanted is { } minIndex && Core.Leader is { } leader)
         {
             // Any node can provide a snapshot, as long as no disk reverts.
-            var giver = random.Next(3) == 0 && sabotage != Sabotage.DiskReverts ? cluster[random.Next(cluster.Count)].Id : leader;
-            network.Send(id, giver, new Input.SnapshotRequest(id, minIndex));
+            var giver =
+                world.Random.Next(3) == 0 && sabotage != Sabotage.DiskReverts ? cluster[world.Random.Next(cluster.Count)].Id : leader;
+            world.Network.Send(id, giver, new Input.SnapshotRequest(id, minIndex));
         }
 
+        WritePath?.AfterSync(ready);
         foreach (var read in ready.Reads)
         {
             // If the content is in doubt, the client must try again.
             if (_reads.Remove(read.Context, out var committed) && Integrity.Health.IsTrusted)
             {
-                trace.Add("reads at", id, number: read.Index.Value);
-                checker.OnRead(this, read.Index, committed);
+                world.Trace.Add("reads at", id, number: read.Index.Value);
+                world.Checker.OnRead(this, read.Index, committed);
                 ReadsDone.Add(read.Context);
             }
         }
@@ -531,7 +578,7 @@ internal sealed class SimulatedNode(
     private void Apply()
     {
         // Applying may be delayed until the next tick. It is impossible while the database is being replaced.
-        if (_installing is not null || random.Next(5) == 0)
+        if (WritePath is not null || _installing is not null || world.Random.Next(5) == 0)
         {
             return;
         }
@@ -539,10 +586,10 @@ internal sealed class SimulatedNode(
         while (Applied < _commitHandedOut && Integrity.MayApply(Applied.Next))
         {
             Database.Apply(Disk[Applied.Next]);
-            checker.OnApplied(this);
+            world.Checker.OnApplied(this);
         }
 
-        if (random.Next(10) == 0)
+        if (world.Random.Next(10) == 0)
         {
             Database.MarkDurable();
         }
@@ -559,19 +606,19 @@ internal sealed class SimulatedNode(
             _installing is null
             && Integrity is { IsConfirmed: true, Health.IsTrusted: true }
             && limit > Disk.BaseIndex
-            && random.Next(1000) < parameters.CutPermille
+            && world.Random.Next(1000) < world.Parameters.CutPermille
         )
         {
-            Disk.CutTo(new(random.NextInt64(Disk.BaseIndex.Value + 1, limit.Value + 1)));
+            Disk.CutTo(new(world.Random.NextInt64(Disk.BaseIndex.Value + 1, limit.Value + 1)));
             LogFile?.Log.Trim(Disk.BaseIndex, tailEntriesMax: 0, tailBytesMax: 0);
-            trace.Add("cuts its log to", id, number: Disk.BaseIndex.Value);
+            world.Trace.Add("cuts its log to", id, number: Disk.BaseIndex.Value);
         }
     }
 
     /// <summary>Returns an existing snapshot if it is sufficient, like the real server.</summary>
     private Snapshot SnapshotFor(LogIndex minIndex)
     {
-        if (_kept is null || _kept.Index < minIndex || random.Next(3) == 0)
+        if (_kept is null || _kept.Index < minIndex || world.Random.Next(3) == 0)
         {
             var index = sabotage == Sabotage.SnapshotIndexWrong ? Disk.LastIndex : Applied;
             _kept = new(
@@ -581,7 +628,7 @@ internal sealed class SimulatedNode(
                 Disk.MembershipAt(index),
                 [.. Database.Commands],
                 Core!.Term,
-                checker.ChainOf(this, index)
+                world.Checker.ChainOf(this, index)
             );
         }
 
@@ -597,10 +644,17 @@ internal sealed class SimulatedNode(
             return;
         }
 
-        Plan(network.IsHealthy ? HealthyDiskDelayMax : parameters.SnapshotDelayMax, () =>
+        Plan(world.Network.IsHealthy ? HealthyDiskDelayMax : world.Parameters.SnapshotDelayMax, () =>
         {
-            _arrived = snapshot;
-            WakeUp();
+            _offered = snapshot;
+            if (WritePath is null)
+            {
+                InstallOffered();
+            }
+            else
+            {
+                WritePath.Writer.Scheduler.Install(new("", snapshot.Index, snapshot.Term));
+            }
         });
     }
 
@@ -615,14 +669,15 @@ internal sealed class SimulatedNode(
         var minIndex = Integrity.Health.State == ContentState.BeingReplaced ? Applied : Applied.Next;
         if (snapshot.Index < minIndex || !Core!.MayInstall(snapshot.Index, snapshot.Term))
         {
-            trace.Add("discards a snapshot", id, number: snapshot.Index.Value);
+            world.Trace.Add("discards a snapshot", id, number: snapshot.Index.Value);
+            WritePath?.Writer.Installed(null);
             return;
         }
 
-        trace.Add("installs a snapshot", id, number: snapshot.Index.Value);
+        world.Trace.Add("installs a snapshot", id, number: snapshot.Index.Value);
         _installing = snapshot;
         vulnerable(this);
-        var delayMax = network.IsHealthy ? HealthyDiskDelayMax : parameters.DiskDelayMax;
+        var delayMax = world.Network.IsHealthy ? HealthyDiskDelayMax : world.Parameters.DiskDelayMax;
         Plan(delayMax, () =>
         {
             ReplaceState(snapshot);
@@ -636,13 +691,13 @@ internal sealed class SimulatedNode(
 
     private void ReplaceState(Snapshot snapshot)
     {
-        trace.Add("replaces its state", id, number: snapshot.Index.Value);
+        world.Trace.Add("replaces its state", id, number: snapshot.Index.Value);
         Database.Replace(snapshot.Index, snapshot.State);
         Database.Commands.Clear();
         Database.Commands.UnionWith(snapshot.Commands);
         Database.Damage = 0;
         Integrity.OnReplaced();
-        checker.OnApplied(this);
+        world.Checker.OnApplied(this);
     }
 
     private void FinishInstallation(Snapshot snapshot)
@@ -650,12 +705,13 @@ internal sealed class SimulatedNode(
         BeginLogBehind(snapshot);
         Core!.SnapshotInstalled(snapshot.Index);
         _commitHandedOut = LogIndex.Max(_commitHandedOut, snapshot.Index);
-        checker.OnStep(this);
+        WritePath?.Writer.Installed(snapshot);
+        world.Checker.OnStep(this);
     }
 
     private void BeginLogBehind(Snapshot snapshot)
     {
-        trace.Add("begins its log behind", id, number: snapshot.Index.Value);
+        world.Trace.Add("begins its log behind", id, number: snapshot.Index.Value);
         if (sabotage == Sabotage.ForeignTailKept)
         {
             Disk.InstallBaseBelow(snapshot.Index, snapshot.Term, snapshot.Membership);
@@ -668,7 +724,7 @@ internal sealed class SimulatedNode(
 
         (_installing, _isStateReplaced) = (null, false);
         SnapshotCount++;
-        checker.OnLogBegins(this, snapshot);
+        world.Checker.OnLogBegins(this, snapshot);
     }
 
     private bool LeavesTooEarly(Message message) =>
@@ -683,8 +739,8 @@ internal sealed class SimulatedNode(
     {
         foreach (var message in messages)
         {
-            checker.OnSent(this, message);
-            network.Send(id, message.To, new Input.Peer(Claim(message)));
+            world.Checker.OnSent(this, message);
+            world.Network.Send(id, message.To, new Input.Peer(Claim(message)));
         }
     }
 

@@ -17,6 +17,12 @@ internal sealed class Simulation
     /// <summary>In every simulation whose seed is a multiple of this, content is damaged.</summary>
     private const int DamagedContentEvery = 5;
 
+    /// <summary>From this seed on in every 10,000, <see cref="WritePathCount"/> simulations run the real write path.</summary>
+    public const int WritePathFrom = 5000;
+
+    /// <inheritdoc cref="WritePathFrom"/>
+    private const int WritePathCount = 2500;
+
     /// <summary>From this seed on in every 10,000, learners fetch entries from other nodes, and followers may notice disconnects.</summary>
     public const int UpstreamsFrom = 8000;
 
@@ -35,6 +41,7 @@ internal sealed class Simulation
     private readonly VirtualClock _clock = new();
     private readonly Trace _trace;
     private readonly SafetyChecker _checker;
+    private readonly WriteChecker _writes = new();
     private readonly SimulatedNetwork _network;
     private readonly List<SimulatedNode> _nodes = [];
     private int _crashCount;
@@ -54,6 +61,10 @@ internal sealed class Simulation
             _parameters = _parameters.ForRevertingDisks();
             _reverting = new(_parameters.NodeCount - 1);
         }
+        else if (seed % 10_000 is >= WritePathFrom and < WritePathFrom + WritePathCount && sabotage == Sabotage.None)
+        {
+            _parameters = _parameters.ForWritePath();
+        }
         else if (seed % DamagedContentEvery == 0)
         {
             _parameters = _parameters.ForDamagedContent();
@@ -68,11 +79,12 @@ internal sealed class Simulation
         var initial = Membership.OfVoters(Enumerable.Range(0, _parameters.NodeCount).Select(i => new NodeId(i)));
         _checker = new(_parameters.TotalCount, initial, _reverting);
         _network = new(_parameters, _clock, _random, _trace, sabotage, (to, input) => _nodes[to.Value].Receive(input));
+        var world = new SimulatedWorld(_parameters, _clock, _random, _trace, _checker, _writes, _network);
         for (var i = 0; i < _parameters.TotalCount; i++)
         {
             var known = i < _parameters.NodeCount ? initial : Membership.Empty;
             _nodes.Add(
-                new(new(i), known, _parameters, _clock, _random, _trace, _checker, _network, _nodes, OnElected, OnVulnerable, sabotage)
+                new(new(i), known, world, _nodes, OnElected, OnVulnerable, sabotage)
                 {
                     LogFile = seed >= LogFilesFrom && sabotage == Sabotage.None ? new(new(i), _random) : null,
                 }
@@ -122,6 +134,7 @@ internal sealed class Simulation
         if (healed is not null)
         {
             Converge(healed);
+            _writes.OnConverged();
             StayQuiet(healed);
         }
 
@@ -140,7 +153,8 @@ internal sealed class Simulation
             _wipeCount,
             _checker.ConflictCount,
             _nodes.Sum(n => n.Integrity.DamageCount),
-            healed is null ? 1 : 0
+            healed is null ? 1 : 0,
+            _writes.AcknowledgedCount
         );
     }
 
@@ -537,6 +551,7 @@ internal sealed class Simulation
         var members = MembersOf(healed);
         return (_reverting is null || members.Count > _nodes.Count / 2)
             && members.TrueForAll(n => IsServed(n) && !n.HasPendingWrites)
+            && !_nodes.Exists(n => n.WritePath is { IsBusy: true })
             && members.TrueForAll(n => members.TrueForAll(o => n.Database.Commands.Contains(FinalWrite(o))))
             // A repeated request may still be in transit.
             && _clock.Now > _lastFinalRequest + (3 * VirtualClock.Tick)

@@ -22,6 +22,12 @@ internal sealed record SimulationParameters
     /// <summary>Whether learners fetch entries from random nodes, also in circles, and remain learners for longer.</summary>
     public bool HasUpstreams { get; private init; }
 
+    /// <summary>
+    /// Whether requests pass the real write path (<see cref="SimulatedWritePath"/>). Otherwise nodes propose and apply entries at will,
+    /// which tests the Raft core harder.
+    /// </summary>
+    public bool RunsWritePath { get; private init; }
+
     /// <summary>Whether followers notice that their leader is down or cut off.</summary>
     public bool NoticesDisconnects { get; init; }
 
@@ -147,6 +153,9 @@ internal sealed record SimulationParameters
 
     /// <summary>The same parameters with more learners, which have upstreams.</summary>
     public SimulationParameters ForUpstreams() => this with { HasUpstreams = true, ChangesMembers = true, SpareCount = 2 };
+
+    /// <summary>The same parameters with a fixed membership, and with the real write path.</summary>
+    public SimulationParameters ForWritePath() => WithFixedMembers() with { RunsWritePath = true };
 
     private SimulationParameters WithFixedMembers() => this with { SpareCount = 0, ChangesMembers = false, BeginsHeldBack = false };
 

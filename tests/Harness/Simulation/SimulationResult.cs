@@ -16,7 +16,8 @@ internal sealed record SimulationResult(
     int WipeCount,
     int ConflictCount,
     int DamageCount,
-    int StuckCount
+    int StuckCount,
+    int AcknowledgedCount
 )
 {
     /// <summary>Adds the statistics of two simulations. The sum has no seed and trace.</summary>
@@ -36,6 +37,7 @@ internal sealed record SimulationResult(
             left.WipeCount + right.WipeCount,
             left.ConflictCount + right.ConflictCount,
             left.DamageCount + right.DamageCount,
-            left.StuckCount + right.StuckCount
+            left.StuckCount + right.StuckCount,
+            left.AcknowledgedCount + right.AcknowledgedCount
         );
 }

@@ -34,6 +34,17 @@ public sealed class SimulationTests
     }
 
     [Fact]
+    public void The_write_path_keeps_its_promises_in_random_simulations()
+    {
+        var sum = Enumerable.Range(Simulation.WritePathFrom, SeedsPerTest).Select(seed => Simulation.Run(seed)).Aggregate((a, b) => a + b);
+
+        sum.AcknowledgedCount.Should().BeGreaterThan(50 * SeedsPerTest);
+        sum.ReadCount.Should().BeGreaterThan(20 * SeedsPerTest);
+        sum.ReplacedCount.Should().BeGreaterThan(SeedsPerTest / 4);
+        sum.SnapshotCount.Should().BeGreaterThan(SeedsPerTest / 2);
+    }
+
+    [Fact]
     public void Log_files_survive_the_crashes_of_simulations()
     {
         var sum = Enumerable.Range(Simulation.LogFilesFrom, 30).Select(seed => Simulation.Run(seed)).Aggregate((a, b) => a + b);
@@ -104,6 +115,7 @@ public sealed class SimulationTests
     [InlineData(8)]
     [InlineData(9)]
     [InlineData(10)] // with damaged content
+    [InlineData(Simulation.WritePathFrom)]
     public void Simulations_with_the_same_seed_are_identical(int seed)
     {
         using var first = new StringWriter();

@@ -44,13 +44,13 @@ public sealed class ArchiveTests : IDisposable
 
         File.Delete(Folder);
         await InsertAsync(cluster, "second", 15);
-        var point = cluster[0].AppliedIndex;
+        var point = cluster[0].AcknowledgedIndex;
         await InsertAsync(cluster, "third", 15);
         await cluster.UntilAsync(() => cluster[1].ArchivedIndex >= point, "it is archived now");
         await cluster.CrashAsync(1);
         await cluster.StartAsync(1);
         await InsertAsync(cluster, "fourth", 30);
-        await cluster.UntilAsync(() => cluster[1].ArchivedIndex >= cluster[0].AppliedIndex, "it goes on after a restart");
+        await cluster.UntilAsync(() => cluster[1].ArchivedIndex >= cluster[0].AcknowledgedIndex, "it goes on after a restart");
         for (var more = 0; cluster[1].FirstLogIndex.Value == 1; more++)
         {
             more.Should().BeLessThan(20, "the log is cut behind what is archived");

@@ -263,7 +263,7 @@ public sealed class BatchTests
         {
             _second = _cluster.Network.Hold(m => m.To == 0 && Accepts(m, Before.Next));
             _first.Release();
-            await _cluster.UntilAsync(() => _cluster[0].AppliedIndex > Before, "the first entry is applied");
+            await _cluster.UntilAsync(() => _cluster[0].AcknowledgedIndex > Before, "the first entry is applied");
         }
 
         public void Open() => _second!.Release();

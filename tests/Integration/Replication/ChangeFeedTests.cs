@@ -60,8 +60,8 @@ public sealed class ChangeFeedTests
         await InsertAsync(cluster, "more", 200);
         await cluster.UntilAsync(() => cluster[0].FirstLogIndex > new LogIndex(100), "the leader's log is cut");
         await cluster.StartAsync(2);
-        var reached = cluster[0].AppliedIndex;
-        await cluster.UntilAsync(() => cluster[2].AppliedIndex >= reached, "the node has caught up");
+        var reached = cluster[0].AcknowledgedIndex;
+        await cluster.UntilAsync(() => cluster[2].AcknowledgedIndex >= reached, "the node has caught up");
         await told.FollowAsync(cluster[2]);
         told.Tokens.Should().BeEquivalentTo(await cluster.TokensAsync(2)).And.OnlyHaveUniqueItems();
         await cluster.CheckAsync();
@@ -71,7 +71,7 @@ public sealed class ChangeFeedTests
     public async Task Change_feed_positions_beyond_the_log_are_rejected()
     {
         await using var cluster = await InProcessCluster.StartAsync();
-        var end = cluster[0].AppliedIndex.Value;
+        var end = cluster[0].AcknowledgedIndex.Value;
         (await cluster[1].FindBeyondLogAsync(new(end), default)).Should().BeNull();
         (await cluster[1].FindBeyondLogAsync(new(end + 1000), default))!.Failure.Code.Should().Be(FailureCode.ChangesGone);
         await cluster.CrashAsync(0);
@@ -86,7 +86,7 @@ public sealed class ChangeFeedTests
             _ => InProcessCluster.Options with { Writes = InProcessCluster.Options.Writes with { ChangesBytesMax = 0 } },
             size: 1
         );
-        (await cluster[0].ReadChangesAsync("main", new(cluster[0].AppliedIndex.Value), default))
+        (await cluster[0].ReadChangesAsync("main", new(cluster[0].AcknowledgedIndex.Value), default))
             .Should()
             .BeOfType<ChangesResult.NotDone>()
             .Which.Failure.Detail.Should()

@@ -236,9 +236,9 @@ public sealed class DiskFaultTests
         var isolated = cluster.Network.Drop(m => m.From == 0 || m.To == 0);
         await cluster.ElectAsync(1, 2);
         await InsertAsync(cluster, 1, "meanwhile", 1);
-        var index = cluster[1].AppliedIndex;
+        var index = cluster[1].AcknowledgedIndex;
         isolated.Remove();
-        await cluster.UntilAsync(() => cluster[0].Repair is null && cluster[0].AppliedIndex >= index, "node 0 is repaired");
+        await cluster.UntilAsync(() => cluster[0].Repair is null && cluster[0].AcknowledgedIndex >= index, "node 0 is repaired");
         await cluster.UntilAsync(() => sentAgain.Count >= writes.Length, "its writes are sent to the new leader");
         sentAgain.Release();
         foreach (var write in writes)

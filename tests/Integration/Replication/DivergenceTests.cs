@@ -92,7 +92,7 @@ public sealed class DivergenceTests
             cut.Remove();
 
             await cluster.UntilAsync(() => cluster[2].Repair is not null, "node 2 differs");
-            cluster[2].StoredIndex.Should().Be(before.Index);
+            cluster[2].AppliedIndex.Should().Be(before.Index);
         }
 
         await WaitUntilHealedAsync(cluster, 2);

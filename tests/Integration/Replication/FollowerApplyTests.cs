@@ -91,7 +91,7 @@ public sealed class FollowerApplyTests
             await cluster.InsertAsync(0, $"x{i}");
         }
 
-        await cluster.UntilAsync(() => cluster[1].StoredIndex == cluster[0].LastLogIndex, "node 1 has applied the last entry");
+        await cluster.UntilAsync(() => cluster[1].AppliedIndex == cluster[0].LastLogIndex, "node 1 has applied the last entry");
         await cluster.CheckAsync();
     }
 

@@ -136,7 +136,7 @@ public sealed class LeadershipWindowTests
         var third = 3 - origin;
         cluster.Network.Drop(m => m.To == origin && HasEntries(m));
         var write = cluster.InsertAsync(origin, "x");
-        await cluster.UntilAsync(() => cluster[third].AppliedIndex > before, "the majority has applied the entry");
+        await cluster.UntilAsync(() => cluster[third].AcknowledgedIndex > before, "the majority has applied the entry");
         cluster.Network.Heal();
         cluster.Network.CutOff(Old);
         await cluster.ElectAsync(third);

@@ -34,6 +34,21 @@ public sealed class PendingWritesTests
     }
 
     [Fact]
+    public void Comparisons_do_not_wait_for_an_entry_that_a_snapshot_may_have_skipped()
+    {
+        Lead(1, term: 3);
+        var comparison = _pending.SubmitAsync(
+            new() { Operation = new CompareOperation([], false) },
+            TimeProvider.System.DeadlineAfter(TimeSpan.FromHours(1))
+        );
+        var write = Submit();
+
+        _pending.Skipped();
+
+        (comparison.IsCompleted, write.IsCompleted).Should().Be((true, false));
+    }
+
+    [Fact]
     public void Writes_are_resent_with_the_same_id_within_a_term()
     {
         Lead(1, term: 3);

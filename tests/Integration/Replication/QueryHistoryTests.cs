@@ -74,7 +74,7 @@ public sealed class QueryHistoryTests
         cluster.Wipe(2);
         await cluster.StartAsync(2);
         await cluster.UntilAsync(
-            () => cluster[2].IsReady && cluster[2].AppliedIndex >= cluster[0].AppliedIndex,
+            () => cluster[2].IsReady && cluster[2].AcknowledgedIndex >= cluster[0].AcknowledgedIndex,
             "the emptied node is back"
         );
         (await ReadAsync(cluster, 2, "SELECT * FROM queries")).Should().Equal(await ReadAsync(cluster, 0, "SELECT * FROM queries"));
@@ -202,7 +202,7 @@ public sealed class QueryHistoryTests
 
     private static async Task<IReadOnlyList<string>> ReadAsync(InProcessCluster cluster, int node, string sql)
     {
-        var index = cluster[0].AppliedIndex;
+        var index = cluster[0].AcknowledgedIndex;
         var result = await cluster[node].QueryAsync("history_query", TestDatabase.Sql(sql), isStrong: false, index, default);
         return
         [

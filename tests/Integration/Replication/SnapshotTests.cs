@@ -46,10 +46,10 @@ public sealed class SnapshotTests
         await InsertAsync(cluster, 0, "before", 5);
         await cluster.CrashAsync(2);
         await InsertAsync(cluster, 1, "away", 200);
-        var reached = cluster[0].AppliedIndex;
+        var reached = cluster[0].AcknowledgedIndex;
         await cluster.UntilAsync(() => cluster[0].FirstLogIndex > new LogIndex(100), "the leader's log is cut");
         await cluster.StartAsync(2);
-        await cluster.UntilAsync(() => cluster[2].AppliedIndex >= reached, "the node has caught up");
+        await cluster.UntilAsync(() => cluster[2].AcknowledgedIndex >= reached, "the node has caught up");
         cluster[2].FirstLogIndex.Should().BeGreaterThan(new LogIndex(100), "its log begins behind the snapshot");
         await InsertAsync(cluster, 2, "after", 5);
         await cluster.CheckAsync();
@@ -64,8 +64,8 @@ public sealed class SnapshotTests
         await cluster.UntilAsync(() => cluster[0].FirstLogIndex > new LogIndex(100), "the leader's log is cut");
         cluster.Wipe(1);
         await cluster.StartAsync(1);
-        var reached = cluster[0].AppliedIndex;
-        await cluster.UntilAsync(() => cluster[1].AppliedIndex >= reached, "the node has caught up");
+        var reached = cluster[0].AcknowledgedIndex;
+        await cluster.UntilAsync(() => cluster[1].AcknowledgedIndex >= reached, "the node has caught up");
         await cluster.CrashAsync(1);
         await cluster.StartAsync(1);
         await cluster.UntilAsync(() => cluster[1].IsReady, "the node is taken in again");
@@ -83,10 +83,10 @@ public sealed class SnapshotTests
         await cluster.SettleAsync();
         await cluster.CrashAsync(1);
         cluster.Wipe(1);
-        var reached = cluster[0].AppliedIndex;
+        var reached = cluster[0].AcknowledgedIndex;
         await cluster.StartAsync(1);
         await cluster.UntilAsync(
-            () => cluster[1].AppliedIndex >= reached && cluster[1].IsReady,
+            () => cluster[1].AcknowledgedIndex >= reached && cluster[1].IsReady,
             "the node has caught up, and is taken in again"
         );
         await InsertAsync(cluster, 1, "y", 3);
@@ -101,8 +101,8 @@ public sealed class SnapshotTests
         await InsertAsync(cluster, 0, "x", 100);
         await cluster.UntilAsync(() => cluster[0].FirstLogIndex > new LogIndex(20), "the leader's log is cut");
         await cluster.StartAsync(2);
-        var reached = cluster[0].AppliedIndex;
-        await cluster.UntilAsync(() => cluster[2].AppliedIndex >= reached, "the node has caught up");
+        var reached = cluster[0].AcknowledgedIndex;
+        await cluster.UntilAsync(() => cluster[2].AcknowledgedIndex >= reached, "the node has caught up");
 
         await cluster.UntilAsync(() => cluster.SnapshotFiles(2).Length == 0, "what was installed became the database, the marker is gone");
     }
@@ -119,8 +119,8 @@ public sealed class SnapshotTests
         var count = 0;
         cluster.Network.Drop(letter => letter.Message is SnapshotChunk && Interlocked.Increment(ref count) % 3 == 0);
         await cluster.StartAsync(2);
-        var reached = cluster[0].AppliedIndex;
-        await cluster.UntilAsync(() => cluster[2].AppliedIndex >= reached, "the node has caught up");
+        var reached = cluster[0].AcknowledgedIndex;
+        await cluster.UntilAsync(() => cluster[2].AcknowledgedIndex >= reached, "the node has caught up");
         count.Should().BeGreaterThan(10, "the database is many pieces");
         await cluster.CheckAsync();
     }
@@ -143,7 +143,7 @@ public sealed class SnapshotTests
         await cluster.StartAsync(2);
         await cluster.UntilAsync(() => cluster[2].SnapshotProgress is not null, "the snapshot is offered");
         var (_, bytes) = cluster[2].SnapshotProgress!.Value;
-        var offered = cluster[0].AppliedIndex;
+        var offered = cluster[0].AcknowledgedIndex;
         var written = 0L;
         for (var i = 0; written < 2 * Math.Max(bytes, LogOptions.KeptTails * 50_000); i++)
         {
@@ -155,7 +155,7 @@ public sealed class SnapshotTests
 
         await InsertAsync(cluster, 0, "z", 30);
         await cluster.UntilAsync(() => cluster[0].FirstLogIndex > offered + 10, "the log is cut although the snapshot was never fetched");
-        cluster[2].AppliedIndex.Should().BeLessThan(new LogIndex(10));
+        cluster[2].AcknowledgedIndex.Should().BeLessThan(new LogIndex(10));
 
         stall.Remove();
         await cluster.CheckAsync();

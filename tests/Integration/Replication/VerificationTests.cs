@@ -264,7 +264,7 @@ public sealed class VerificationTests
         };
         await using var cluster = await StartWithTenantsAsync(often, count: 5);
         await WaitForEmptyVerificationAsync();
-        var before = cluster[0].AppliedIndex;
+        var before = cluster[0].AcknowledgedIndex;
 
         await DoAsync(cluster, "tenant3", "INSERT INTO t VALUES (2)");
         await WaitForEmptyVerificationAsync();
@@ -283,7 +283,7 @@ public sealed class VerificationTests
 
         Task WaitForEmptyVerificationAsync()
         {
-            var after = cluster[0].AppliedIndex;
+            var after = cluster[0].AcknowledgedIndex;
             return cluster.UntilAsync(
                 () => cluster[0].Verification is { Scope: VerificationScope.Changed, DatabaseCount: 0 } last && last.FirstIndex > after + 1,
                 "nothing is left to compare"

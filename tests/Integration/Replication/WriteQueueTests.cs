@@ -4,6 +4,7 @@ using DistDb.Node.Replication;
 using DistDb.Node.Replication.Transactions;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Transport;
+using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Integration.Replication;
 
@@ -11,6 +12,7 @@ public sealed class WriteQueueTests
 {
     private static readonly Term _term = new(1);
 
+    private readonly List<long> _dropped = [];
     private long _sequence;
 
     [Fact]
@@ -75,7 +77,7 @@ public sealed class WriteQueueTests
         }
 
         var taken = queue.TakeBatch(_term, out _);
-        queue.TryPutBack(taken.Skip(1), _term).Should().BeTrue();
+        queue.PutBack(taken[1..], _term);
         Take(queue).Should().Equal(2, 3, 4);
     }
 
@@ -103,10 +105,11 @@ public sealed class WriteQueueTests
         queue.Enqueue(Write(1))!.Code.Should().Be(FailureCode.Overloaded);
         var taken = queue.TakeBatch(_term, out _);
         queue.Enqueue(Write(15_000)).Should().BeNull();
-        queue.TryPutBack(taken, _term).Should().BeTrue();
+        queue.PutBack(taken, _term);
         queue.Enqueue(Write(1))!.Code.Should().Be(FailureCode.Overloaded);
-        queue.End().Should().HaveCount(2);
-        queue.Begin(_term);
+        queue.Lead(null);
+        _dropped.Should().HaveCount(2);
+        queue.Lead(_term);
         queue.Enqueue(Write(15_000)).Should().BeNull();
     }
 
@@ -116,10 +119,11 @@ public sealed class WriteQueueTests
         var queue = Create(new());
         var write = Write(1);
         queue.Enqueue(write);
-        queue.End().Select(w => w.Command.Id.Sequence).Should().Equal(1);
+        queue.Lead(null);
+        _dropped.Should().Equal(1);
         queue.Enqueue(write).Should().BeNull();
         queue.IsEmpty.Should().BeTrue("this node does not lead");
-        queue.Begin(_term);
+        queue.Lead(_term);
         queue.Enqueue(write).Should().BeNull();
         queue.IsEmpty.Should().BeFalse();
     }
@@ -145,7 +149,7 @@ public sealed class WriteQueueTests
         queue.TakeBatch(_term, out begun).Select(w => w.Command.Id.Sequence).Should().Equal([4], "other databases do not wait");
         begun.Should().Equal(first);
         queue.IsEmpty.Should().BeTrue();
-        queue.HasAside.Should().BeTrue();
+        queue.Size.Writes.Should().Be(3);
         var commit = Write(1);
         queue.Enqueue(commit with { Command = commit.Command with { Interactive = new(first.Id) } });
         queue.TakeBatch(_term, out begun).Select(w => w.Command.Id.Sequence).Should().Equal([5], "the commit is its own");
@@ -160,29 +164,39 @@ public sealed class WriteQueueTests
     }
 
     [Fact]
-    public void Expired_writes_do_not_wait_for_a_transaction_to_end()
+    public void Expired_writes_and_their_duplicates_are_rejected_wherever_they_wait()
     {
         var queue = Create(new());
+        var aside = Write(1) with { RemainingMs = 0 };
         queue.AddTurn(Transaction("main"), _term);
-        queue.Enqueue(Write(1) with { RemainingMs = 0 });
+        queue.Enqueue(aside);
+        queue.Enqueue(Write(1));
         queue.TakeBatch(_term, out _).Should().BeEmpty();
-        queue.HasExpiredAside.Should().BeTrue();
-        Take(queue).Should().Equal(1);
-        queue.HasAside.Should().BeFalse();
+        queue.Enqueue(Write(1, "other") with { RemainingMs = 0 });
+
+        var refused = queue.RefuseExpired((_, isBehindTransaction) => new(FailureCode.Timeout, $"{isBehindTransaction}"));
+
+        refused.Select(r => (r.Id.Sequence, r.Failure.Detail)).Should().BeEquivalentTo([(1L, "True"), (3L, "False")]);
+        queue.Size.Writes.Should().Be(1);
+        queue.Enqueue(aside)!.Code.Should().Be(FailureCode.Timeout);
     }
 
     [Fact]
-    public void Expired_writes_behind_a_transaction_are_answered_even_if_the_leader_is_unverified()
+    public void A_long_write_gets_its_own_batch()
     {
         var queue = Create(new());
-        queue.AddTurn(Transaction("main"), _term);
-        queue.Enqueue(Write(1) with { RemainingMs = 0 });
-        queue.Enqueue(Write(1));
-        queue.TakeBatch(_term, out _).Should().BeEmpty();
-        queue.HasExpired.Should().BeTrue();
-        queue.TakeExpired(_term).Select(w => w.Command.Id.Sequence).Should().Equal(1);
-        queue.HasExpired.Should().BeFalse();
-        queue.Size.Writes.Should().Be(1);
+        for (var i = 0; i < 4; i++)
+        {
+            queue.Enqueue(Write(1));
+        }
+
+        var taken = queue.TakeBatch(_term, out _);
+        taken[1] = taken[1] with { RunsAlone = true };
+        queue.PutBack(taken, _term);
+
+        Take(queue).Should().Equal(1);
+        Take(queue).Should().Equal(2);
+        Take(queue).Should().Equal(3, 4);
     }
 
     [Fact]
@@ -202,16 +216,16 @@ public sealed class WriteQueueTests
         queue.Enqueue(Write(1));
         queue.TakeBatch(_term.Next, out _).Should().BeEmpty();
         var taken = queue.TakeBatch(_term, out _);
-        queue.End();
-        queue.Begin(_term.Next);
-        queue.TryPutBack(taken, _term).Should().BeFalse();
+        queue.Lead(_term.Next);
+        queue.PutBack(taken, _term);
+        _dropped.Should().Equal(1);
         queue.IsEmpty.Should().BeTrue();
     }
 
-    private static WriteQueue Create(WriteOptions options)
+    private WriteQueue Create(WriteOptions options)
     {
-        var queue = new WriteQueue(options, TimeProvider.System);
-        queue.Begin(_term);
+        var queue = new WriteQueue(options, new ManualTime(), (id, _) => _dropped.Add(id.Sequence));
+        queue.Lead(_term);
         return queue;
     }
 

@@ -155,9 +155,7 @@ public sealed partial class LayeringTests
         [("Node/Replication/Consensus", "Members")] = "LeaderPreference compares the members' reports",
         [("Node/Replication/Consensus", "Integrity")] = "LeaderPreference prefers nodes with trusted content",
         [("Node/Replication/Integrity", "Writes")] = "a repair replaces the databases of the write loop, and a comparison is a write",
-        [("Node/Replication/Integrity", "Reads")] = "LocalReplayResults needs the applied index (AppliedIndexWaiter)",
-        [("Node/Replication/Writes", "Reads")] =
-            "writes wait for the applied index (AppliedIndexWaiter), and a node catches up before it names the master",
+        [("Node/Replication/Writes", "Reads")] = "a node catches up before it names the master (ReadBarrier)",
         [("Node/Replication/Writes", "Transactions")] = "the write loop executes interactive transactions between entries",
         [("Node/Replication/Reads", "Transactions")] = "ReadService also reads for a Transaction",
     };

@@ -1,4 +1,4 @@
-using DistDb.Node.Replication.Reads;
+using DistDb.Node.Replication;
 using DistDb.Node.Replication.Writes;
 using DistDb.Tests.Support;
 
@@ -6,7 +6,7 @@ namespace DistDb.Tests.Unit.Replication;
 
 public sealed class ApplyPacerTests
 {
-    private readonly AppliedIndexWaiter _applied = new();
+    private readonly ReplicaPosition _applied = new();
     private readonly ManualTime _time = new();
     private readonly ApplyPacer _pacer;
     private bool _hasOwnWrites;
@@ -17,14 +17,14 @@ public sealed class ApplyPacerTests
     public void Only_entries_that_follow_many_others_are_delayed()
     {
         Apply(ApplyPacer.StreakMin - 1);
-        _pacer.DelayOf(_applied.Index.Next).Should().Be(TimeSpan.Zero);
+        _pacer.DelayOf(_applied.Applied.Next).Should().Be(TimeSpan.Zero);
 
         Apply(1);
-        _pacer.DelayOf(_applied.Index.Next).Should().Be(ApplyPacer.Delay);
+        _pacer.DelayOf(_applied.Applied.Next).Should().Be(ApplyPacer.Delay);
 
         _time.Advance(2 * ApplyPacer.Delay);
         Apply(1);
-        _pacer.DelayOf(_applied.Index.Next).Should().Be(TimeSpan.Zero);
+        _pacer.DelayOf(_applied.Applied.Next).Should().Be(TimeSpan.Zero);
     }
 
     [Fact]
@@ -33,10 +33,10 @@ public sealed class ApplyPacerTests
         Apply(ApplyPacer.StreakMin);
 
         _time.Advance(ApplyPacer.Delay / 2);
-        _pacer.DelayOf(_applied.Index + 5).Should().Be(ApplyPacer.Delay / 2);
+        _pacer.DelayOf(_applied.Applied + 5).Should().Be(ApplyPacer.Delay / 2);
 
         _time.Advance(ApplyPacer.Delay / 2);
-        _pacer.DelayOf(_applied.Index + 10).Should().Be(TimeSpan.Zero);
+        _pacer.DelayOf(_applied.Applied + 10).Should().Be(TimeSpan.Zero);
     }
 
     [Fact]
@@ -51,56 +51,46 @@ public sealed class ApplyPacerTests
     public void Entries_that_clients_wait_for_are_not_delayed()
     {
         Apply(ApplyPacer.StreakMin);
-        _ = _applied.WaitForAsync(_applied.Index + 2, default);
+        _ = _applied.WaitForAsync(_applied.Applied + 2, default);
 
-        _pacer.DelayOf(_applied.Index + 1).Should().Be(ApplyPacer.Delay);
-        _pacer.DelayOf(_applied.Index + 2).Should().Be(TimeSpan.Zero);
+        _pacer.DelayOf(_applied.Applied + 1).Should().Be(ApplyPacer.Delay);
+        _pacer.DelayOf(_applied.Applied + 2).Should().Be(TimeSpan.Zero);
 
         _hasOwnWrites = true;
-        _pacer.DelayOf(_applied.Index + 1).Should().Be(TimeSpan.Zero);
+        _pacer.DelayOf(_applied.Applied + 1).Should().Be(TimeSpan.Zero);
     }
 
     [Fact]
-    public void An_entry_whose_clients_were_answered_is_not_delayed()
+    public void Reads_end_the_delay_and_wait_for_its_entries()
     {
         Apply(ApplyPacer.StreakMin);
-        _applied.Answer(_applied.Index.Next);
+        var last = _applied.Applied + 2;
+        _pacer.DelayOf(last);
 
-        _pacer.DelayOf(_applied.Index.Next).Should().Be(TimeSpan.Zero);
-    }
-
-    [Fact]
-    public async Task Reads_wait_for_delayed_entries()
-    {
-        Apply(ApplyPacer.StreakMin);
-        _pacer.DelayOf(_applied.Index + 2);
-
-        Task[] reads = [_pacer.CatchUpAsync(), _pacer.CatchUpAsync()];
-        _pacer.DelayOf(_applied.Index + 2).Should().Be(TimeSpan.Zero);
+        _pacer.EndDelay()!.Value.Index.Should().Be(last);
+        _pacer.DelayOf(last).Should().Be(TimeSpan.Zero);
         Apply(1);
-        reads.Should().OnlyContain(read => !read.IsCompleted);
+        _pacer.EndDelay()!.Value.Index.Should().Be(last);
 
         Apply(1);
-        await Task.WhenAll(reads);
+        _pacer.EndDelay().Should().BeNull();
     }
 
     [Fact]
-    public async Task Reads_do_not_wait_for_a_long_write()
+    public void Reads_do_not_wait_for_a_long_write()
     {
         Apply(ApplyPacer.StreakMin);
-        _pacer.DelayOf(_applied.Index.Next);
-        var read = _pacer.CatchUpAsync();
+        _pacer.DelayOf(_applied.Applied.Next);
+        _pacer.EndDelay()!.Value.Deadline.Remaining.Should().Be(ApplyPacer.Delay);
 
         _time.Advance(ApplyPacer.Delay);
 
-        await read;
-        _pacer.CatchUpAsync().IsCompletedSuccessfully.Should().BeTrue();
-        _applied.WaiterCount.Should().Be(0);
+        _pacer.EndDelay().Should().BeNull();
     }
 
     private void Apply(int count)
     {
-        _applied.Advance(_applied.Index + count);
+        _applied.Advance(_applied.Applied + count);
         _pacer.Applied(count, isBehind: false);
     }
 }

@@ -1,6 +1,6 @@
 using DistDb.Node.Raft;
+using DistDb.Node.Replication;
 using DistDb.Node.Replication.Integrity;
-using DistDb.Node.Replication.Reads;
 using DistDb.Node.Transport;
 
 namespace DistDb.Tests.Unit.Replication;
@@ -19,7 +19,7 @@ public sealed class DivergenceResolverTests
         Enumerable.Range(0, 4).Select(n => new Member(new(n), IsVoter: n < 3, LogId: 1, Address: ""))
     );
 
-    private readonly AppliedIndexWaiter _applied = new();
+    private readonly ReplicaPosition _applied = new();
     private readonly LocalReplayResults _own;
     private readonly List<(NodeId To, ReplayVote Opinion)> _sent = [];
     private readonly HealthMonitor _health = new(new ReplicaHealth());

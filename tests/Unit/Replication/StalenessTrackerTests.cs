@@ -1,3 +1,4 @@
+using DistDb.Node.Replication;
 using DistDb.Node.Replication.Reads;
 using DistDb.Tests.Support;
 
@@ -6,7 +7,7 @@ namespace DistDb.Tests.Unit.Replication;
 public sealed class StalenessTrackerTests
 {
     private readonly ManualTime _time = new();
-    private readonly AppliedIndexWaiter _applied = new();
+    private readonly ReplicaPosition _applied = new();
     private readonly StalenessTracker _tracker;
 
     public StalenessTrackerTests()

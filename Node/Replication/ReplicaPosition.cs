@@ -1,27 +1,27 @@
 using DistDb.Node.Raft;
 
-namespace DistDb.Node.Replication.Reads;
+namespace DistDb.Node.Replication;
 
-/// <summary>The last applied log index, and the requests that wait for a higher one. Thread safe.</summary>
-internal sealed class AppliedIndexWaiter
+/// <summary>How far this node has applied the log, and the requests that wait for more. Thread safe.</summary>
+internal sealed class ReplicaPosition
 {
     private readonly Lock _lock = new();
     private readonly SortedSet<Waiter> _waiting = new(Comparer<Waiter>.Create((a, b) => (a.Index, a.Order).CompareTo((b.Index, b.Order))));
-    private long _index;
-    private long _answered;
+    private long _applied;
+    private long _acknowledged;
     private long _order;
 
     /// <summary>Raised when a request begins to wait.</summary>
     public event Action? Waiting;
 
     /// <summary>The last index that is applied and committed to the database. Reads that start now see its effects.</summary>
-    public LogIndex Index => new(Interlocked.Read(ref _index));
+    public LogIndex Applied => new(Interlocked.Read(ref _applied));
 
     /// <summary>
-    /// The last index that clients may know: at least <see cref="Index"/>, and higher while the entry of an answered write is being
+    /// The last index that clients may know: at least <see cref="Applied"/>, and higher while the entry of an answered write is being
     /// committed to the database. Reads must wait for it.
     /// </summary>
-    public LogIndex Answered => new(Interlocked.Read(ref _answered));
+    public LogIndex Acknowledged => new(Interlocked.Read(ref _acknowledged));
 
     /// <summary>The number of waiting requests.</summary>
     public int WaiterCount
@@ -48,7 +48,7 @@ internal sealed class AppliedIndexWaiter
     /// <exception cref="OperationCanceledException">The token was cancelled first.</exception>
     public async Task WaitForAsync(LogIndex index, CancellationToken cancellationToken)
     {
-        if (Index >= index)
+        if (Applied >= index)
         {
             return;
         }
@@ -56,7 +56,7 @@ internal sealed class AppliedIndexWaiter
         Waiter waiter;
         lock (_lock)
         {
-            if (Index >= index)
+            if (Applied >= index)
             {
                 return;
             }
@@ -68,7 +68,10 @@ internal sealed class AppliedIndexWaiter
         try
         {
             Waiting?.Invoke();
-            await waiter.Completion.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
+
+            // Not Task.WaitAsync, which would use the thread pool in the simulator too.
+            using var registration = cancellationToken.Register(() => waiter.Completion.TrySetCanceled(cancellationToken));
+            await waiter.Completion.Task.ConfigureAwait(ConfigureAwaitOptions.ContinueOnCapturedContext);
         }
         finally
         {
@@ -80,12 +83,12 @@ internal sealed class AppliedIndexWaiter
         }
     }
 
-    /// <summary>Clients are about to be told that their writes are done, in an entry that is applied next.</summary>
-    public void Answer(LogIndex index)
+    /// <summary>Makes reads wait for an entry that clients may know from now on.</summary>
+    public void Acknowledge(LogIndex index)
     {
         lock (_lock)
         {
-            Interlocked.Exchange(ref _answered, Math.Max(_answered, index.Value));
+            Interlocked.Exchange(ref _acknowledged, Math.Max(_acknowledged, index.Value));
         }
     }
 
@@ -97,13 +100,13 @@ internal sealed class AppliedIndexWaiter
     {
         lock (_lock)
         {
-            index = LogIndex.Max(index, Index);
-            Interlocked.Exchange(ref _index, index.Value);
-            Interlocked.Exchange(ref _answered, Math.Max(_answered, index.Value));
+            index = LogIndex.Max(index, Applied);
+            Interlocked.Exchange(ref _applied, index.Value);
+            Interlocked.Exchange(ref _acknowledged, Math.Max(_acknowledged, index.Value));
             while (_waiting.Min is { } waiter && waiter.Index <= index.Value)
             {
                 _waiting.Remove(waiter);
-                waiter.Completion.SetResult();
+                waiter.Completion.TrySetResult();
             }
         }
     }

@@ -1,0 +1,131 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Raft;
+using DistDb.Node.Replication.Integrity;
+using DistDb.Node.Replication.Writes;
+
+namespace DistDb.Node.Replication.Reads;
+
+/// <summary>
+/// Makes a read wait until this node's files have what it must see. Every read for a client passes it first: queries, transactions, backups
+/// and the change feed. Thread safe.
+/// <para>Its methods continue in the caller's context. A node has none; the simulator uses one to decide the order of events.</para>
+/// </summary>
+/// <param name="scheduler">May delay entries on a follower.</param>
+/// <param name="position">What the files have, and what clients may know.</param>
+/// <param name="health">Strong reads need content that is not in doubt.</param>
+/// <param name="availability">Whether this node serves clients.</param>
+/// <param name="readIndex">Returns an index that a majority has confirmed, as <see cref="Consensus.RaftLoop.ReadIndexAsync"/>.</param>
+/// <param name="staleness">Returns how old this node's data can be; null if that is unknown.</param>
+internal sealed class ReadBarrier(
+    WriteScheduler scheduler,
+    ReplicaPosition position,
+    HealthMonitor health,
+    IAvailability availability,
+    Func<CancellationToken, Task<LogIndex>> readIndex,
+    Func<TimeSpan?> staleness
+)
+{
+    private const ConfigureAwaitOptions InContext = ConfigureAwaitOptions.ContinueOnCapturedContext;
+
+    /// <summary>Waits until a read has the given consistency. It always sees the writes that this node has acknowledged.</summary>
+    /// <returns>Null, or why the read is not possible.</returns>
+    /// <exception cref="OperationCanceledException">Cancelled.</exception>
+    public async ValueTask<Failure?> WaitAsync(ReadConsistency consistency, Deadline deadline, CancellationToken cancellationToken)
+    {
+        if (availability.Refusal() is { } refusal)
+        {
+            return refusal;
+        }
+
+        if (scheduler.EndDelay() is var (delayed, until))
+        {
+            using var timeout = deadline.Earlier(until).CancelAfter(cancellationToken);
+            await position.WaitForAsync(delayed, timeout.Token).ConfigureAwait(InContext | ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        var isTooOld = !consistency.IsStrong && consistency.StalenessMax is { } max && !(staleness() <= max);
+        var (isStrong, minIndex) = (consistency.IsStrong || isTooOld, LogIndex.Max(consistency.MinIndex, position.Acknowledged));
+        if (
+            isStrong
+            && !health.Current.IsTrusted
+            && await WaitUntilTrustedAsync(deadline, cancellationToken).ConfigureAwait(InContext) is { } doubt
+        )
+        {
+            return doubt;
+        }
+
+        var failure =
+            isStrong || minIndex > position.Applied
+                ? await ReachAsync(minIndex, isStrong, deadline, cancellationToken).ConfigureAwait(InContext)
+                : null;
+        return failure is not null && isTooOld
+            ? failure with
+            {
+                Detail =
+                    $"This node's data may be older than \"max_staleness_ms\" allows, and newer data is not available. {failure.Detail}",
+            }
+            : failure;
+    }
+
+    /// <summary>Waits until this node knows the cluster's state, such as its master and tokens, even if it serves no clients.</summary>
+    /// <returns>Null, or why that is not possible.</returns>
+    /// <exception cref="OperationCanceledException">Cancelled.</exception>
+    public Task<Failure?> CatchUpAsync(Deadline deadline, CancellationToken cancellationToken) =>
+        ReachAsync(LogIndex.Zero, isStrong: true, deadline, cancellationToken);
+
+    private async Task<Failure?> ReachAsync(LogIndex wanted, bool isStrong, Deadline deadline, CancellationToken cancellationToken)
+    {
+        using var timeout = deadline.CancelAfter(cancellationToken, availability.Stopped);
+        var isConfirmed = !isStrong;
+        try
+        {
+            if (isStrong)
+            {
+                wanted = LogIndex.Max(wanted, await readIndex(timeout.Token).ConfigureAwait(InContext));
+                isConfirmed = true;
+            }
+
+            await position.WaitForAsync(wanted, timeout.Token).ConfigureAwait(InContext);
+            return null;
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            return availability.Stopped.IsCancellationRequested ? NodeAvailability.Stopping
+                : isConfirmed
+                    ? new(
+                        FailureCode.Timeout,
+                        $"This node has applied the log up to {position.Applied} and did not reach {wanted} in time. Try again, or use "
+                            + "another node."
+                    )
+                : new(
+                    FailureCode.NoQuorum,
+                    $"A strong read needs a majority of nodes: {availability.DescribeQuorum()} Use consistency "
+                        + "\"local\" to read what this node has."
+                );
+        }
+    }
+
+    private async Task<Failure?> WaitUntilTrustedAsync(Deadline deadline, CancellationToken cancellationToken)
+    {
+        using var timeout = deadline.CancelAfter(cancellationToken, availability.Stopped);
+        try
+        {
+            await health.WaitForAsync(h => h.IsTrusted || !h.CanServe, timeout.Token).ConfigureAwait(InContext);
+            return health.Current.CanServe ? null : availability.Unavailable();
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            return availability.Stopped.IsCancellationRequested ? NodeAvailability.Stopping
+                : !health.Current.CanServe ? availability.Unavailable()
+                : new(
+                    FailureCode.NoQuorum,
+                    health.Current.IsDisputed
+                        ? "Nodes disagree about the result of a log entry, and no majority confirmed this node's "
+                            + "result in time; see \"repair\" in GET /status of the other nodes. Use consistency "
+                            + "\"local\" to read this node's data."
+                        : "A verification found that this node's data differs from the majority's; see \"verification\" in GET /status. "
+                            + "Use another node, and run distdb verify --repair."
+                );
+        }
+    }
+}

@@ -1,0 +1,52 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Database.Writes;
+using DistDb.Node.Raft;
+
+namespace DistDb.Node.Replication.Writes;
+
+/// <summary>The writes that the leader executes for one log entry, and their outcomes.</summary>
+/// <param name="index">The entry's position in the log.</param>
+/// <param name="term">The leader's term.</param>
+/// <param name="begunAt">When the execution began, as a timestamp.</param>
+internal sealed class ExecutedBatch(LogIndex index, Term term, long begunAt)
+{
+    public LogIndex Index { get; } = index;
+
+    public Term Term { get; } = term;
+
+    /// <summary>When the execution began, as a timestamp.</summary>
+    public long BegunAt { get; } = begunAt;
+
+    /// <summary>When it was proposed, as a timestamp.</summary>
+    public long ProposedAt { get; set; }
+
+    /// <summary>Writes that are part of the log entry.</summary>
+    public List<(QueuedWrite Write, WriteOutcome.Succeeded Outcome)> Succeeded { get; } = [];
+
+    /// <summary>
+    /// Writes that are answered but not part of the log entry. Their answers wait for the commit too, because they may depend on the
+    /// batch's changes, which may never be committed.
+    /// </summary>
+    public List<(QueuedWrite Write, WriteOutcome Outcome)> Unlogged { get; } = [];
+
+    /// <summary>The proposed writes; null if the entry is a configuration or the cluster's id.</summary>
+    public WriteBatch? Content { get; set; }
+
+    /// <summary>All writes, those of each node in their order.</summary>
+    public IEnumerable<QueuedWrite> Writes =>
+        Succeeded.Select(s => s.Write).Concat(Unlogged.Select(u => u.Write)).OrderBy(write => write.Command.Id.Sequence);
+
+    /// <summary>The entry to propose.</summary>
+    /// <param name="self">This node. The others answer their clients when they execute the entry.</param>
+    /// <param name="mayRejectCommit">Whether SQLite may reject its commit because of the content.</param>
+    public OpenEntry ToEntry(NodeId self, bool mayRejectCommit) =>
+        new(
+            Index,
+            Term,
+            [.. Succeeded.Where(s => s.Write.Command.Id.Node == self.Value).Select(s => (s.Write.Command.Id, s.Outcome.Results))]
+        )
+        {
+            Batch = this,
+            IsFinal = Succeeded.Count > 0 && !mayRejectCommit && OpenEntry.ArePlain(Succeeded.Select(s => s.Write.Command)),
+        };
+}

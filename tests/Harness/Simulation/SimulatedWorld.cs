@@ -1,0 +1,12 @@
+namespace DistDb.Tests.Harness.Simulation;
+
+/// <summary>What all nodes of a simulation share.</summary>
+internal sealed record SimulatedWorld(
+    SimulationParameters Parameters,
+    VirtualClock Clock,
+    Random Random,
+    Trace Trace,
+    SafetyChecker Checker,
+    WriteChecker Writes,
+    SimulatedNetwork Network
+);

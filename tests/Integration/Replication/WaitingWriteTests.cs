@@ -1,0 +1,71 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Replication.Writes;
+using DistDb.Tests.Support;
+
+namespace DistDb.Tests.Integration.Replication;
+
+/// <summary>Writes that wait behind a long one get a definite answer within their own time limit.</summary>
+public sealed class WaitingWriteTests
+{
+    [Theory]
+    [InlineData("main", "this database")]
+    [InlineData("other", "another database")]
+    public async Task A_write_that_times_out_says_what_it_waited_for(string database, string cause)
+    {
+        await using var cluster = await InProcessCluster.StartAsync();
+        await cluster[0]
+            .WriteAsync(new() { Operation = new CreateDatabaseOperation("other", false) }, TimeSpan.FromMinutes(1), null, default);
+        var (running, hold) = await HoldWriteAsync(cluster);
+        WriteResult waiting;
+        using (hold)
+        {
+            waiting = await WriteAsync(cluster, "CREATE TABLE never(a)", TimeSpan.FromSeconds(1.5), database);
+        }
+
+        var failure = waiting.Should().BeOfType<WriteResult.NotDone>().Which.Failure;
+        failure.Code.Should().Be(FailureCode.Timeout);
+        failure.Detail.Should().Contain($"waiting for a write to {cause} that has run for").And.Contain("not executed");
+        (await running).Should().BeOfType<WriteResult.Done>();
+        (await WriteAsync(cluster, "CREATE TABLE never(a)", TimeSpan.FromMinutes(1), database)).Should().BeOfType<WriteResult.Done>();
+    }
+
+    [Fact]
+    public async Task A_long_write_does_not_hold_back_the_earlier_ones_of_its_batch()
+    {
+        const string Endless = "WITH RECURSIVE c(n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM c) INSERT INTO w SELECT 'x', max(n) FROM c";
+
+        // However slow the machine is, the two writes share a batch.
+        var options = InProcessCluster.Options;
+        await using var cluster = await InProcessCluster.StartAsync(_ =>
+            options with
+            {
+                Writes = new() { BatchTimeMax = TimeSpan.FromMinutes(1) },
+            }
+        );
+        var (running, hold) = await HoldWriteAsync(cluster);
+        Task<WriteResult> quick,
+            endless;
+        using (hold)
+        {
+            quick = WriteAsync(cluster, "INSERT INTO w VALUES ('quick', 1)", TimeSpan.FromSeconds(9));
+            endless = WriteAsync(cluster, Endless, TimeSpan.FromSeconds(10));
+        }
+
+        (await Task.WhenAll(running, quick)).Should().AllBeOfType<WriteResult.Done>();
+        (await endless).Should().BeOfType<WriteResult.NotDone>();
+        (await cluster.TokensAsync(1, isStrong: true)).Should().BeEquivalentTo("large", "quick");
+    }
+
+    private static Task<WriteResult> WriteAsync(InProcessCluster cluster, string sql, TimeSpan timeout, string database = "main") =>
+        cluster[0].WriteAsync(new() { Database = database, Statements = [InProcessCluster.Sql(sql)] }, timeout, null, default);
+
+    /// <summary>Keeps the leader in the execution of a write. Its row is larger than SQLite's cache, so it writes to the file.</summary>
+    private static async Task<(Task<WriteResult> Write, DiskFault Hold)> HoldWriteAsync(InProcessCluster cluster)
+    {
+        await cluster.SettleAsync();
+        var hold = DiskFault.Hold(cluster.FolderOf(0).DatabasePath("main") + "-wal", FaultyCall.Write);
+        var write = WriteAsync(cluster, "INSERT INTO w VALUES ('large', zeroblob(6000000))", TimeSpan.FromMinutes(1));
+        await cluster.UntilAsync(() => hold.HeldCount > 0, "the leader executes the write");
+        return (write, hold);
+    }
+}
