@@ -78,6 +78,7 @@ internal sealed record NodeSettings
         }
 
         yield return $"timeout     {Replication.RequestTimeout.TotalSeconds.ToString(CultureInfo.InvariantCulture)} s";
+        yield return $"max timeout {Replication.RequestTimeoutMax.TotalSeconds.ToString(CultureInfo.InvariantCulture)} s";
         yield return $"max body    {Http.BodyBytesMax} bytes";
         yield return $"requests    {Http.RequestsMax} concurrent, {Http.RequestMemoryBytes} bytes of memory";
         yield return $"connections {Http.ConnectionsMax}, at most {Http.ConnectionsPerAddressMax} from one address";

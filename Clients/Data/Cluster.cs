@@ -152,7 +152,8 @@ internal sealed class Cluster
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         if (request.Timeout != Timeout.InfiniteTimeSpan)
         {
-            limit.CancelAfter(request.Timeout + _grace);
+            // A follower executes a write after the leader, so its response can take twice the time.
+            limit.CancelAfter(WithGrace(request.MayWrite ? 2 * request.Timeout : request.Timeout));
         }
 
         var start = TimeProvider.System.GetTimestamp();
@@ -245,7 +246,7 @@ internal sealed class Cluster
     /// </summary>
     /// <param name="server">The node.</param>
     /// <param name="request">The request.</param>
-    /// <param name="left">The timeout for the node to apply, unless its own is shorter; null for none.</param>
+    /// <param name="left">The timeout for the node to apply, unless its maximum is shorter; null for that maximum.</param>
     /// <param name="read">Reads the response and owns it.</param>
     /// <param name="cancellation">Cancels the request.</param>
     /// <exception cref="NodeFailure">The node did not respond, or responded with an error.</exception>
@@ -289,6 +290,9 @@ internal sealed class Cluster
 
         return await exchange.ConfigureAwait(false);
     }
+
+    /// <summary>How long to wait for a node that responds within a finite timeout.</summary>
+    public static TimeSpan WithGrace(TimeSpan timeout) => timeout + _grace;
 
     /// <summary>Creates the exception for the caller.</summary>
     public static DistDbException Explain(ServerRequest request, NodeFailure failure, bool mayBeDone)
@@ -390,8 +394,7 @@ internal sealed class Cluster
 
     private async Task<HttpResponseMessage> SendOnceAsync(Uri server, ServerRequest request, TimeSpan? left, CancellationToken cancellation)
     {
-        int? timeoutMs = left is { } time ? (int)Math.Clamp(time.TotalMilliseconds, 1, int.MaxValue) : null;
-        var body = request.Body?.Invoke(timeoutMs);
+        var body = request.Body?.Invoke(left is { } time ? (int)Math.Clamp(time.TotalMilliseconds, 1, int.MaxValue) : int.MaxValue);
         using var message = new HttpRequestMessage(body is null ? HttpMethod.Get : HttpMethod.Post, new Uri(server, request.Path))
         {
             Content = body is null ? null : new ReadOnlyMemoryContent(body.Value) { Headers = { ContentType = new("application/json") } },

@@ -28,7 +28,7 @@ public sealed class DistDbBatch : DbBatch
     /// <summary>The transaction. By default, the connection's open transaction, if any.</summary>
     public new DistDbTransaction? Transaction { get; set; }
 
-    /// <summary>Timeout in seconds for all attempts on all nodes; 0 for the node's own limit.</summary>
+    /// <summary>Timeout in seconds for all attempts on all nodes; 0 for the longest that the node allows.</summary>
     public override int Timeout
     {
         get => _timeout;

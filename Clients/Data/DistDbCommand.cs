@@ -32,7 +32,7 @@ public sealed class DistDbCommand : DbCommand
         set => _text = value ?? "";
     }
 
-    /// <summary>Timeout in seconds for all attempts on all nodes; 0 for the node's own limit.</summary>
+    /// <summary>Timeout in seconds for all attempts on all nodes; 0 for the longest that the node allows.</summary>
     public override int CommandTimeout
     {
         get => _timeout;

@@ -16,6 +16,9 @@ public sealed class DistDbConnection : DbConnection
     /// <summary>Maximum time in seconds to wait for the first response when opening.</summary>
     private const int OpenSecondsMax = 15;
 
+    /// <summary>A week. Longer timeouts count as unlimited, because timers do not support multiples of them.</summary>
+    private const int TimeoutSecondsMax = 7 * 24 * 3600;
+
     private DistDbConnectionStringBuilder _settings = [];
     private string _connectionString = "";
     private string _database = "main";
@@ -300,7 +303,8 @@ public sealed class DistDbConnection : DbConnection
         }
     }
 
-    internal static TimeSpan ToTimeout(int seconds) => seconds == 0 ? Timeout.InfiniteTimeSpan : TimeSpan.FromSeconds(seconds);
+    internal static TimeSpan ToTimeout(int seconds) =>
+        seconds is 0 or > TimeoutSecondsMax ? Timeout.InfiniteTimeSpan : TimeSpan.FromSeconds(seconds);
 
     private ValueTask<DistDbTransaction> BeginAsync(IsolationLevel level, CancellationToken cancellation) =>
         level is IsolationLevel.Chaos or IsolationLevel.Snapshot

@@ -16,11 +16,17 @@ public sealed class DistDbTransaction : DbTransaction
     /// <summary>Timeout for a rollback. If it expires, the node rolls back the idle transaction later.</summary>
     private static readonly TimeSpan _rollbackTimeout = TimeSpan.FromSeconds(2);
 
+    /// <summary>
+    /// The leader executes the statements again for the commit, and then a follower. Each may need three times as long as at first.
+    /// </summary>
+    private const int CommitTimeFactor = 6;
+
     private readonly Cluster _cluster;
     private readonly DistDbTransactionOptions _options;
     private readonly string _database;
     private Uri _server;
     private string _path;
+    private TimeSpan _statementsTime;
     private bool _isUsed;
     private bool _mayHaveWritten;
     private DistDbConnection? _connection;
@@ -63,6 +69,7 @@ public sealed class DistDbTransaction : DbTransaction
     {
         ThrowIfOver();
         var timeout = DistDbConnection.ToTimeout(_connection!.DefaultTimeout);
+        timeout += timeout == Timeout.InfiniteTimeSpan ? TimeSpan.Zero : CommitTimeFactor * _statementsTime;
         try
         {
             await new TransactionCommit(_cluster, _server, _path, _database, _mayHaveWritten, timeout)
@@ -148,11 +155,13 @@ public sealed class DistDbTransaction : DbTransaction
     {
         ThrowIfOver();
         _mayHaveWritten |= _options.Mode != DistDbTransactionMode.ReadOnly && statements.Any(statement => !statement.IsKnownRead);
-        var step = Step(RequestJson.Steps(statements, _connection!.Counters), timeout);
+        var timeoutMs = timeout == Timeout.InfiniteTimeSpan ? int.MaxValue : (int)timeout.TotalMilliseconds;
+        var step = Step(RequestJson.Steps(statements, _connection!.Counters, timeoutMs), timeout);
+        var started = TimeProvider.System.GetTimestamp();
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         if (timeout != Timeout.InfiniteTimeSpan)
         {
-            limit.CancelAfter(timeout);
+            limit.CancelAfter(Cluster.WithGrace(timeout));
         }
 
         try
@@ -194,6 +203,7 @@ public sealed class DistDbTransaction : DbTransaction
         {
             // Even if a statement failed: those before it are part of the transaction.
             _isUsed = true;
+            _statementsTime += TimeProvider.System.GetElapsedTime(started);
         }
     }
 

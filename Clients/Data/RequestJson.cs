@@ -22,7 +22,7 @@ internal static class RequestJson
         string? id,
         DistDbConsistency consistency,
         long minIndex,
-        int? timeoutMs
+        int timeoutMs
     ) =>
         Write(json =>
         {
@@ -55,7 +55,7 @@ internal static class RequestJson
         SessionCounters? counters,
         string database,
         string id,
-        int? timeoutMs
+        int timeoutMs
     ) =>
         Write(json =>
         {
@@ -95,11 +95,12 @@ internal static class RequestJson
         });
 
     /// <summary>Writes <c>POST /transactions/{id}</c> with statements.</summary>
-    public static ReadOnlyMemory<byte> Steps(IReadOnlyList<BoundStatement> statements, SessionCounters counters) =>
+    public static ReadOnlyMemory<byte> Steps(IReadOnlyList<BoundStatement> statements, SessionCounters counters, int timeoutMs) =>
         Write(json =>
         {
             WriteStatements(json, "statements", statements);
             SessionCountersJson.Write(json, counters);
+            WriteTimeout(json, timeoutMs);
         });
 
     /// <summary>Writes <c>POST /transactions/{id}</c> with <c>commit</c> or <c>rollback</c>.</summary>
@@ -160,11 +161,5 @@ internal static class RequestJson
         }
     }
 
-    private static void WriteTimeout(Utf8JsonWriter json, int? timeoutMs)
-    {
-        if (timeoutMs is { } ms)
-        {
-            json.WriteNumber("timeout_ms", ms);
-        }
-    }
+    private static void WriteTimeout(Utf8JsonWriter json, int timeoutMs) => json.WriteNumber("timeout_ms", timeoutMs);
 }

@@ -4,8 +4,8 @@ namespace DistDb.Data;
 /// <param name="Path">The path, such as <c>/query</c>.</param>
 internal sealed record ServerRequest(string Path)
 {
-    /// <summary>Creates the body, with or without <c>timeout_ms</c>; null for a GET.</summary>
-    public Func<int?, ReadOnlyMemory<byte>>? Body { get; init; }
+    /// <summary>Creates the body from the value for <c>timeout_ms</c>; null for a GET.</summary>
+    public Func<int, ReadOnlyMemory<byte>>? Body { get; init; }
 
     /// <summary>Whether the request may write. If it fails, the caller must then know whether it was executed.</summary>
     public required bool MayWrite { get; init; }

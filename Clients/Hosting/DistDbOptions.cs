@@ -57,9 +57,12 @@ public sealed class DistDbOptions
     /// </summary>
     public bool ReadReplica { get; set; }
 
-    /// <summary>Maximum duration of a statement, whatever its command timeout is. Default: 30 s.</summary>
+    /// <summary>
+    /// How long a request waits for a majority, and the time limit of statements without their own. The application's commands have their
+    /// command timeout, up to 6 hours. Default: 30 s.
+    /// </summary>
     public TimeSpan RequestTimeout { get; set; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>Maximum duration of a transaction, and so of a migration. Default: 30 s.</summary>
+    /// <summary>Maximum duration of a transaction, without the time of its statements. Default: 30 s.</summary>
     public TimeSpan TransactionTimeout { get; set; } = TimeSpan.FromSeconds(30);
 }

@@ -113,7 +113,7 @@ internal sealed class ClusterNode : BackgroundService
 
     public NodeId Id => _replica.Id;
 
-    /// <summary>The maximum duration of a request.</summary>
+    /// <summary>The time limit of a request, unless its client asks for another one.</summary>
     public TimeSpan RequestTimeout => _options.RequestTimeout;
 
     /// <summary>The cluster's id; empty until the first leader has assigned it.</summary>
@@ -381,6 +381,14 @@ internal sealed class ClusterNode : BackgroundService
     /// <param name="cancellationToken">Cancels the wait, not the operation.</param>
     public Task<WriteResult> PromoteAsync(NodeId node, CancellationToken cancellationToken) =>
         _writer.SubmitAsync(new PromoteOperation(node.Value), cancellationToken);
+
+    /// <summary>The time limit of a request. A wish above the role's maximum is reduced, because clients cannot know that.</summary>
+    /// <param name="wanted">The limit that the client asks for, or null.</param>
+    public TimeSpan TimeoutOf(TimeSpan? wanted, TokenRole role)
+    {
+        var max = role.MayTakeLong() && _options.RequestTimeoutMax > RequestTimeout ? _options.RequestTimeoutMax : RequestTimeout;
+        return wanted > max ? max : wanted ?? RequestTimeout;
+    }
 
     /// <summary>Changes which nodes accept schema changes.</summary>
     /// <param name="cancellationToken">Cancels the wait, not the operation.</param>

@@ -115,6 +115,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
                 Forward = Forward,
                 DescribeQuorum = Availability.DescribeQuorum,
                 RefusalOf = Directory.RefusalOf,
+                LeaderlessMax = options.RequestTimeout,
             };
             LeaderCalls = new(options.Writes.ResendInterval, Forward);
             var clock = new EntryClock(Id, Directory, transport, options.TimeProvider);

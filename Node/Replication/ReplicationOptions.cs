@@ -20,8 +20,13 @@ internal sealed record ReplicationOptions
     /// <summary>Tick of the Raft core. Default 10 ms, which gives heartbeats every 50 ms and elections after 300 to 600 ms.</summary>
     public TimeSpan TickInterval { get; init; } = TimeSpan.FromMilliseconds(10);
 
-    /// <summary>Maximum duration of a client's request. Default 10 s.</summary>
+    /// <summary>Time limit of a client's request, unless the client asks for another one. Default 10 s.</summary>
     public TimeSpan RequestTimeout { get; init; } = DatabaseOptions.DefaultRequestTimeout;
+
+    /// <summary>
+    /// The longest time limit that the roles <c>schema</c> and <c>admin</c> may ask for. Default 6 hours, for migrations of large tables.
+    /// </summary>
+    public TimeSpan RequestTimeoutMax { get; init; } = TimeSpan.FromHours(6);
 
     /// <summary>Maximum number of queued peer messages; more are dropped. Default 65,536.</summary>
     public int InboxMessagesMax { get; init; } = 65_536;

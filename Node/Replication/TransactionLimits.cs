@@ -8,7 +8,10 @@ internal sealed record TransactionLimits
     /// </summary>
     public TimeSpan Idle { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>Maximum duration of an interactive transaction, without the wait for its turn. Default 30 s.</summary>
+    /// <summary>
+    /// Maximum duration of an interactive transaction, without the wait for its turn. For the roles <c>schema</c> and <c>admin</c>, the
+    /// time of its statements does not count. Default 30 s.
+    /// </summary>
     public TimeSpan Timeout { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>
@@ -40,7 +43,7 @@ internal sealed record TransactionLimits
 
     /// <summary>
     /// Maximum total time in which a leader repeats the statements of an interactive transaction after log entries interrupted it. Default
-    /// 2 s.
+    /// 2 s. The roles <c>schema</c> and <c>admin</c> get more if their statements take long.
     /// </summary>
     public TimeSpan RepeatMax { get; init; } = TimeSpan.FromSeconds(2);
 }

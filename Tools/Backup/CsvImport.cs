@@ -24,6 +24,12 @@ internal sealed class CsvImport(ClusterConnection cluster, string database, stri
 
     private string Draft => SqlName.Quote($"{table}_import_{_id[..8]}");
 
+    /// <summary>Enough for a file of many gigabytes.</summary>
+    public static TimeSpan DefaultStatementTimeout { get; } = TimeSpan.FromHours(1);
+
+    /// <summary>The time limit of each statement. The last one may move all rows.</summary>
+    public required TimeSpan StatementTimeout { get; init; }
+
     /// <summary>Runs the import.</summary>
     /// <param name="onProgress">Called with the number of bytes sent.</param>
     /// <param name="cancellation">Cancels the import; no rows are imported.</param>
@@ -208,7 +214,12 @@ internal sealed class CsvImport(ClusterConnection cluster, string database, stri
 
     private Task<long> DoAsync(NodeRequest request, CancellationToken cancellation)
     {
-        var step = request with { Database = database, Id = string.Create(CultureInfo.InvariantCulture, $"import-{_id}-{_step++}") };
+        var step = request with
+        {
+            Database = database,
+            Timeout = StatementTimeout,
+            Id = string.Create(CultureInfo.InvariantCulture, $"import-{_id}-{_step++}"),
+        };
         return cluster.SendAsync(node => cluster.Client.ExecAsync(node, step, cancellation), cancellation, _timeout);
     }
 }

@@ -77,7 +77,10 @@ internal static class ImportTool
                 if (parsed.GetValue(table) is { } target)
                 {
                     using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
-                    var import = new CsvImport(cluster, parsed.GetValue(database)!, target, path, parsed.GetValue(separator));
+                    var import = new CsvImport(cluster, parsed.GetValue(database)!, target, path, parsed.GetValue(separator))
+                    {
+                        StatementTimeout = settings.TimeoutOr(CsvImport.DefaultStatementTimeout),
+                    };
                     var count = await ImportCsvAsync(import, path, parsed.InvocationConfiguration.Error, cancellation);
                     await parsed.InvocationConfiguration.Output.WriteLineAsync(
                         settings.Json

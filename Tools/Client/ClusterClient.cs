@@ -21,6 +21,9 @@ internal sealed class ClusterClient : IDisposable
     /// <summary>A node in the local network that does not accept a connection within this time is considered down.</summary>
     private static readonly TimeSpan _connectTimeout = TimeSpan.FromSeconds(3);
 
+    /// <summary>Replaces the timeout for one request.</summary>
+    private static readonly HttpRequestOptionsKey<TimeSpan> _waitOption = new("wait");
+
     private readonly TimeSpan _timeout;
     private readonly HttpClient _http;
 
@@ -171,14 +174,14 @@ internal sealed class ClusterClient : IDisposable
     /// <summary>Runs a query.</summary>
     /// <exception cref="NodeException">The query failed.</exception>
     public Task<RowsAnswer> QueryAsync(Uri node, NodeRequest request, CancellationToken cancellation) =>
-        PostAsync(node, "/query", request.ToJson(), RowsAnswer.Read, cancellation);
+        SendAsync(node, Post(node, request), RowsAnswer.Read, cancellation);
 
     /// <summary>Runs a write and waits until it is committed.</summary>
     /// <returns>The log index of the write.</returns>
     /// <exception cref="NodeException">The write failed, or its outcome is unknown; <see cref="NodeException.IsTransient"/> says whether to
     /// repeat it.</exception>
     public Task<long> ExecAsync(Uri node, NodeRequest request, CancellationToken cancellation) =>
-        PostAsync(node, "/query", request.ToJson(), answer => answer.GetProperty("index").GetInt64(), cancellation);
+        SendAsync(node, Post(node, request), answer => answer.GetProperty("index").GetInt64(), cancellation);
 
     /// <summary>Runs one statement and streams its rows, so the result may have any size.</summary>
     /// <returns>The rest of the response.</returns>
@@ -186,8 +189,9 @@ internal sealed class ClusterClient : IDisposable
     internal Task<StatementAnswer> RunAsync(Uri node, NodeRequest request, IRowsSink rows, CancellationToken cancellation) =>
         SendAsync(
             node,
-            Post(node, "/query", request.ToJson()),
-            (_, stream, timeoutSource) => RowStream.ReadAsync(stream, rows, () => timeoutSource.CancelAfter(_timeout), timeoutSource.Token),
+            Post(node, request),
+            (_, stream, timeoutSource) =>
+                RowStream.ReadAsync(stream, rows, () => timeoutSource.CancelAfter(WaitFor(request)), timeoutSource.Token),
             cancellation
         );
 
@@ -195,7 +199,7 @@ internal sealed class ClusterClient : IDisposable
     /// <returns>One result per statement.</returns>
     /// <exception cref="NodeException">The transaction failed, or its outcome is unknown.</exception>
     internal Task<IReadOnlyList<TransactionResult>> RunTransactionAsync(Uri node, NodeRequest request, CancellationToken cancellation) =>
-        PostAsync(node, "/query", request.ToJson(), TransactionResult.ReadAll, cancellation);
+        SendAsync(node, Post(node, request), TransactionResult.ReadAll, cancellation);
 
     /// <summary>Gets all databases and their schemas.</summary>
     /// <exception cref="NodeException">The node did not respond, or the response is invalid.</exception>
@@ -305,6 +309,16 @@ internal sealed class ClusterClient : IDisposable
         CancellationToken cancellation
     ) => SendAsync(node, Post(node, path, body), read, cancellation);
 
+    /// <summary>How long to wait for a response. A follower executes a write after the leader, so it can take twice its limit.</summary>
+    private TimeSpan WaitFor(NodeRequest request) => _timeout + (2 * request.Timeout.GetValueOrDefault());
+
+    private HttpRequestMessage Post(Uri node, NodeRequest request)
+    {
+        var message = Post(node, "/query", request.ToJson());
+        message.Options.Set(_waitOption, WaitFor(request));
+        return message;
+    }
+
     private static HttpRequestMessage Post(Uri node, string path, ReadOnlyMemory<byte> body) =>
         new(HttpMethod.Post, new Uri(node, path))
         {
@@ -331,7 +345,8 @@ internal sealed class ClusterClient : IDisposable
     )
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        limit.CancelAfter(_timeout);
+        var wait = request.Options.TryGetValue(_waitOption, out var own) ? own : _timeout;
+        limit.CancelAfter(wait);
         using var _ = request;
         try
         {
@@ -356,7 +371,7 @@ internal sealed class ClusterClient : IDisposable
             // If connecting times out, HttpClient cancels with an inner TimeoutException.
             var (what, timeoutSource) =
                 limit.IsCancellationRequested || e.InnerException is not TimeoutException
-                    ? ("answer", _timeout)
+                    ? ("answer", wait)
                     : ("connection", _connectTimeout);
             throw new NodeUnreachableException(
                 node,

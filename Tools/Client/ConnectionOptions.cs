@@ -42,7 +42,7 @@ internal sealed class ConnectionOptions
         "DISTDB_BASE_PORT"
     );
 
-    private readonly Option<int> _timeout = IntegerOption.Create("--timeout", "Request timeout in seconds", "seconds", 30, 1, 3600);
+    private readonly Option<int> _timeout = IntegerOption.Create("--timeout", "Request timeout in seconds", "seconds", 30, 1, 86_400);
 
     private readonly Option<string?> _tokenFile = new("--token-file")
     {
@@ -93,6 +93,7 @@ internal sealed class ConnectionOptions
         )
         {
             Csv = parsed.GetValue(_csv),
+            IsTimeoutGiven = parsed.GetResult(_timeout) is { Implicit: false },
         };
 
     private static Uri[] ParseUrls(ArgumentResult result, string text) =>
@@ -181,6 +182,12 @@ internal sealed record ConnectionSettings(
 
     /// <summary>Whether to print CSV.</summary>
     public bool Csv { get; init; }
+
+    /// <summary>Whether the user has set <see cref="Timeout"/>.</summary>
+    public bool IsTimeoutGiven { get; init; }
+
+    /// <summary>The time limit to ask for if statements can take long: the user's, or else the given one.</summary>
+    public TimeSpan TimeoutOr(TimeSpan byDefault) => IsTimeoutGiven ? Timeout : byDefault;
 
     /// <summary>
     /// The default address of a node on a single machine: base port plus ID. Uses https if the user specified a CA, because falling back to

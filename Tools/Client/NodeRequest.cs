@@ -31,6 +31,9 @@ internal sealed record NodeRequest(string Command, string Sql)
     /// <summary>The counters of the session; null if there is none.</summary>
     public SessionCounters? Counters { get; init; }
 
+    /// <summary>The time limit to ask for; null for the node's default.</summary>
+    public TimeSpan? Timeout { get; init; }
+
     public static NodeRequest Query(string sql, params SqlValue[] parameters) => new("query", sql) { Parameters = parameters };
 
     /// <summary>Creates a request for any statement, read or write.</summary>
@@ -99,6 +102,11 @@ internal sealed record NodeRequest(string Command, string Sql)
         if (MinIndex > 0)
         {
             json.WriteNumber("min_index", MinIndex);
+        }
+
+        if (Timeout is { } timeout)
+        {
+            json.WriteNumber("timeout_ms", (long)timeout.TotalMilliseconds);
         }
 
         SessionCountersJson.Write(json, Counters);

@@ -17,6 +17,12 @@ internal sealed class RequestOptionGroup
         "Time limit for a request, such as 10s or 500ms."
     );
 
+    private readonly Option<string> _timeoutMax = SettingOption.Create(
+        "--max-timeout",
+        Duration.Format(_replication.RequestTimeoutMax),
+        "Longest time limit that a request with the role schema or admin may ask for."
+    );
+
     private readonly Option<long> _bodyBytesMax = SettingOption.Create(
         "--max-body",
         _http.BodyBytesMax,
@@ -62,6 +68,7 @@ internal sealed class RequestOptionGroup
     public IEnumerable<Option> All =>
         [
             _timeout,
+            _timeoutMax,
             _bodyBytesMax,
             _requestsMax,
             _connectionsMax,
@@ -124,6 +131,12 @@ internal sealed class RequestOptionGroup
         var replication = new ReplicationOptions
         {
             RequestTimeout = Duration.Parse(_timeout.Name, parsed.GetValue(_timeout)!, TimeSpan.FromMilliseconds(1), TimeSpan.FromHours(1)),
+            RequestTimeoutMax = Duration.Parse(
+                _timeoutMax.Name,
+                parsed.GetValue(_timeoutMax)!,
+                TimeSpan.FromMilliseconds(1),
+                TimeSpan.FromDays(1)
+            ),
             Writes = new() { PendingWritesMax = pendingWritesMax, PendingBytesMax = pendingBytesMax },
         };
         return (http, replication);

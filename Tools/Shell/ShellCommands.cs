@@ -323,7 +323,15 @@ internal sealed class ShellCommands
         }
 
         var count = await DoAsync(() =>
-            ImportTool.ImportCsvAsync(new(_session.Cluster, _session.Database, table, path, ','), path, _session.Errors, cancellation)
+            ImportTool.ImportCsvAsync(
+                new(_session.Cluster, _session.Database, table, path, ',')
+                {
+                    StatementTimeout = _session.Settings.TimeoutOr(CsvImport.DefaultStatementTimeout),
+                },
+                path,
+                _session.Errors,
+                cancellation
+            )
         );
         _session.HasChangedSchema = true;
         _session.Note(string.Create(CultureInfo.InvariantCulture, $"{count} rows."));

@@ -19,6 +19,9 @@ internal sealed class ShellSession(ClusterConnection cluster, TextWriter output,
     /// <summary>How long to retry a request; long enough for an election.</summary>
     private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(10);
 
+    /// <summary>Enough to migrate a large table. Not more, because a write cannot be cancelled, and blocks all others.</summary>
+    private static readonly TimeSpan _statementTimeout = TimeSpan.FromMinutes(10);
+
     private static readonly Style _quiet = new(Color.Grey);
 
     private readonly IAnsiConsole _notes = ToolConsole.Create(notes);
@@ -122,8 +125,8 @@ internal sealed class ShellSession(ClusterConnection cluster, TextWriter output,
     }
 
     /// <summary>
-    /// Adds the session's settings to a request: the database, the consistency, and a minimum index so that reads include the session's own
-    /// writes.
+    /// Adds the session's settings to a request: the database, the consistency, the time limit, and a minimum index so that reads include
+    /// the session's own writes.
     /// </summary>
     public NodeRequest Fill(NodeRequest request) =>
         request with
@@ -131,6 +134,7 @@ internal sealed class ShellSession(ClusterConnection cluster, TextWriter output,
             Database = Database,
             Consistency = IsStrong && request.Command != "exec" ? "strong" : null,
             MinIndex = request.Command != "exec" ? _index : 0,
+            Timeout = Settings.TimeoutOr(_statementTimeout),
         };
 
     public Task<T> SendAsync<T>(Func<Uri, Task<T>> send, CancellationToken cancellation) => cluster.SendAsync(send, cancellation, _timeout);

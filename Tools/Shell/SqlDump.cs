@@ -207,7 +207,7 @@ internal sealed class SqlDump(ShellSession session, TextWriter output) : IRowsSi
         {
             // Some output has been written, so do not fail over to another node.
             throw new ShellException(
-                $"The dump is incomplete, because the connection was lost: {e.Reason}. If the node timed out, increase its --timeout."
+                $"The dump is incomplete, because the connection was lost: {e.Reason}. If it timed out, increase --timeout."
             );
         }
     }

@@ -103,7 +103,11 @@ internal sealed class QueryEndpoint(
 
     private async Task QueryAsync(HttpContext context, QueryRequest request, MemoryReservation memory, long started)
     {
-        var limits = new ReadLimits(TimeoutOf(request)) { RowsMax = request.RowsMax, Memory = memory };
+        var limits = new ReadLimits(node.TimeoutOf(request.Timeout, ClientAccess.Of(context).Role))
+        {
+            RowsMax = request.RowsMax,
+            Memory = memory,
+        };
         var read = await node.QueryAsync(
                 request.Database.Value,
                 request.Statements[0],
@@ -124,7 +128,7 @@ internal sealed class QueryEndpoint(
         {
             case QueryResult.Done { Index: var index, Rows: var all }:
                 RecordRead(context, request);
-                await rows.SendAsync(context, index, all, rest: null, started).ConfigureAwait(false);
+                await rows.SendAsync(context, index, all, rest: null, started, limits.Time).ConfigureAwait(false);
                 break;
             case QueryResult.Begun { Rest: var stopped } when stopped.Stopped.IsCancellationRequested:
                 using (stopped)
@@ -136,7 +140,7 @@ internal sealed class QueryEndpoint(
                 break;
             case QueryResult.Begun { Index: var index, First: var first, Rest: var rest }:
                 RecordRead(context, request);
-                await rows.SendAsync(context, index, first, rest, started).ConfigureAwait(false);
+                await rows.SendAsync(context, index, first, rest, started, limits.Time).ConfigureAwait(false);
                 break;
             case QueryResult.NotARead { ReturnsRows: false } when request.Command == CommandKind.Query:
                 throw NotAQuery();
@@ -185,7 +189,7 @@ internal sealed class QueryEndpoint(
             Client = ClientOf(context),
             Token = access.TokenName,
         };
-        var timeout = TimeoutOf(request);
+        var timeout = node.TimeoutOf(request.Timeout, access.Role);
         if (request.IsQueued)
         {
             var added = queued.Add(request.Id ?? Guid.NewGuid().ToString("N"), request, node.QueueAsync(write, timeout));
@@ -231,9 +235,6 @@ internal sealed class QueryEndpoint(
             ),
             _ => throw new UnreachableException(result.GetType().Name),
         };
-
-    /// <summary>A client's limit may exceed the node's, because clients cannot know the settings of each node.</summary>
-    private TimeSpan TimeoutOf(QueryRequest request) => request.Timeout < node.RequestTimeout ? request.Timeout.Value : node.RequestTimeout;
 
     private void RecordRead(HttpContext context, QueryRequest request)
     {

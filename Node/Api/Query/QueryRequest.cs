@@ -49,7 +49,7 @@ internal sealed record QueryRequest
     /// <summary>How old the data of a read may be; null for no limit.</summary>
     public TimeSpan? StalenessMax { get; init; }
 
-    /// <summary>The client's timeout; null for the node's maximum.</summary>
+    /// <summary>The client's timeout; null for the node's default.</summary>
     public TimeSpan? Timeout { get; init; }
 
     /// <summary>Maximum number of rows of a read, from 1; null for no limit.</summary>

@@ -24,10 +24,13 @@ internal sealed partial class RowStreamWriter(ClusterNode node, ILogger<RowStrea
     /// <param name="first">The columns and the first rows.</param>
     /// <param name="rest">The remaining rows, disposed here; null if there are none.</param>
     /// <param name="started">When the request arrived, as a <see cref="System.Diagnostics.Stopwatch"/> timestamp.</param>
-    public async Task SendAsync(HttpContext context, LogIndex index, RowSet first, QueryRows? rest, long started)
+    /// <param name="limit">The request's time limit.</param>
+    public async Task SendAsync(HttpContext context, LogIndex index, RowSet first, QueryRows? rest, long started, TimeSpan limit)
     {
         // Buffered rows block no other request, so the client may take as long as a request may last.
-        using var timeoutSource = Deadline.After(node.RequestTimeout).CancelAfter(context.RequestAborted);
+        using var timeoutSource = Deadline
+            .After(limit > node.RequestTimeout ? limit : node.RequestTimeout)
+            .CancelAfter(context.RequestAborted);
         try
         {
             using (rest)

@@ -16,6 +16,9 @@ internal sealed class HttpTransaction(Transaction transaction)
     /// <summary>Held by the request that uses it.</summary>
     public SemaphoreSlim Gate { get; } = new(1);
 
+    /// <summary>Whether a request uses it, which may take hours.</summary>
+    public bool IsInUse => Gate.CurrentCount == 0;
+
     /// <summary>The log index of its commit; null if it was not committed.</summary>
     public long? CommittedIndex { get; set; }
 

@@ -106,7 +106,7 @@ internal sealed class StreamStore(ClusterNode node, int streamsMax = 10_000, lon
             }
         }
 
-        var expired = _transactions.Values.Where(t => now - t.UsedAtMs > (long)transactionMax.TotalMilliseconds);
+        var expired = _transactions.Values.Where(t => !t.IsInUse && now - t.UsedAtMs > (long)transactionMax.TotalMilliseconds);
         var surplus = _transactions
             .Values.Where(t => t.Transaction.IsOver)
             .GroupBy(t => t.Transaction.Options.Token?.Name)

@@ -194,6 +194,7 @@ internal static class TransactionEndpoints
     {
         var started = Stopwatch.GetTimestamp();
         var transaction = native.Transaction;
+        var limit = node.TimeoutOf(steps.Timeout, transaction.Options.Role);
         var results = new List<StatementResult>();
         if (native.CommittedIndex is not null && steps is not { EndsWithCommit: true, Statements.Count: 0 })
         {
@@ -241,7 +242,7 @@ internal static class TransactionEndpoints
                 }
 
                 var outcome = await transaction
-                    .RunAsync(statement with { Counters = native.Counters }, node.RequestTimeout, context.RequestAborted)
+                    .RunAsync(statement with { Counters = native.Counters }, limit, context.RequestAborted)
                     .ConfigureAwait(false);
                 native.Counters = outcome.Result?.Counters ?? outcome.Failure?.Counters ?? native.Counters;
                 if (outcome.Failure is { } failure)
@@ -272,7 +273,7 @@ internal static class TransactionEndpoints
             else if (steps.EndsWithCommit)
             {
                 // Wait even if the client disconnects, because a repeated commit must get this result.
-                switch (await transaction.CommitAsync(steps.Id, node.RequestTimeout, CancellationToken.None).ConfigureAwait(false))
+                switch (await transaction.CommitAsync(steps.Id, limit, CancellationToken.None).ConfigureAwait(false))
                 {
                     case WriteResult.Done { Index: var index }:
                         native.CommittedIndex = index.Value;

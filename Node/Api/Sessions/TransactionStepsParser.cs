@@ -12,12 +12,14 @@ namespace DistDb.Node.Api.Sessions;
 /// <param name="EndsWithRollback">Whether to roll back after them.</param>
 /// <param name="Id">The commit's idempotency key, or null.</param>
 /// <param name="Counters">The counters of the client's connection; null to continue with those of the transaction.</param>
+/// <param name="Timeout">The time limit for each statement and for the commit; null for the node's default.</param>
 internal sealed record TransactionSteps(
     IReadOnlyList<Statement> Statements,
     bool EndsWithCommit,
     bool EndsWithRollback,
     string? Id,
-    SessionCounters? Counters
+    SessionCounters? Counters,
+    TimeSpan? Timeout
 );
 
 /// <summary>Parses the body of <c>POST /transactions/{id}</c>, as strictly as <see cref="QueryRequestParser"/>.</summary>
@@ -39,6 +41,7 @@ internal static class TransactionStepsParser
         IReadOnlyList<Statement>? statements = null;
         string? id = null;
         SessionCounters? counters = null;
+        long? timeoutMs = null;
         bool? commit = null,
             rollback = null;
         while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
@@ -62,10 +65,15 @@ internal static class TransactionStepsParser
                 case SessionCountersJson.Name when counters is null:
                     counters = QueryRequestParser.ReadCounters(ref reader);
                     break;
-                case "statements" or "commit" or "rollback" or "id" or SessionCountersJson.Name:
+                case "timeout_ms" when timeoutMs is null:
+                    timeoutMs = StrictJson.ReadPositive(ref reader, name, int.MaxValue, "milliseconds");
+                    break;
+                case "statements" or "commit" or "rollback" or "id" or "timeout_ms" or SessionCountersJson.Name:
                     throw StrictJson.Bad($"The field \"{name}\" is given twice.");
                 default:
-                    throw StrictJson.Bad($"Unknown field \"{name}\". Known fields: statements, commit, rollback, id, counters.");
+                    throw StrictJson.Bad(
+                        $"Unknown field \"{name}\". Known fields: statements, commit, rollback, id, counters, timeout_ms."
+                    );
             }
         }
 
@@ -80,7 +88,14 @@ internal static class TransactionStepsParser
             _ when id is { Length: 0 or > WriteCommand.IdempotencyKeyLengthMax } => throw StrictJson.Bad(
                 $"\"id\" must have 1 to {WriteCommand.IdempotencyKeyLengthMax} characters."
             ),
-            _ => new(statements ?? [], commit is true, rollback is true, id, counters),
+            _ => new(
+                statements ?? [],
+                commit is true,
+                rollback is true,
+                id,
+                counters,
+                timeoutMs is { } ms ? TimeSpan.FromMilliseconds(ms) : null
+            ),
         };
     }
 }

@@ -72,7 +72,13 @@ internal static class SqliteErrors
 
     /// <summary>The error for a statement that was interrupted.</summary>
     public static Failure Interrupted { get; } =
-        new(FailureCode.Timeout, "The statement exceeded its time limit and was stopped; narrow it, or create an index for it.", Interrupt);
+        new(
+            FailureCode.Timeout,
+            "The statement exceeded its time limit and was stopped. To raise the limit, set \"timeout_ms\" in the request, CommandTimeout "
+                + "in .NET, or --timeout of the shell. More than the node's --timeout requires the role schema or admin. An index may "
+                + "also help.",
+            Interrupt
+        );
 
     /// <summary>The error for a write whose cached data a full-text index cannot store.</summary>
     /// <param name="message">SQLite's message.</param>

@@ -31,7 +31,8 @@ internal sealed class InteractiveSession(
             return new(null, InteractiveTransaction.Irreproducible, IsOver: true);
         }
 
-        statements.SetLimits(limit, rights.ResultBytesMax, rights.ResultBytesMax);
+        statements.SetLimits(limit, rights.ResultBytesMax, rights);
+        var started = Stopwatch.GetTimestamp();
         connection.Counters.Values = statement.Counters;
         Failure? failure;
         StatementResult? result = null;
@@ -54,6 +55,7 @@ internal sealed class InteractiveSession(
         }
 
         statements.RemoveLimits();
+        transaction.ExecutedFor += Stopwatch.GetElapsedTime(started);
         failure = failure is null ? null : failure with { Counters = connection.Counters.Values };
         if (!connection.InTransaction)
         {

@@ -67,12 +67,12 @@ internal sealed class StatementExecutor(
     /// <summary>Limits the next statements together.</summary>
     /// <param name="time">The time from now on, or <see cref="Timeout.InfiniteTimeSpan"/>.</param>
     /// <param name="resultBytes">The result bytes that they may return.</param>
-    /// <param name="keptBytes">The result bytes that may be kept; see <see cref="KeptBytesLeft"/>.</param>
-    public void SetLimits(TimeSpan time, long resultBytes, long keptBytes)
+    /// <param name="rights">Has the result bytes that may be kept; see <see cref="KeptBytesLeft"/>.</param>
+    public void SetLimits(TimeSpan time, long resultBytes, WriteRights rights)
     {
         _runner.ResultBytesLeft = resultBytes;
-        _runner.KeptBytesLeft = keptBytes;
-        connection.Limit.Set(time, CancellationToken.None, options);
+        _runner.KeptBytesLeft = rights.ResultBytesMax;
+        connection.Limit.Set(time, rights.Interruption, options);
     }
 
     /// <summary>Returns a statement's parameters and columns, or null and the reason if it cannot be compiled.</summary>

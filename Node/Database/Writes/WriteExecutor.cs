@@ -150,7 +150,7 @@ internal sealed class WriteExecutor(
     {
         var bytesBefore = _size.MeasureBefore(command);
         savepoint.Begin(entry, ordinal, command.IdempotencyKey);
-        statements.SetLimits(limit, resultBytesMax, rights.ResultBytesMax);
+        statements.SetLimits(limit, resultBytesMax, rights);
         var results = new StatementResult[command.Statements.Count];
         var collectRows = command.Interactive is null && (!rights.DiscardsRows || command.IdempotencyKey is not null);
         var failure = RunStatements(command, rights, collectRows, results)

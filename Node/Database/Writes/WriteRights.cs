@@ -12,6 +12,9 @@ internal readonly record struct WriteRights(bool MayChangeSchema, TokenRole Role
     /// </summary>
     public WriteEffect? Expected { get; init; }
 
+    /// <summary>Ends its time limit early.</summary>
+    public CancellationToken Interruption { get; init; }
+
     /// <summary>Whether its client needs no rows. They are then only collected to be stored with an idempotency key.</summary>
     public bool DiscardsRows { get; init; }
 

@@ -61,14 +61,17 @@ internal sealed class ReadService(
         await writes.Pacer.CatchUpAsync().ConfigureAwait(false);
         var isTooOld = consistency.StalenessMax is { } max && !(staleness.Measure(raft.MajorityContact) <= max);
         var (isStrong, minIndex) = (consistency.IsStrong || isTooOld, LogIndex.Max(consistency.MinIndex, applied.Answered));
-        if (isStrong && await WaitUntilTrustedAsync(deadline, cancellationToken).ConfigureAwait(false) is { } distrust)
+
+        // A longer time limit is for the statement. If this node is cut off, its client must be able to try another one.
+        var waitEnd = deadline.Earlier(Deadline.After(requestTimeout));
+        if (isStrong && await WaitUntilTrustedAsync(waitEnd, cancellationToken).ConfigureAwait(false) is { } distrust)
         {
             return new QueryResult.NotDone(distrust);
         }
 
         if (
             (isStrong || minIndex > applied.Index)
-            && await WaitForFreshnessAsync(isStrong, minIndex, deadline, cancellationToken).ConfigureAwait(false) is { } failure
+            && await WaitForFreshnessAsync(isStrong, minIndex, waitEnd, cancellationToken).ConfigureAwait(false) is { } failure
         )
         {
             return new QueryResult.NotDone(

@@ -125,7 +125,9 @@ internal sealed class LeaderConnection(TimeSpan resendInterval, Action<NodeId, T
         List<Call> due;
         lock (_lock)
         {
-            due = [.. _calls.Values.Where(c => now - c.SentAtMs >= (long)resendInterval.TotalMilliseconds)];
+            // The copies wait in the leader's memory while it executes a long statement, so the intervals grow.
+            var resendMs = (long)resendInterval.TotalMilliseconds;
+            due = [.. _calls.Values.Where(c => now - c.SentAtMs >= Math.Max(resendMs, (c.SentAtMs - c.BegunAtMs) / 4))];
             due.ForEach(c => c.SentAtMs = now);
         }
 
@@ -170,6 +172,8 @@ internal sealed class LeaderConnection(TimeSpan resendInterval, Action<NodeId, T
         public TransactionRequest Request { get; } = request;
 
         public Deadline Deadline { get; } = deadline;
+
+        public long BegunAtMs { get; } = Environment.TickCount64;
 
         public long SentAtMs { get; set; } = Environment.TickCount64;
 

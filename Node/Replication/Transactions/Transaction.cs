@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Reads;
@@ -16,6 +17,9 @@ namespace DistDb.Node.Replication.Transactions;
 /// </summary>
 internal sealed class Transaction : IDisposable
 {
+    /// <summary>The time limit of a commit grows by this multiple of the time that its statements have taken.</summary>
+    private const int CommitTimeFactor = 3;
+
     private readonly TransactionRegistry _owner;
     private readonly LeaderConnection _desk;
     private readonly TransactionOptions _options;
@@ -25,6 +29,7 @@ internal sealed class Transaction : IDisposable
     private (NodeId Leader, Term Term)? _leader;
     private long? _basis;
     private int _number;
+    private TimeSpan _leaderTime;
     private bool _hasRead;
     private int _isEnded;
     private volatile Failure? _loss;
@@ -117,16 +122,13 @@ internal sealed class Transaction : IDisposable
         }
 
         var outcome = _reading is { } reading
-            ? await _owner
-                .Reads.ReadAsync(this, reading.Snapshot, reading.Lease, statement, deadline, cancellationToken)
-                .ConfigureAwait(false)
+            ? await ReadAsync(reading, statement, deadline, cancellationToken).ConfigureAwait(false)
             : new ReadOutcome.Failed(Lost());
         switch (outcome)
         {
             case ReadOutcome.Failed when _loss is { } loss:
                 return new(null, loss, IsOver: true);
             case ReadOutcome.RowsRead { Rows: var rows }:
-                Touch();
                 return new(new(0, 0, rows), null);
             case ReadOutcome.NotARead when _options.Mode == TransactionMode.ReadOnly:
                 return new(
@@ -144,7 +146,7 @@ internal sealed class Transaction : IDisposable
             case ReadOutcome.Failed { Failure: var failure }:
                 return new(null, failure);
             default:
-                throw new System.Diagnostics.UnreachableException(outcome.GetType().Name);
+                throw new UnreachableException(outcome.GetType().Name);
         }
     }
 
@@ -204,6 +206,9 @@ internal sealed class Transaction : IDisposable
             Client = _options.Client,
             Token = _options.Token?.Name,
         };
+
+        // The leader executes the statements again, and also records their changes.
+        limit += _options.Role.MayTakeLong() ? CommitTimeFactor * _leaderTime : TimeSpan.Zero;
         var result = await _owner.CommitAsync(commit, limit, cancellationToken).ConfigureAwait(false);
         switch (result)
         {
@@ -250,6 +255,25 @@ internal sealed class Transaction : IDisposable
     }
 
     private void Touch() => Idle = Deadline.After(_owner.Limits.Idle);
+
+    /// <summary>Reads from the snapshot. The client is not idle meanwhile.</summary>
+    private async Task<ReadOutcome> ReadAsync(Reading reading, Statement statement, Deadline deadline, CancellationToken cancellationToken)
+    {
+        var (left, mayTakeLong) = (End.Remaining, _options.Role.MayTakeLong());
+        Idle = deadline.Plus(_owner.Limits.Idle);
+        End = mayTakeLong && left > TimeSpan.Zero ? deadline.Plus(left) : End;
+        try
+        {
+            return await _owner
+                .Reads.ReadAsync(this, reading.Snapshot, reading.Lease, statement, deadline, cancellationToken)
+                .ConfigureAwait(false);
+        }
+        finally
+        {
+            Touch();
+            End = mayTakeLong ? Deadline.After(left) : End;
+        }
+    }
 
     private async Task<Failure?> OpenSnapshotAsync(Deadline deadline, CancellationToken cancellationToken)
     {
@@ -350,7 +374,9 @@ internal sealed class Transaction : IDisposable
                 {
                     Describes = describes,
                 };
+                var started = Stopwatch.GetTimestamp();
                 var reply = await _desk.SendAsync(_leader.Value.Leader, request).WaitAsync(cancellationToken).ConfigureAwait(false);
+                _leaderTime += statement is null ? TimeSpan.Zero : Stopwatch.GetElapsedTime(started);
                 if (reply is null && _number == 0 && !IsOver && !deadline.HasPassed)
                 {
                     // The client has seen nothing of the transaction yet, so it can begin again at the next leader. The previous leader

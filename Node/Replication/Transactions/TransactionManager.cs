@@ -25,6 +25,9 @@ internal sealed class TransactionManager(
     Action<NodeId, TransactionReply> send
 )
 {
+    /// <summary>How often a long transaction may be repeated, so that it survives an occasional entry such as a verification.</summary>
+    private const int LongRepeatsMax = 3;
+
     /// <summary>Transactions that this node ended, so that their clients receive the reason.</summary>
     private readonly RecentEnds _ended = new(limits.CountMax);
 
@@ -341,10 +344,24 @@ internal sealed class TransactionManager(
         )
         {
             KeepsDamaged = KeepsDamaged,
+            Interruption = queue.InterruptionOf(_term),
         };
+        var left = transaction.End.Remaining;
         var outcome = databases.Step(start.Database, transaction.Content, statement, rights, transaction.RequestDeadline.Remaining);
         transaction.Bytes += transaction.Content.Statements.Count > logged ? bytes : 0;
-        if (!outcome.IsOver && transaction.Content.RepeatedFor > limits.RepeatMax)
+        var repeatMax = limits.RepeatMax;
+        if (start.Role.MayTakeLong())
+        {
+            // Its statements have their own limits, so only the time between them counts.
+            transaction.End = Deadline.After(left);
+            repeatMax += LongRepeatsMax * transaction.Content.ExecutedFor;
+        }
+
+        if (rights.Interruption.IsCancellationRequested)
+        {
+            outcome = new(null, Unknown, IsOver: true);
+        }
+        else if (!outcome.IsOver && transaction.Content.RepeatedFor > repeatMax)
         {
             outcome = new(null, TimedOut("it was interrupted by writes to other databases too often"), IsOver: true);
         }

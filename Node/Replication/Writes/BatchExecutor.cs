@@ -413,6 +413,7 @@ internal sealed class BatchExecutor(
         {
             KeepsDamaged = damage.KeepsDamaged,
             DiscardsRows = write.DiscardsRows,
+            Interruption = queue.InterruptionOf(batch.Term),
         };
         if (write.Command.Interactive is not null)
         {

@@ -252,15 +252,23 @@ internal sealed class EntryApplier(
 
         var writes = batch.Writes;
         List<(WriteId, WriteOutcome)> own = [];
-        for (var i = 0; i < writes.Count; i++)
+        pending.BeginReplay(writes);
+        try
         {
-            var id = writes[i].Command.Id;
-            var isAwaited = pending.IsAwaited(id);
-            var results = databases.Replay(writes[i], i, isAwaited && pending.NeedsRows(id));
-            if (isAwaited && results is not null)
+            for (var i = 0; i < writes.Count; i++)
             {
-                own.Add((id, new WriteOutcome.Succeeded(results, writes[i].Effect)));
+                var id = writes[i].Command.Id;
+                var isAwaited = pending.IsAwaited(id);
+                var results = databases.Replay(writes[i], i, isAwaited && pending.NeedsRows(id));
+                if (isAwaited && results is not null)
+                {
+                    own.Add((id, new WriteOutcome.Succeeded(results, writes[i].Effect)));
+                }
             }
+        }
+        finally
+        {
+            pending.EndReplay(Stopwatch.GetElapsedTime(started));
         }
 
         ReplayedEntry done = new(entry, batch, own, started);

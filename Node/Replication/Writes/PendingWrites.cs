@@ -38,10 +38,14 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
 
     // The sequence numbers of the queued ones.
     private readonly SortedSet<long> _queued = [];
+
+    // Those in the entry that this node is executing.
+    private readonly HashSet<Pending> _replayed = [];
     private Leadership? _leadership;
     private Term _appliedTerm;
     private long _nextSequence = 1;
     private long _oldest = 1;
+    private long _leaderKnownAtMs;
 
     // Writes that have not been sent to the current leader yet, because too many bytes are in progress.
     private readonly SortedSet<long> _heldBack = [];
@@ -60,6 +64,11 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
 
     /// <summary>Returns why the cluster cannot execute an operation yet, or null.</summary>
     public Func<Operation, Failure?> RefusalOf { get; init; } = _ => null;
+
+    /// <summary>
+    /// How long a write waits while no leader is known, however late its deadline is, so that its client can try another node.
+    /// </summary>
+    public TimeSpan LeaderlessMax { get; init; } = new ReplicationOptions().RequestTimeout;
 
     public int Count
     {
@@ -153,6 +162,39 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         }
     }
 
+    /// <summary>
+    /// This node begins to execute an entry from the log. That takes as long as on the leader, so its writes do not expire until
+    /// <see cref="EndReplay"/>.
+    /// </summary>
+    public void BeginReplay(IReadOnlyList<LoggedWrite> writes)
+    {
+        lock (_lock)
+        {
+            for (var i = 0; i < writes.Count; i++)
+            {
+                if (Find(writes[i].Command.Id) is { } pending)
+                {
+                    _replayed.Add(pending);
+                }
+            }
+        }
+    }
+
+    /// <summary>This node has executed the entry. Its writes wait for their commit, which is slower after a long execution.</summary>
+    /// <param name="duration">How long the execution took.</param>
+    public void EndReplay(TimeSpan duration)
+    {
+        lock (_lock)
+        {
+            foreach (var pending in _replayed)
+            {
+                pending.CommitDeadline = Deadline.After(duration + _verdictGrace);
+            }
+
+            _replayed.Clear();
+        }
+    }
+
     /// <summary>Completes a write of this node, which was applied.</summary>
     public void Applied(WriteId id, LogIndex index, IReadOnlyList<StatementResult> results) =>
         Complete(id, null, new WriteResult.Done(index, results));
@@ -222,11 +264,12 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         // A large write takes longer to execute and replicate. While it is in transit, the transport drops its repetitions.
         SendAll(pending => now - pending.SentAtMs >= resendMs * (1 + (pending.Bytes / ResendBytes)));
 
-        Expire(
-            (pending, isSettled) =>
-                isSettled ? pending.Deadline.HasPassed || pending.IsOvertaken : pending.Deadline.Plus(_verdictGrace).HasPassed,
-            NoQuorum
-        );
+        lock (_lock)
+        {
+            _leaderKnownAtMs = _leadership?.Leader is null ? _leaderKnownAtMs : now;
+        }
+
+        Expire(HasExpired, NoQuorum);
     }
 
     /// <summary>Ends all writes with what is known about them, because the node stops. Later writes are rejected.</summary>
@@ -238,6 +281,20 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         }
 
         Expire((_, _) => true, Stopping);
+    }
+
+    /// <summary>Whether the wait for a write is over. The caller holds the lock.</summary>
+    private bool HasExpired(Pending pending, bool isSettled)
+    {
+        var end = pending.Deadline;
+        if (_leadership?.Leader is null)
+        {
+            end = end.Earlier(new Deadline(Math.Max(_leaderKnownAtMs, pending.AddedAtMs)).Plus(LeaderlessMax));
+        }
+
+        return isSettled
+            ? end.HasPassed || pending.IsOvertaken
+            : end.Plus(_verdictGrace).HasPassed && !_replayed.Contains(pending) && pending.CommitDeadline?.HasPassed != false;
     }
 
     /// <summary>
@@ -500,6 +557,11 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         public ActivityContext Trace { get; } = trace;
 
         public Deadline Deadline { get; } = deadline;
+
+        /// <summary>After this node has executed it: how long it waits at least for the commit.</summary>
+        public Deadline? CommitDeadline { get; set; }
+
+        public long AddedAtMs { get; } = Environment.TickCount64;
 
         public long ResultBytesMax { get; } = resultBytesMax;
 

@@ -328,6 +328,7 @@ internal sealed class WriteLoop : IDisposable
 
         Wake();
         _stopped.Cancel();
+        _queue.Interrupt();
     }
 
     public void Dispose()

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using DistDb.Node.Commands;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Transactions;
@@ -12,6 +13,7 @@ namespace DistDb.Node.Replication.Writes;
 /// turn ends, writes to that database wait aside, in order. So neither transactions nor writes overtake each other, and other databases are
 /// not affected.</para>
 /// </summary>
+[SuppressMessage("Design", "CA1001", Justification = "The token source has neither a timer nor a wait handle.")]
 internal sealed class WriteQueue(WriteOptions options)
 {
     private readonly Lock _lock = new();
@@ -21,6 +23,7 @@ internal sealed class WriteQueue(WriteOptions options)
     private readonly Dictionary<string, Turn> _turns = [];
     private readonly WaitingWrites _waiting = new(2L * options.PendingWritesMax, 2 * options.PendingBytesMax);
     private Term? _term;
+    private CancellationTokenSource? _interruption;
     private int _asideCount;
 
     /// <summary>The number of waiting writes, and their approximate bytes.</summary>
@@ -88,7 +91,26 @@ internal sealed class WriteQueue(WriteOptions options)
     {
         lock (_lock)
         {
+            _interruption = _term == term ? _interruption : new();
             _term = term;
+        }
+    }
+
+    /// <summary>A token that stops the running statement if this node no longer leads a term, because its result would be void.</summary>
+    public CancellationToken InterruptionOf(Term term)
+    {
+        lock (_lock)
+        {
+            return _term == term ? _interruption!.Token : new(canceled: true);
+        }
+    }
+
+    /// <summary>Cancels the token of <see cref="InterruptionOf"/>, because the node stops.</summary>
+    public void Interrupt()
+    {
+        lock (_lock)
+        {
+            _interruption?.Cancel();
         }
     }
 
@@ -99,6 +121,7 @@ internal sealed class WriteQueue(WriteOptions options)
         {
             List<QueuedWrite> dropped = [.. _writes.Concat(_turns.Values.SelectMany(t => t.Aside)).Where(w => w.Turn is null)];
             _term = null;
+            _interruption?.Cancel();
             _writes.Clear();
             _turns.Clear();
             _asideCount = 0;

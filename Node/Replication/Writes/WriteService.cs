@@ -31,8 +31,7 @@ internal sealed class WriteService(
     /// other nodes fail in the meantime, this method waits for a new leader; the write is still executed only once.
     /// </summary>
     /// <param name="write">The write; its <see cref="WriteCommand.Id"/> is assigned here.</param>
-    /// <param name="timeout">How long the client waits, up to <see cref="ReplicationOptions.RequestTimeout"/>. The leader does not execute
-    /// the write after that.</param>
+    /// <param name="timeout">The leader does not execute the write after this time. A follower then needs time to execute it too.</param>
     /// <param name="memory">Memory reservation for the result rows; null for no limit.</param>
     /// <param name="cancellationToken">Cancels the wait, not the write.</param>
     public Task<WriteResult> WriteAsync(

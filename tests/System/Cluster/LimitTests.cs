@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.System.Cluster;
@@ -58,6 +59,25 @@ public sealed class LimitTests(ITestOutputHelper output) : IAsyncLifetime
         }
 
         await _cluster.ConvergeAsync();
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_command_can_ask_for_more_than_the_default_time(bool isInTransaction)
+    {
+        var leader = await _cluster.FindLeaderAsync();
+        await using var connection = new DistDb.Data.DistDbConnection($"Servers={_cluster.Nodes.First(n => n != leader).Address}");
+        await connection.OpenAsync();
+        await using var transaction = isInTransaction ? await connection.BeginTransactionAsync() : null;
+        await using var command = connection.CreateCommand();
+        command.CommandText = $"INSERT INTO t {Endless} SELECT i FROM n WHERE i < 0";
+        command.CommandTimeout = 3;
+        var started = Stopwatch.GetTimestamp();
+
+        await command.Awaiting(c => c.ExecuteNonQueryAsync()).Should().ThrowAsync<DistDb.Data.DistDbException>();
+
+        Stopwatch.GetElapsedTime(started).TotalSeconds.Should().BeGreaterThan(2.5);
     }
 
     [Fact]

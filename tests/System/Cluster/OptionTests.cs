@@ -21,6 +21,7 @@ public sealed class OptionTests : IDisposable
     private static readonly (string Option, string Value, string Shown)[] _nodeOptions =
     [
         ("--timeout", "9s", "timeout 9 s"),
+        ("--max-timeout", "2h", "max timeout 7200 s"),
         ("--max-body", "16000001", "max body 16000001 bytes"),
         ("--max-requests", "4001", "requests 4001 concurrent"),
         ("--max-connections", "9001", "connections 9001"),

@@ -236,6 +236,22 @@ public sealed class EntityFrameworkTests(SharedCluster shared) : IClassFixture<S
     }
 
     [Fact]
+    public async Task Only_migrations_have_a_long_timeout()
+    {
+        List<(string Sql, int Seconds)> commands = [];
+        await using var shop = Open("patient", options =>
+            options.LogTo(
+                (id, _) => id == RelationalEventId.CommandExecuting,
+                data => commands.Add((((CommandEventData)data).Command.CommandText, ((CommandEventData)data).Command.CommandTimeout))
+            )
+        );
+        await shop.Database.MigrateAsync();
+        await shop.Orders.CountAsync();
+        commands.Single(c => c.Sql.Contains("DROP TABLE", StringComparison.Ordinal)).Seconds.Should().Be(3600);
+        commands[^1].Seconds.Should().Be(30);
+    }
+
+    [Fact]
     public async Task Simultaneous_migrations_are_applied_once_even_if_a_process_left_its_lock()
     {
         await using (var shop = Open("locked"))

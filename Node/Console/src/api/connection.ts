@@ -12,6 +12,12 @@ const silenceMs = 3000
 /** Longer than a node's default time limit, so that the node reports a timeout first. */
 const requestMs = 60_000
 
+/**
+ * The `timeout_ms` for statements that may process a large table; send them with `isLong`. Not more, because a write cannot be cancelled,
+ * and blocks all others.
+ */
+export const longTimeoutMs = 600_000
+
 /** The delay before all nodes are tried again. */
 const pauseMs = 1000
 

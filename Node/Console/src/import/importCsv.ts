@@ -1,4 +1,4 @@
-import type { Connection } from '../api/connection'
+import { longTimeoutMs, type Connection } from '../api/connection'
 import { FileError, describe } from '../api/errors'
 import type { Column, SqlValue, TransactionAnswer } from '../api/types'
 import { newId } from '../components/newId'
@@ -43,7 +43,14 @@ export async function importCsv(
     connection.request<TransactionAnswer>('/query', {
       method: 'POST',
       base: master,
-      body: { command: 'exec', database, transaction: transaction.map(query => ({ query })), id: newId() },
+      body: {
+        command: 'exec',
+        database,
+        transaction: transaction.map(query => ({ query })),
+        id: newId(),
+        timeout_ms: longTimeoutMs,
+      },
+      isLong: true,
     })
   // Without types, values are stored unchanged, until the types of the existing table apply.
   await change([`CREATE TABLE ${draft} (${definition ?? names})`])

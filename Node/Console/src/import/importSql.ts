@@ -1,4 +1,4 @@
-import type { Connection } from '../api/connection'
+import { longTimeoutMs, type Connection } from '../api/connection'
 import { ApiError, FileError } from '../api/errors'
 import { newId } from '../components/newId'
 import { isBegin, isCommit, splitStatements } from '../components/statements'
@@ -34,7 +34,12 @@ export async function importSql(
   signal: AbortSignal,
 ): Promise<number> {
   const send = (body: object) =>
-    connection.request<{ index: number }>('/query', { method: 'POST', base: master, body: { ...body, database, id: newId() } })
+    connection.request<{ index: number }>('/query', {
+      method: 'POST',
+      base: master,
+      body: { ...body, database, id: newId(), timeout_ms: longTimeoutMs },
+      isLong: true,
+    })
   let { index } = await send({ command: 'create_db' })
   try {
     let bytes = 0
@@ -81,8 +86,10 @@ export async function addSql(connection: Connection, master: string, file: Blob,
   }
 
   try {
-    const body = { command: 'exec', database, transaction: statements.map(({ text }) => ({ query: text })), id: newId() }
-    return (await connection.request<{ index: number }>('/query', { method: 'POST', base: master, body, signal })).index
+    const transaction = statements.map(({ text }) => ({ query: text }))
+    const body = { command: 'exec', database, transaction, id: newId(), timeout_ms: longTimeoutMs }
+    const options = { method: 'POST', base: master, body, signal, isLong: true } as const
+    return (await connection.request<{ index: number }>('/query', options)).index
   } catch (error) {
     throw withLine(error, statements)
   }

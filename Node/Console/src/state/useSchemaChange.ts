@@ -1,3 +1,4 @@
+import { longTimeoutMs } from '../api/connection'
 import type { TransactionAnswer } from '../api/types'
 import { newId } from '../components/newId'
 import { useConnection, useMasterOrigin } from './cluster'
@@ -11,7 +12,14 @@ export function useSchemaChange(database: string): (statements: readonly string[
     const { index } = await connection.request<TransactionAnswer>('/query', {
       method: 'POST',
       ...(master !== null && { base: master }),
-      body: { command: 'exec', database, transaction: statements.map(query => ({ query })), id: newId() },
+      body: {
+        command: 'exec',
+        database,
+        transaction: statements.map(query => ({ query })),
+        id: newId(),
+        timeout_ms: longTimeoutMs,
+      },
+      isLong: true,
     })
     await showSchemaChange(connection, index)
   }

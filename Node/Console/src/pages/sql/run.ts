@@ -1,4 +1,4 @@
-import type { Connection } from '../../api/connection'
+import { longTimeoutMs, type Connection } from '../../api/connection'
 import { ApiError, UnreachableError } from '../../api/errors'
 import { newId } from '../../components/newId'
 import { columnsOf, type Result } from '../../components/sqlValues'
@@ -155,7 +155,8 @@ function send(connection: Connection, target: Target, id: string, command: objec
   const { database, consistency, base } = target
   return connection.request<Answer>('/query', {
     method: 'POST',
-    body: { ...command, database, id, consistency },
+    body: { ...command, database, id, consistency, timeout_ms: longTimeoutMs },
+    isLong: true,
     signal,
     read: response => readAnswer(response),
     ...(base !== null && { base }),
