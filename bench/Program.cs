@@ -55,6 +55,7 @@ internal static class Program
             json,
             CompareCommand.Create(),
             GrowCommand.Create(),
+            BulkCommand.Create(),
             InProcessCommand.Create(),
         };
         root.SetTool(

@@ -33,6 +33,9 @@ internal sealed unsafe class Connection : IDisposable
     /// <summary>How long to wait for another process (a shell, a backup tool) to release the file's lock.</summary>
     private const int BusyTimeoutMs = 5000;
 
+    /// <summary>32 MiB.</summary>
+    private const int RestoredPagesMax = 8192;
+
     private static int _fileHandleCount;
 
     private GCHandle _self;
@@ -197,6 +200,9 @@ internal sealed unsafe class Connection : IDisposable
     /// <summary>Rows changed by the last INSERT, UPDATE or DELETE.</summary>
     public long Changes => Sqlite.sqlite3_changes(_handle);
 
+    /// <summary>Rows changed since the connection was opened. It may overflow.</summary>
+    public int TotalChanges => Sqlite.sqlite3_total_changes(_handle);
+
     public long LastInsertId
     {
         get => Sqlite.sqlite3_last_insert_rowid(_handle);
@@ -251,6 +257,19 @@ internal sealed unsafe class Connection : IDisposable
         }
     }
 
+    /// <summary>Counts the changed pages that did not fit into the cache, and were written before their commit. It may overflow.</summary>
+    public int SpilledPageCount
+    {
+        get
+        {
+            const int StatusCacheSpill = 12;
+            int current,
+                highest;
+            _ = Sqlite.sqlite3_db_status(_handle, StatusCacheSpill, &current, &highest, 0);
+            return current;
+        }
+    }
+
     /// <summary>Whether the open file was deleted or replaced by another one.</summary>
     public bool HasMoved
     {
@@ -299,6 +318,13 @@ internal sealed unsafe class Connection : IDisposable
         {
             ClientBusyTimeoutMs = (long)clientBusyTimeout.TotalMilliseconds,
         };
+
+    /// <summary>
+    /// Whether so many pages were changed since a savepoint that the whole transaction should be rolled back instead. <c>ROLLBACK TO</c>
+    /// keeps all of them in memory.
+    /// </summary>
+    /// <param name="spilledPageCount"><see cref="SpilledPageCount"/> at the savepoint.</param>
+    public bool HasChangedMuchSince(int spilledPageCount) => unchecked(SpilledPageCount - spilledPageCount) > RestoredPagesMax;
 
     /// <summary>Interrupts running statements. Thread safe.</summary>
     public void Interrupt() => Sqlite.sqlite3_interrupt(_handle);

@@ -15,6 +15,9 @@ internal sealed class DistDbPeer(string folder, int nodeCount = Peer.ComparedNod
 
     public override string Name => "distdb";
 
+    /// <summary>Further options for the nodes.</summary>
+    public IReadOnlyList<string> Options { get; init; } = [];
+
     public override string? Describe(Job job) =>
         job switch
         {
@@ -96,7 +99,7 @@ internal sealed class DistDbPeer(string folder, int nodeCount = Peer.ComparedNod
             Environment.GetEnvironmentVariable("NATIVE_DISTDB") is { Length: > 0 } native
                 ? native
                 : Path.Combine(AppContext.BaseDirectory, "distdb"),
-            [.. role, "--base-port", Text(BasePort), "--data", Path.Combine(folder, "data")]
+            [.. role, "--base-port", Text(BasePort), "--data", Path.Combine(folder, "data"), .. Options]
         );
     }
 

@@ -38,13 +38,14 @@ internal sealed unsafe class ChangeCapture(Connection connection)
     private string? _key;
     private bool _isWriteNoted;
     private int _writeStart;
+    private long _writeBytesMax;
     private bool _hasOverflowed;
     private int _fault;
 
     /// <summary>Whether changes are being captured.</summary>
     public bool IsOn { get; private set; }
 
-    /// <summary>Whether a write changed more than <see cref="WriteBytesMax"/>.</summary>
+    /// <summary>Whether a write changed more than <see cref="WriteBytesMax"/>, or more than the database keeps.</summary>
     public bool HasOverflowed => _hasOverflowed;
 
     /// <summary>The number of captured changes that have not been dropped.</summary>
@@ -57,16 +58,17 @@ internal sealed unsafe class ChangeCapture(Connection connection)
     public IReadOnlyList<ChangedTable> Tables => _used;
 
     /// <summary>Begins an entry.</summary>
-    /// <param name="isOn">Whether to capture its changes.</param>
-    public void Begin(bool isOn)
+    /// <param name="keptBytesMax">The bytes of changes that the database keeps; 0 to capture none. A larger write's changes would be
+    /// deleted in the same commit, so its capture ends there.</param>
+    public void Begin(long keptBytesMax)
     {
         Cut(default);
         BeginWrite(0, null);
-        IsOn = isOn;
+        (IsOn, _writeBytesMax) = (keptBytesMax > 0, Math.Min(keptBytesMax, WriteBytesMax));
     }
 
     /// <summary>Ends the entry, committed or not.</summary>
-    public void End() => Begin(isOn: false);
+    public void End() => Begin(keptBytesMax: 0);
 
     /// <summary>The following changes belong to this write.</summary>
     public void BeginWrite(int ordinal, string? key)
@@ -329,7 +331,7 @@ internal sealed unsafe class ChangeCapture(Connection connection)
     private void Count()
     {
         _changeCount++;
-        _hasOverflowed |= _buffer.BytesWritten - _writeStart > WriteBytesMax;
+        _hasOverflowed |= _buffer.BytesWritten - _writeStart > _writeBytesMax;
     }
 
     private int NumberOf(ChangedTable table)

@@ -77,7 +77,7 @@ internal sealed class ChangeLog : IDisposable
     {
         _pieceCount = 0;
         _carriedHeader = [];
-        _capture.Begin(isOn: entry.ChangesBytesMax > 0);
+        _capture.Begin(entry.ChangesBytesMax ?? 0);
         if (!_isKnown)
         {
             _ = _readState.Step();
@@ -99,7 +99,8 @@ internal sealed class ChangeLog : IDisposable
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public void StoreCompletePieces(EntryContext entry)
     {
-        if (_capture.ChangeCount > PieceChanges || _capture.Changes.Length > PieceBytes)
+        // After an overflow, End deletes all pieces.
+        if (!_capture.HasOverflowed && (_capture.ChangeCount > PieceChanges || _capture.Changes.Length > PieceBytes))
         {
             StorePieces(entry, isEnd: false);
         }

@@ -108,8 +108,8 @@ internal sealed class DatabaseWriter : IDisposable
 
     /// <summary>
     /// Whether the whole entry was rolled back, including earlier writes, because the last write failed: with a timeout during a change,
-    /// <c>ON CONFLICT ROLLBACK</c> or <c>RAISE(ROLLBACK)</c>, or in an entry that has written to a virtual table. The caller must call
-    /// <see cref="Rollback"/> and execute the entry again without that write.
+    /// <c>ON CONFLICT ROLLBACK</c> or <c>RAISE(ROLLBACK)</c>, after changing many pages, or in an entry that has written to a virtual
+    /// table. The caller must call <see cref="Rollback"/> and execute the entry again without that write.
     /// </summary>
     public bool TransactionLost => _begun && !_connection.InTransaction;
 

@@ -31,7 +31,10 @@ internal sealed class InteractiveStatementExecutor(
         _savepointMarks.Clear();
     }
 
-    /// <summary>Executes a statement. If it fails, only this statement is rolled back, and <c>changes()</c> is 0.</summary>
+    /// <summary>
+    /// Executes a statement. If it fails, it is rolled back, and <c>changes()</c> is 0. If it had changed many pages, so is the whole
+    /// transaction.
+    /// </summary>
     /// <param name="context">The transaction's time and random seed.</param>
     /// <param name="statement">The statement; <see cref="TransactionContext.Failed"/> for one that failed.</param>
     /// <param name="ordinals">Determine its random numbers.</param>
@@ -110,9 +113,14 @@ internal sealed class InteractiveStatementExecutor(
     )
     {
         var lastInsertId = connection.LastInsertId;
-        var mark = changes.Mark();
+        var (mark, spilledPageCount) = (changes.Mark(), connection.SpilledPageCount);
         _savepoint.Run();
         var failure = RunLimited(statement, rights, collectRows, out result);
+        if (failure is not null && connection.InTransaction && connection.HasChangedMuchSince(spilledPageCount))
+        {
+            connection.RunInternal("ROLLBACK");
+        }
+
         if (!connection.InTransaction)
         {
             return failure;

@@ -149,7 +149,7 @@ internal sealed class WriteExecutor(
     private WriteOutcome ExecuteStatements(EntryContext entry, WriteCommand command, int ordinal, WriteRights rights, TimeSpan limit)
     {
         var bytesBefore = _size.MeasureBefore(command);
-        savepoint.Begin(entry, ordinal, command.IdempotencyKey);
+        savepoint.Begin(entry, ordinal, command);
         statements.SetLimits(limit, resultBytesMax, rights);
         var results = new StatementResult[command.Statements.Count];
         var collectRows = command.Interactive is null && (!rights.DiscardsRows || command.IdempotencyKey is not null);
@@ -184,7 +184,7 @@ internal sealed class WriteExecutor(
 
     private WriteOutcome ReplayStatements(EntryContext entry, WriteCommand command, int ordinal, bool collectRows)
     {
-        savepoint.Begin(entry, ordinal, command.IdempotencyKey);
+        savepoint.Begin(entry, ordinal, command);
         statements.RemoveLimits();
         var results = new StatementResult[command.Statements.Count];
 

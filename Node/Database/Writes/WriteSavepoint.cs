@@ -1,3 +1,4 @@
+using DistDb.Node.Commands;
 using DistDb.Node.Database.Changes;
 
 namespace DistDb.Node.Database.Writes;
@@ -7,6 +8,8 @@ namespace DistDb.Node.Database.Writes;
 /// <para>The effect of a write must depend only on the content, the write and the entry's context. So before each write, the clock and the
 /// random numbers are set from the context. SQLite's last rowid and number of changes, which survive a rollback but not a restart, are
 /// set to 0 and 1. Replicas use the same savepoints as the leader, because full-text indexes write their data at savepoints.</para>
+/// <para>A savepoint copies each changed page to a temporary file. So the first write of a transaction has none, unless virtual tables
+/// could notice that. If it fails, the transaction begins again.</para>
 /// </summary>
 internal sealed class WriteSavepoint(
     Connection connection,
@@ -22,13 +25,21 @@ internal sealed class WriteSavepoint(
     private readonly InternalStatement _rollbackTo = connection.CreateInternal("ROLLBACK TO write");
 
     private ChangeCapture.Position _mark;
+    private bool _hasSavepoint;
+    private int _spilledPageCount;
 
     /// <summary>Begins a write.</summary>
     /// <param name="ordinal">Its position in the entry, from 0.</param>
-    /// <param name="key">Its idempotency key for the change feed, or null.</param>
-    public void Begin(EntryContext entry, int ordinal, string? key = null)
+    /// <param name="command">The write; null for an operation or an open interactive transaction.</param>
+    public void Begin(EntryContext entry, int ordinal, WriteCommand? command = null)
     {
         connection.SeedEntry(entry, ordinal);
+        _hasSavepoint =
+            command is not { Interactive: null }
+            || !transaction.IsEmpty
+            || schema.HasVirtualTables
+            || command.Statements.Any(MayCreateVirtualTable);
+        transaction.NoteWrite();
 
         if (connection.Changes != 1)
         {
@@ -36,9 +47,14 @@ internal sealed class WriteSavepoint(
             _pin.Run();
         }
 
-        _savepoint.Run();
+        if (_hasSavepoint)
+        {
+            _savepoint.Run();
+            _spilledPageCount = connection.SpilledPageCount;
+        }
+
         connection.LastInsertId = 0;
-        changes.BeginWrite(ordinal, key);
+        changes.BeginWrite(ordinal, command?.IdempotencyKey);
         _mark = changes.Mark();
     }
 
@@ -47,7 +63,11 @@ internal sealed class WriteSavepoint(
     {
         if (connection.InTransaction)
         {
-            _release.Run();
+            if (_hasSavepoint)
+            {
+                _release.Run();
+            }
+
             changeLog.StoreCompletePieces(entry);
             End();
         }
@@ -56,9 +76,16 @@ internal sealed class WriteSavepoint(
     /// <summary>Rolls back a write, if necessary with the whole transaction. Does nothing if SQLite has already done that.</summary>
     public void Rollback()
     {
-        if (schema.HasWrittenVirtualTables)
+        if (schema.HasWrittenVirtualTables || (_hasSavepoint && connection.HasChangedMuchSince(_spilledPageCount)))
         {
             transaction.Rollback();
+        }
+        else if (connection.InTransaction && !_hasSavepoint)
+        {
+            transaction.Rollback();
+            transaction.Begin();
+            changes.Cut(_mark);
+            End();
         }
         else if (connection.InTransaction)
         {
@@ -76,6 +103,8 @@ internal sealed class WriteSavepoint(
         _release.Dispose();
         _rollbackTo.Dispose();
     }
+
+    private static bool MayCreateVirtualTable(Statement statement) => statement.Sql.Contains("VIRTUAL", StringComparison.OrdinalIgnoreCase);
 
     private void End()
     {

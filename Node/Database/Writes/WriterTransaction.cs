@@ -24,6 +24,15 @@ internal sealed class WriterTransaction(Connection connection) : IDisposable
     private long? _dataVersion;
     private bool _isOpen;
 
+    // SQLite's count of changed rows at the beginning; null after a write.
+    private int? _totalChanges;
+
+    /// <summary>Whether nothing was changed in it, so that a rollback loses nothing.</summary>
+    public bool IsEmpty => _totalChanges == connection.TotalChanges;
+
+    /// <summary>Notes a write, because SQLite does not count changes of the schema.</summary>
+    public void NoteWrite() => _totalChanges = null;
+
     /// <summary>
     /// Takes the file's write lock for the next entry, and checks whether another program has written since the last one.
     /// </summary>
@@ -40,6 +49,7 @@ internal sealed class WriterTransaction(Connection connection) : IDisposable
 
         _begin.Run();
         _isOpen = true;
+        _totalChanges = connection.TotalChanges;
 
         // It changes with every commit of another connection.
         _ = _readDataVersion.Step();
