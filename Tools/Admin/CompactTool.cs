@@ -8,8 +8,13 @@ namespace DistDb.Tools.Admin;
 /// <summary><c>distdb compact</c>: makes all nodes return the unused space in their database files to the operating system.</summary>
 internal static class CompactTool
 {
-    /// <summary>The unused bytes of a file.</summary>
-    private const string SpaceSql = "SELECT freelist_count * page_size FROM pragma_freelist_count, pragma_page_size";
+    /// <summary>The bytes of a file, and those of its pages that are in use.</summary>
+    private const string SpaceSql =
+        "SELECT page_count * page_size, (page_count - freelist_count) * page_size "
+        + "FROM pragma_page_count, pragma_freelist_count, pragma_page_size";
+
+    /// <summary>Enough for a database of many gigabytes.</summary>
+    private static readonly TimeSpan _timeout = TimeSpan.FromHours(1);
 
     /// <summary>Creates the command.</summary>
     public static Command Create()
@@ -21,7 +26,7 @@ internal static class CompactTool
             """
             Release unused disk space on all nodes
 
-            The nodes do this in the background, in short steps between writes.
+            This runs VACUUM, which rewrites all tables. Other writes wait meanwhile.
 
             Example:
               distdb compact main
@@ -56,11 +61,16 @@ internal static class CompactTool
                 NodeRequest.Exec("VACUUM") with
                 {
                     Database = name,
+                    Timeout = settings.TimeoutOr(_timeout),
                 }
             );
-            var space = await cluster.SendAsync(n => cluster.Client.QueryAsync(n, query, cancellation), cancellation);
-            await cluster.SendAsync(n => cluster.Client.ExecAsync(n, vacuum, cancellation), cancellation);
-            var unused = space.Rows[0][0].Integer;
+            var before = await cluster.SendAsync(n => cluster.Client.QueryAsync(n, query, cancellation), cancellation);
+            var index = await cluster.SendAsync(n => cluster.Client.ExecAsync(n, vacuum, cancellation), cancellation);
+            var after = await cluster.SendAsync(
+                n => cluster.Client.QueryAsync(n, query with { MinIndex = index }, cancellation),
+                cancellation
+            );
+            var unused = Math.Max(0, before.Rows[0][0].Integer - after.Rows[0][1].Integer);
             var line =
                 settings.Json ? new JsonObject { ["database"] = name, ["unused_bytes"] = unused }.ToJsonString()
                 : unused == 0 ? $"{name}: no unused space."

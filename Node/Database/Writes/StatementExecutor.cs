@@ -127,9 +127,11 @@ internal sealed class StatementExecutor(
 
             if (prepared.Summary == StatementSummary.Vacuum)
             {
+                schema.OnChanging();
+                failure = new TableRepacker(connection).Run();
                 compactor.Request();
                 result = new(0, connection.LastInsertId, null);
-                return null;
+                return failure;
             }
 
             var isAlterTable = prepared.Summary.Operation == "ALTER TABLE";
