@@ -62,8 +62,8 @@ internal sealed class ReadService(
         var isTooOld = consistency.StalenessMax is { } max && !(staleness.Measure(raft.MajorityContact) <= max);
         var (isStrong, minIndex) = (consistency.IsStrong || isTooOld, LogIndex.Max(consistency.MinIndex, applied.Answered));
 
-        // A longer time limit is for the statement. If this node is cut off, its client must be able to try another one.
-        var waitEnd = deadline.Earlier(Deadline.After(requestTimeout));
+        // Only the commit of an answered write is worth a long wait. If this node is cut off, its client must be able to try another one.
+        var waitEnd = isStrong || minIndex > applied.Answered ? deadline.Earlier(Deadline.After(requestTimeout)) : deadline;
         if (isStrong && await WaitUntilTrustedAsync(waitEnd, cancellationToken).ConfigureAwait(false) is { } distrust)
         {
             return new QueryResult.NotDone(distrust);
