@@ -116,6 +116,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
                 Forward = Forward,
                 DescribeQuorum = Availability.DescribeQuorum,
                 RefusalOf = Directory.RefusalOf,
+                LeaderlessMax = options.RequestTimeout,
             };
             LeaderCalls = new(options.Writes.ResendInterval, time, Forward);
             var clock = new EntryClock(Id, Directory, transport, time);
@@ -141,8 +142,15 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
                 logger
             );
 
-            Barrier = new(Writes.Scheduler, Position, Health, Availability, Raft.ReadIndexAsync, () =>
-                Staleness.Measure(Raft.MajorityContact)
+            Barrier = new(
+                Writes.Scheduler,
+                Position,
+                Health,
+                Availability,
+                Raft.ReadIndexAsync,
+                () => Staleness.Measure(Raft.MajorityContact),
+                options.RequestTimeout,
+                time
             );
 
             // Repair

@@ -16,13 +16,18 @@ namespace DistDb.Node.Replication.Reads;
 /// <param name="availability">Whether this node serves clients.</param>
 /// <param name="readIndex">Returns an index that a majority has confirmed, as <see cref="Consensus.RaftLoop.ReadIndexAsync"/>.</param>
 /// <param name="staleness">Returns how old this node's data can be; null if that is unknown.</param>
+/// <param name="waitMax">How long a read waits for other nodes, however late its deadline is, so that its client can try another
+/// one.</param>
+/// <param name="time">The clock.</param>
 internal sealed class ReadBarrier(
     WriteScheduler scheduler,
     ReplicaPosition position,
     HealthMonitor health,
     IAvailability availability,
     Func<CancellationToken, Task<LogIndex>> readIndex,
-    Func<TimeSpan?> staleness
+    Func<TimeSpan?> staleness,
+    TimeSpan waitMax,
+    TimeProvider time
 )
 {
     private const ConfigureAwaitOptions InContext = ConfigureAwaitOptions.ContinueOnCapturedContext;
@@ -45,6 +50,7 @@ internal sealed class ReadBarrier(
 
         var isTooOld = !consistency.IsStrong && consistency.StalenessMax is { } max && !(staleness() <= max);
         var (isStrong, minIndex) = (consistency.IsStrong || isTooOld, LogIndex.Max(consistency.MinIndex, position.Acknowledged));
+        deadline = isStrong || minIndex > position.Acknowledged ? deadline.Earlier(time.DeadlineAfter(waitMax)) : deadline;
         if (
             isStrong
             && !health.Current.IsTrusted

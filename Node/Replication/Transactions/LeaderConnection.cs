@@ -61,10 +61,7 @@ internal sealed class LeaderConnection(TimeSpan resendInterval, TimeProvider tim
     /// </summary>
     public Task<TransactionReply?> SendAsync(NodeId leader, TransactionRequest request)
     {
-        var call = new Call(leader, request, time.DeadlineAfter(TimeSpan.FromMilliseconds(request.RemainingMs) + _grace))
-        {
-            SentAtMs = time.GetTickMs(),
-        };
+        var call = new Call(leader, request, time.DeadlineAfter(TimeSpan.FromMilliseconds(request.RemainingMs) + _grace), time.GetTickMs());
         lock (_lock)
         {
             if (_stopped || !IsCurrent(call))
@@ -128,7 +125,9 @@ internal sealed class LeaderConnection(TimeSpan resendInterval, TimeProvider tim
         List<Call> due;
         lock (_lock)
         {
-            due = [.. _calls.Values.Where(c => now - c.SentAtMs >= (long)resendInterval.TotalMilliseconds)];
+            // The copies wait in the leader's memory while it executes a long statement, so the intervals grow.
+            var resendMs = (long)resendInterval.TotalMilliseconds;
+            due = [.. _calls.Values.Where(c => now - c.SentAtMs >= Math.Max(resendMs, (c.SentAtMs - c.BegunAtMs) / 4))];
             due.ForEach(c => c.SentAtMs = now);
         }
 
@@ -166,7 +165,7 @@ internal sealed class LeaderConnection(TimeSpan resendInterval, TimeProvider tim
         lost.ForEach(c => c.Completion.SetResult(null));
     }
 
-    private sealed class Call(NodeId leader, TransactionRequest request, Deadline deadline)
+    private sealed class Call(NodeId leader, TransactionRequest request, Deadline deadline, long nowMs)
     {
         public NodeId Leader { get; } = leader;
 
@@ -174,7 +173,9 @@ internal sealed class LeaderConnection(TimeSpan resendInterval, TimeProvider tim
 
         public Deadline Deadline { get; } = deadline;
 
-        public long SentAtMs { get; set; }
+        public long BegunAtMs { get; } = nowMs;
+
+        public long SentAtMs { get; set; } = nowMs;
 
         public TaskCompletionSource<TransactionReply?> Completion { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
     }

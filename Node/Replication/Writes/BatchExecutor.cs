@@ -12,7 +12,7 @@ using DistDb.Node.Telemetry;
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>
-/// Executes clients' writes at the leader: the waiting ones in one open SQLite transaction per database, each in its own savepoint.
+/// Executes clients' writes at the leader: the waiting ones in one open SQLite transaction per database.
 /// Proposes them as one log entry, and commits it when the scheduler says so. Used on the write loop's thread, unless stated otherwise.
 /// </summary>
 /// <param name="applied">The state as of the last applied entry.</param>
@@ -370,6 +370,7 @@ internal sealed class BatchExecutor(
         {
             KeepsDamaged = damage.KeepsDamaged,
             DiscardsRows = write.IsQueued,
+            Interruption = queue.InterruptionOf(batch.Term),
         };
         if (write.Command.Interactive is not null)
         {

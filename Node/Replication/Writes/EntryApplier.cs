@@ -240,15 +240,23 @@ internal sealed class EntryApplier(
 
         var writes = batch.Writes;
         List<(WriteId, IReadOnlyList<StatementResult>)> own = [];
-        for (var i = 0; i < writes.Count; i++)
+        pending.BeginReplay();
+        try
         {
-            var id = writes[i].Command.Id;
-            var isAwaited = pending.IsAwaited(id);
-            var results = databases.Replay(writes[i], i, isAwaited && pending.NeedsRows(id));
-            if (isAwaited && results is not null)
+            for (var i = 0; i < writes.Count; i++)
             {
-                own.Add((id, results));
+                var id = writes[i].Command.Id;
+                var isAwaited = pending.IsAwaited(id);
+                var results = databases.Replay(writes[i], i, isAwaited && pending.NeedsRows(id));
+                if (isAwaited && results is not null)
+                {
+                    own.Add((id, results));
+                }
             }
+        }
+        finally
+        {
+            pending.EndReplay();
         }
 
         return own;

@@ -27,6 +27,9 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     // The leader enforces the client's time limit. This much later, no response will come.
     private static readonly TimeSpan _verdictGrace = TimeSpan.FromSeconds(1);
 
+    // An entry that takes this long to execute could use up that time.
+    private const long LongReplayMs = 500;
+
     // For this many bytes of a write, the wait for the leader's response is one interval longer.
     private const long ResendBytes = 1 << 20;
 
@@ -42,8 +45,13 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     private Term _appliedTerm;
     private long _nextSequence = 1;
     private long _oldest = 1;
+    private long _leaderKnownAtMs;
 
-    // Writes that have not been sent to the current leader yet, because too many bytes are in progress.
+    // When this node began to execute the current entry from the log, and how long writes may wait after the last long one.
+    private long? _replayingSinceMs;
+    private long _catchUpUntilMs;
+
+    // Writes that have not been sent to the current leader yet, because too many bytes are in progress, or this node is busy.
     private readonly SortedSet<long> _heldBack = [];
     private long _forwardedBytes;
 
@@ -60,6 +68,11 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
 
     /// <summary>Returns why the cluster cannot execute an operation yet, or null.</summary>
     public Func<Operation, Failure?> RefusalOf { get; init; } = _ => null;
+
+    /// <summary>
+    /// How long a write waits while no leader is known, however late its deadline is, so that its client can try another node.
+    /// </summary>
+    public TimeSpan LeaderlessMax { get; init; } = new ReplicationOptions().RequestTimeout;
 
     public int Count
     {
@@ -83,6 +96,9 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
             }
         }
     }
+
+    /// <summary>The caller holds the lock.</summary>
+    private bool IsInLongReplay => _replayingSinceMs is { } since && time.GetTickMs() - since >= LongReplayMs;
 
     /// <summary>Adds a client's write. Completes with its result, or at its deadline.</summary>
     /// <param name="write">The write; its id is assigned here.</param>
@@ -111,7 +127,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
             }
 
             var command = write with { Id = new(self.Value, incarnation, _nextSequence++) };
-            pending = new(command, bytes, deadline, resultBytesMax, NodeTracing.Current);
+            pending = new(command, bytes, deadline, resultBytesMax, NodeTracing.Current) { AddedAtMs = time.GetTickMs() };
             _pending.Add(command.Id.Sequence, pending);
             if (isQueued)
             {
@@ -150,6 +166,35 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         lock (_lock)
         {
             return Find(id)?.Trace ?? default;
+        }
+    }
+
+    /// <summary>
+    /// This node begins to execute an entry from the log. If that takes long, it cannot learn the results of later entries. So until
+    /// <see cref="EndReplay"/>, it sends no new writes, which can then fail with a definite error, and those that it has sent do not
+    /// expire.
+    /// </summary>
+    public void BeginReplay()
+    {
+        lock (_lock)
+        {
+            _replayingSinceMs = time.GetTickMs();
+        }
+    }
+
+    /// <summary>
+    /// This node has executed the entry. After a long one, writes wait as long again, for its commit and for later entries.
+    /// </summary>
+    public void EndReplay()
+    {
+        lock (_lock)
+        {
+            if (IsInLongReplay)
+            {
+                _catchUpUntilMs = (2 * time.GetTickMs()) - _replayingSinceMs!.Value + (long)_verdictGrace.TotalMilliseconds;
+            }
+
+            _replayingSinceMs = null;
         }
     }
 
@@ -230,11 +275,12 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         // A large write takes longer to execute and replicate. While it is in transit, the transport drops its repetitions.
         SendAll(pending => now - pending.SentAtMs >= resendMs * (1 + (pending.Bytes / ResendBytes)));
 
-        Expire(
-            (pending, isSettled) =>
-                isSettled ? pending.Deadline.HasPassed || pending.IsOvertaken : pending.Deadline.Plus(_verdictGrace).HasPassed,
-            NoQuorum
-        );
+        lock (_lock)
+        {
+            _leaderKnownAtMs = _leadership?.Leader is null ? _leaderKnownAtMs : now;
+        }
+
+        Expire(HasExpired, NoQuorum);
     }
 
     /// <summary>Ends all writes with what is known about them, because the node stops. Later writes are rejected.</summary>
@@ -248,15 +294,31 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         Expire((_, _) => true, Stopping);
     }
 
+    /// <summary>Whether the wait for a write is over. The caller holds the lock.</summary>
+    private bool HasExpired(Pending pending, bool isSettled)
+    {
+        var end = pending.Deadline;
+        if (_leadership?.Leader is null)
+        {
+            end = end.Earlier(new Deadline(time, Math.Max(_leaderKnownAtMs, pending.AddedAtMs)).Plus(LeaderlessMax));
+        }
+
+        return isSettled
+            ? end.HasPassed || pending.IsOvertaken
+            : end.Plus(_verdictGrace).HasPassed && !IsInLongReplay && time.GetTickMs() >= _catchUpUntilMs;
+    }
+
     /// <summary>
     /// Ends the wait for some writes. They are removed under the same lock that creates copies, so no copy of a write reported as not done
     /// can be sent to a new leader.
     /// </summary>
     private void Expire(Func<Pending, bool, bool> isDue, Func<Failure> notDone)
     {
-        List<(Pending Pending, bool IsSettled, bool WasVotingSuspended)> left = [];
+        List<(Pending Pending, bool IsSettled, bool WasHeldBack)> left = [];
+        bool isInLongReplay;
         lock (_lock)
         {
+            isInLongReplay = IsInLongReplay;
             foreach (var pending in _pending.Values)
             {
                 var isSettled = IsSettled(pending);
@@ -269,13 +331,13 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
             left.ForEach(l => Remove(l.Pending));
         }
 
-        foreach (var (pending, isSettled, wasVotingSuspended) in left)
+        foreach (var (pending, isSettled, wasHeldBack) in left)
         {
             // The cluster works, but is busy with other writes.
             var failure =
                 !isSettled ? Unknown(pending)
                 : pending.IsOvertaken ? Overtaken(pending)
-                : wasVotingSuspended && !_stopped ? Overloaded()
+                : wasHeldBack && !_stopped ? (isInLongReplay ? BehindLongWrite() : Overloaded())
                 : notDone();
             pending.Completion.SetResult(new WriteResult.NotDone(failure));
         }
@@ -306,12 +368,14 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
 
     /// <summary>
     /// Whether the first copy for the current term must wait. Many writes and their repetitions would fill the connections to the leader
-    /// and delay heartbeats. Operations never wait, because they are small and all writes may depend on one of them.
+    /// and delay heartbeats; see also <see cref="BeginReplay"/>. Operations never wait, because they are small and all writes may depend on
+    /// one of them.
     /// </summary>
     private bool MustWait(Pending pending) =>
         pending.Command.Operation is null
         && (
-            (_heldBack.Count > 0 && _heldBack.Min < pending.Command.Id.Sequence)
+            IsInLongReplay
+            || (_heldBack.Count > 0 && _heldBack.Min < pending.Command.Id.Sequence)
             || (_forwardedBytes > 0 && _forwardedBytes + pending.Bytes > options.ForwardedBytesMax)
         );
 
@@ -466,6 +530,13 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
             "Too many writes are waiting on this node, in total or of this token. This write was not executed; send it again in a moment."
         );
 
+    private static Failure BehindLongWrite() =>
+        new(
+            FailureCode.Timeout,
+            "The write exceeded its time limit while waiting for a long write that this node is applying. It was not executed; send it "
+                + "again, to this or another node."
+        );
+
     /// <summary>A write with a key may not have failed: it is not in the log either if an earlier attempt was executed.</summary>
     private static Failure Overtaken(Pending pending) =>
         pending.Command.IdempotencyKey is not null
@@ -508,6 +579,8 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         public ActivityContext Trace { get; } = trace;
 
         public Deadline Deadline { get; } = deadline;
+
+        public long AddedAtMs { get; init; }
 
         public long ResultBytesMax { get; } = resultBytesMax;
 

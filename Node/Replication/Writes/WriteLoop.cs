@@ -160,6 +160,7 @@ internal sealed class WriteLoop : IDisposable
     {
         Scheduler.Stop();
         _stopped.Cancel();
+        _queue.Interrupt();
     }
 
     public void Dispose() => _stopped.Dispose();

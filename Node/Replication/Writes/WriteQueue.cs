@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using DistDb.Node.Commands;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Transactions;
@@ -15,6 +16,7 @@ namespace DistDb.Node.Replication.Writes;
 /// <param name="options">The limits.</param>
 /// <param name="time">The clock.</param>
 /// <param name="dropped">Called with each write that is dropped because its term has ended. It is not in the log.</param>
+[SuppressMessage("Design", "CA1001", Justification = "The token source has neither a timer nor a wait handle.")]
 internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action<WriteId, Term> dropped)
 {
     private readonly Lock _lock = new();
@@ -24,6 +26,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
     private readonly Dictionary<string, Turn> _turns = [];
     private readonly WaitingWrites _waiting = new(2L * options.PendingWritesMax, 2 * options.PendingBytesMax);
     private Term? _term;
+    private CancellationTokenSource _interruption = new();
     private int _asideCount;
 
     /// <summary>The number of waiting writes, and their approximate bytes.</summary>
@@ -59,6 +62,24 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
         }
     }
 
+    /// <summary>A token that stops the running statement if this node no longer leads a term, because its result would be void.</summary>
+    public CancellationToken InterruptionOf(Term term)
+    {
+        lock (_lock)
+        {
+            return term == _term ? _interruption.Token : new(canceled: true);
+        }
+    }
+
+    /// <summary>Cancels the token of <see cref="InterruptionOf"/>, because the node stops.</summary>
+    public void Interrupt()
+    {
+        lock (_lock)
+        {
+            _interruption.Cancel();
+        }
+    }
+
     /// <summary>Accepts the writes that are sent to the leader of a term from now on, and drops those of another term.</summary>
     /// <param name="term">The term; null if this node is not the leader.</param>
     public void Lead(Term? term)
@@ -73,7 +94,8 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
             }
 
             writes = [.. _writes.Concat(_turns.Values.SelectMany(t => t.Aside)).Where(w => w.Turn is null)];
-            (ended, _term, _asideCount) = (_term, term, 0);
+            _interruption.Cancel();
+            (ended, _term, _interruption, _asideCount) = (_term, term, new(), 0);
             _writes.Clear();
             _turns.Clear();
             _duplicates.Clear();

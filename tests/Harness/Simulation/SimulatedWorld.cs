@@ -1,6 +1,6 @@
 namespace DistDb.Tests.Harness.Simulation;
 
-/// <summary>What all nodes of a simulation share.</summary>
+/// <summary>What all nodes of a simulation share. <see cref="Restart"/> stops or crashes a node now, and starts it later.</summary>
 internal sealed record SimulatedWorld(
     SimulationParameters Parameters,
     VirtualClock Clock,
@@ -8,5 +8,6 @@ internal sealed record SimulatedWorld(
     Trace Trace,
     SafetyChecker Checker,
     WriteChecker Writes,
-    SimulatedNetwork Network
+    SimulatedNetwork Network,
+    Action<SimulatedNode> Restart
 );

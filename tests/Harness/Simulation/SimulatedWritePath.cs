@@ -42,7 +42,16 @@ internal sealed class SimulatedWritePath : IAvailability
         var (position, health) = (new ReplicaPosition(), new HealthMonitor(new()));
         _pending = new(node.Id, (ulong)node.Life, options, Process.Time) { Forward = Forward, DescribeQuorum = DescribeQuorum };
         Writer = new(node, Process, world, options, _pending, position, health);
-        _barrier = new(Writer.Scheduler, position, health, this, ReadIndexAsync, () => null);
+        _barrier = new(
+            Writer.Scheduler,
+            position,
+            health,
+            this,
+            ReadIndexAsync,
+            () => null,
+            waitMax: TimeSpan.FromSeconds(1),
+            Process.Time
+        );
         _reads = new(node.Core!, roundTicksMax: 2 * world.Parameters.Options.HeartbeatTicks, world.Random.NextInt64());
         Publish(node.Core!.CommitIndex);
         Process.After(SweepInterval, Sweep);

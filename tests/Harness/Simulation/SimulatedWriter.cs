@@ -129,6 +129,13 @@ internal sealed class SimulatedWriter
 
     private void Continue()
     {
+        // A stop is most critical between an answer and the commit.
+        if (_position.Acknowledged > _node.Applied && !_world.Network.IsHealthy && Random.Next(100) == 0)
+        {
+            _world.Restart(_node);
+            return;
+        }
+
         var step = Scheduler.Next(Describe());
         _world.Trace.Add(step.GetType().Name, _node.Id);
         WriteChecker.Check(

@@ -79,7 +79,7 @@ internal sealed class Simulation
         var initial = Membership.OfVoters(Enumerable.Range(0, _parameters.NodeCount).Select(i => new NodeId(i)));
         _checker = new(_parameters.TotalCount, initial, _reverting);
         _network = new(_parameters, _clock, _random, _trace, sabotage, (to, input) => _nodes[to.Value].Receive(input));
-        var world = new SimulatedWorld(_parameters, _clock, _random, _trace, _checker, _writes, _network);
+        var world = new SimulatedWorld(_parameters, _clock, _random, _trace, _checker, _writes, _network, node => CrashForAWhile(node));
         for (var i = 0; i < _parameters.TotalCount; i++)
         {
             var known = i < _parameters.NodeCount ? initial : Membership.Empty;

@@ -27,7 +27,9 @@ internal sealed class WriteChecker
         return new() { Client = (_tickets.Count - 1).ToString(CultureInfo.InvariantCulture) };
     }
 
-    /// <summary>The data of an entry with at least one write. It begins with a command, as <see cref="SimulatedDatabase"/> expects.</summary>
+    /// <summary>
+    /// The data of an entry with at least one write. It begins with a command, as <see cref="SimulatedDatabase"/> expects.
+    /// </summary>
     public byte[] Encode(WriteCommand[] writes)
     {
         var data = new byte[sizeof(long) + sizeof(int)];
