@@ -177,6 +177,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
                 _sender,
                 Verifier,
                 resolver,
+                Log,
                 instruments,
                 time,
                 logger

@@ -9,6 +9,9 @@ internal sealed class LocalReplayResults(ReplicaPosition position)
     public const ulong AsRecorded = 0;
 
     private readonly Lock _lock = new();
+
+    // The entries up to _since that this process has executed completely, because they do not write the database that was copied.
+    private readonly HashSet<LogIndex> _executed = [];
     private Dictionary<long, ulong> _overruled = [];
     private LogIndex? _since;
     private Divergence? _disagreement;
@@ -34,6 +37,7 @@ internal sealed class LocalReplayResults(ReplicaPosition position)
         {
             _since = since;
             _overruled = overruled;
+            _executed.Clear();
             _disagreement = null;
         }
     }
@@ -45,6 +49,18 @@ internal sealed class LocalReplayResults(ReplicaPosition position)
         {
             _since = null;
             _disagreement = null;
+        }
+    }
+
+    /// <summary>All writes of an entry had the recorded effect, and no file had them before.</summary>
+    public void OnExecuted(LogIndex index)
+    {
+        lock (_lock)
+        {
+            if (index <= _since)
+            {
+                _executed.Add(index);
+            }
         }
     }
 
@@ -78,14 +94,18 @@ internal sealed class LocalReplayResults(ReplicaPosition position)
         }
     }
 
-    /// <summary>An entry's effect on this node: <see cref="AsRecorded"/> or a digest; null if this node has not executed it.</summary>
+    /// <summary>
+    /// An entry's effect on this node: <see cref="AsRecorded"/> or a digest. Null if this node has not executed it, unless its files record
+    /// that a majority has overruled the leader.
+    /// </summary>
     public ulong? At(LogIndex index)
     {
         lock (_lock)
         {
             return index == _disagreement?.Index ? _disagreement.Effect
-                : _since is not { } since || index <= since ? null
-                : index <= position.Applied ? _overruled.GetValueOrDefault(index.Value, AsRecorded)
+                : _since is not { } since || index > position.Applied ? null
+                : _overruled.TryGetValue(index.Value, out var effect) ? effect
+                : index > since || _executed.Contains(index) ? AsRecorded
                 : null;
         }
     }

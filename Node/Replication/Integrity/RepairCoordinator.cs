@@ -1,11 +1,13 @@
 using System.Collections.Concurrent;
 using System.Globalization;
+using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Members;
 using DistDb.Node.Replication.Snapshots;
 using DistDb.Node.Replication.Writes;
+using DistDb.Node.Storage;
 using DistDb.Node.Telemetry;
 using DistDb.Node.Transport;
 
@@ -29,6 +31,7 @@ internal sealed partial class RepairCoordinator(
     SnapshotSender sender,
     ReplicaVerifier verifier,
     DivergenceResolver resolver,
+    RaftStorage log,
     NodeInstruments instruments,
     TimeProvider time,
     ILogger logger
@@ -58,6 +61,9 @@ internal sealed partial class RepairCoordinator(
     private long _copyRefusedAtMs;
     private volatile IReadOnlyList<NodeId> _unfitDonors = [];
     private LogIndex? _undecidedLogged;
+
+    // The entries on which the voters have not been able to decide for a while.
+    private volatile LogIndex[] _undecided = [];
 
     /// <summary>The replacement of this node's content, or the pending decision about it; null if there is none.</summary>
     public RepairView? Repair
@@ -98,6 +104,9 @@ internal sealed partial class RepairCoordinator(
         // Nodes that wait for a copy cannot be compared. They ask each donor in turn.
         bool NeedsCopy(NodeId node) => _copyRequestedAtMs.TryGetValue(node, out var at) && now - at <= voters.Length * DonorTimeoutMs;
         var canBeCompared = voters.Count(v => v == self || (transport.StateOf(v).IsConnected && !NeedsCopy(v))) > voters.Length / 2;
+
+        // Nor can those that wait for the peer's vote. It needs its copy for that, which must not influence the vote.
+        canBeCompared &= database is null || _undecided is not [_, ..] undecided || undecided.Any(index => MayWrite(index, database));
         if (health.Current.MayBeCopied(verifier.IsConfirmed(database), canBeCompared))
         {
             return sender.OfferAsync(peer, request.MinIndex, database);
@@ -375,7 +384,10 @@ internal sealed partial class RepairCoordinator(
 
     private void ResolveDivergences()
     {
-        foreach (var question in resolver.Sweep(time.GetTickMs()))
+        var now = time.GetTickMs();
+        var questions = resolver.Sweep(now);
+        _undecided = [.. questions.Where(q => q.Majority is null && now - q.SinceMs >= UndecidedTimeoutMs).Select(q => q.Index)];
+        foreach (var question in questions)
         {
             switch (question)
             {
@@ -389,6 +401,21 @@ internal sealed partial class RepairCoordinator(
                     DiscardContent(question);
                     break;
             }
+        }
+    }
+
+    /// <summary>Whether an entry can change a database. If it is no longer in the log, that is assumed.</summary>
+    private bool MayWrite(LogIndex index, string database)
+    {
+        try
+        {
+            return log.Read(index, index, bytesMax: 1) is [{ Kind: EntryKind.Command } entry]
+                && LogCommandCodec.Decode(entry.Data.Span) is WriteBatch batch
+                && (batch.HasOperation || batch.Writes.Any(write => write.Command.Database == database));
+        }
+        catch (ArgumentOutOfRangeException)
+        {
+            return true;
         }
     }
 
@@ -415,7 +442,7 @@ internal sealed partial class RepairCoordinator(
     /// <summary>Logs each undecided entry once.</summary>
     private void ReportUndecided(OpenQuestion question)
     {
-        if (time.GetTickMs() - question.SinceMs < UndecidedTimeoutMs || _undecidedLogged == question.Index)
+        if (!_undecided.Contains(question.Index) || _undecidedLogged == question.Index)
         {
             return;
         }

@@ -240,6 +240,7 @@ internal sealed class EntryApplier(
 
         var writes = batch.Writes;
         List<(WriteId, IReadOnlyList<StatementResult>)> own = [];
+        var isComplete = true;
         pending.BeginReplay();
         try
         {
@@ -248,6 +249,7 @@ internal sealed class EntryApplier(
                 var id = writes[i].Command.Id;
                 var isAwaited = pending.IsAwaited(id);
                 var results = databases.Replay(writes[i], i, isAwaited && pending.NeedsRows(id));
+                isComplete &= results is not null;
                 if (isAwaited && results is not null)
                 {
                     own.Add((id, results));
@@ -257,6 +259,11 @@ internal sealed class EntryApplier(
         finally
         {
             pending.EndReplay();
+        }
+
+        if (isComplete)
+        {
+            replayed.OnExecuted(entry.Index);
         }
 
         return own;

@@ -47,6 +47,35 @@ public sealed class DivergenceTests
         (await VerifyAsync(cluster, 2)).Outcome.Should().Be(VerificationOutcome.Equal);
     }
 
+    [Theory]
+    [InlineData(0)]
+    [InlineData(2)]
+    public async Task A_node_under_repair_gets_its_copy_and_decides_about_another_database(int bad)
+    {
+        await using var cluster = await StartWithRowsAsync();
+        var create = new WriteCommand { Operation = new CreateDatabaseOperation("other", IfNotExists: false) };
+        (await cluster[0].WriteAsync(create, cluster[0].RequestTimeout, null, default)).Should().BeOfType<WriteResult.Done>();
+        await WriteOtherAsync("CREATE TABLE t AS SELECT 1 AS a");
+        await cluster.SettleAsync();
+        await RestartTamperedAsync(cluster, bad, "DELETE FROM w WHERE token = 'x1'");
+        await RestartTamperedAsync(cluster, 1, "DELETE FROM t", "other");
+        using (cluster.Network.Drop(letter => letter.Message is SnapshotRequest))
+        {
+            await WriteOtherAsync("UPDATE t SET a = 2");
+            await cluster.UntilAsync(() => cluster[1].Repair?.QuarantineFolder is not null, "node 1 needs a copy");
+            (await WriteAsync(cluster, 0, Bump)).Should().BeOfType<WriteResult.Done>();
+            await cluster.UntilAsync(() => cluster[2].Repair is not null && !cluster[0].IsReady, "nodes 0 and 2 disagree");
+        }
+
+        await WaitUntilHealedAsync(cluster, bad);
+
+        Untouched(cluster, 2 - bad);
+        (await RowsAsync(cluster, bad, "SELECT k FROM w WHERE token = 'x1'")).Should().Equal("101");
+
+        async Task WriteOtherAsync(string sql) =>
+            (await cluster[0].WriteAsync("other", [InProcessCluster.Sql(sql)], false, null, default)).Should().BeOfType<WriteResult.Done>();
+    }
+
     [Fact]
     public async Task Several_diverging_entries_of_a_leader_are_resolved()
     {
@@ -253,10 +282,10 @@ public sealed class DivergenceTests
     }
 
     /// <summary>Modifies a node's database while it is stopped, and restarts the node.</summary>
-    private static async Task RestartTamperedAsync(InProcessCluster cluster, int node, string change)
+    private static async Task RestartTamperedAsync(InProcessCluster cluster, int node, string change, string database = "main")
     {
         await cluster.CrashAsync(node);
-        cluster.Tamper(node, change);
+        cluster.Tamper(node, change, database);
         await cluster.StartAsync(node);
         await cluster.ElectAsync(0);
         await cluster.SettleAsync();

@@ -93,7 +93,10 @@ public sealed class DivergenceResolverTests
         _own.At(_entry).Should().BeNull();
         _own.Begin(_entry, new() { [10] = Other, [12] = Other });
         _applied.Advance(new(12));
-        _own.At(_entry).Should().BeNull("it came as a copy");
+        _own.At(_entry).Should().Be(Other, "the copy records the decision");
+        _own.At(new(9)).Should().BeNull("it came as a copy");
+        _own.OnExecuted(new(9));
+        _own.At(new(9)).Should().Be(Recorded, "it wrote only other databases");
         _own.At(new(11)).Should().Be(Recorded);
         _own.At(new(12)).Should().Be(Other);
     }
