@@ -139,6 +139,12 @@ internal sealed class VerificationRun(
             client.End(index, _nodes);
         }
 
+        if (suspects.Count > 0)
+        {
+            // They may be back, and their votes may be needed.
+            _leftOut.Clear();
+        }
+
         foreach (var name in suspects)
         {
             if (await CompareAsync(operation with { Databases = [name] }, cancellationToken).ConfigureAwait(false) is { } failure)

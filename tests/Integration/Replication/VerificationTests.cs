@@ -256,6 +256,26 @@ public sealed class VerificationTests
     }
 
     [Fact]
+    public async Task A_node_that_has_missed_a_comparison_is_asked_again_about_a_database_that_differs()
+    {
+        await using var cluster = await StartWithTenantsAsync(InProcessCluster.Options, count: 1);
+        await cluster.CrashAsync(1);
+        cluster.Tamper(1, "DELETE FROM t", "tenant0");
+        await cluster.StartAsync(1);
+        await cluster.SettleAsync();
+        await cluster.CrashAsync(2);
+        var ended = cluster.Network.Hold(letter => letter.Message is ComparisonReply);
+        var verification = VerifyAsync(cluster, 0);
+        await cluster.UntilAsync(() => ended.Count > 4, "the coordinator has given up on node 2");
+        await cluster.StartAsync(2);
+        await cluster.UntilAsync(() => cluster[2].IsReady, "node 2 is back");
+
+        ended.Release();
+
+        (await verification).HealthOf(new(1)).Should().Be(NodeHealth.Differs);
+    }
+
+    [Fact]
     public async Task Regular_verifications_skip_unchanged_databases()
     {
         var often = _verified with
