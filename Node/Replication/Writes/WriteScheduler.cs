@@ -34,6 +34,9 @@ internal sealed class WriteScheduler
     private Leadership _leadership = new(Term.Zero, null, Role.Follower, LogIndex.Zero, IsTransferring: false);
     private LogIndex _committed;
     private OpenEntry? _open;
+
+    // This leader's last proposal, if it was discarded. No other entry may be opened with the same index and term.
+    private OpenEntry? _discarded;
     private Activity _activity;
     private bool _isStopping;
     private int? _writerThread;
@@ -201,7 +204,7 @@ internal sealed class WriteScheduler
         }
 
         _begun = (writer.Applied, _committed);
-        return _maintenance.Take(writer) ?? Open(writer);
+        return _maintenance.Take(writer) ?? ChooseEntry(writer);
     }
 
     /// <summary>The current step has executed an entry. It must not be proposed before this call. May answer its clients.</summary>
@@ -251,6 +254,7 @@ internal sealed class WriteScheduler
         {
             (entry, _overrule) = (Take(ref _open), null);
             isAcknowledged = entry?.Stage == EntryStage.Acknowledged;
+            _discarded = entry?.Batch is null ? _discarded : entry;
             entry?.Discard();
         }
 
@@ -347,10 +351,15 @@ internal sealed class WriteScheduler
     }
 
     /// <summary>The step that opens the next entry, or a sleep.</summary>
-    private WriteStep Open(in WriterState writer)
+    private WriteStep ChooseEntry(in WriterState writer)
     {
+        _discarded = _discarded is { IsRefused: false } last && last.Index > _committed && _leadership.Leads(last.Term) ? last : null;
         var isBehind = _committed > writer.Applied;
-        var mayExecute = !isBehind && _leadership is { IsLeader: true, IsTransferring: false } && writer.Applied >= _leadership.TermStart;
+        var mayExecute =
+            !isBehind
+            && _discarded is null
+            && _leadership is { IsLeader: true, IsTransferring: false }
+            && writer.Applied >= _leadership.TermStart;
         var mayDelay = !_leadership.IsLeader || (mayExecute && !writer.HasTransactions && !writer.HasTransactionWork);
         if (mayDelay && Delay() is { Ticks: > 0 } delay)
         {

@@ -206,6 +206,19 @@ public sealed class WriteSchedulerTests
     }
 
     [Fact]
+    public void A_leader_executes_nothing_while_a_discarded_proposal_may_still_be_committed()
+    {
+        var (_, entry) = Propose();
+        _scheduler.Discard();
+        _ = Submit();
+
+        Next().Should().BeOfType<WriteStep.Sleep>();
+
+        _scheduler.Committed(entry.Index);
+        Next().Should().Be(new WriteStep.Replay(entry.Index));
+    }
+
+    [Fact]
     public void A_divergent_entry_waits_for_a_decision_about_this_execution()
     {
         _scheduler.Committed(new(12));
