@@ -109,7 +109,10 @@ internal sealed class ImportedFile
                 // The file may be a copy of a node's file, or a backup.
                 DatabaseFile.DropInternals(connection);
 
-                if ((RefusalOfSystemTables(connection) ?? RefusalOfSchema(connection, cancellationToken)) is { } refusal)
+                if (
+                    (RefusalOfSystemTables(connection) ?? RefusalOfSchema(connection, cancellationToken) ?? RefusalOfRowids(connection)) is
+                    { } refusal
+                )
                 {
                     return refusal;
                 }
@@ -442,6 +445,34 @@ internal sealed class ImportedFile
             is [var name, _]
             ? Refuse(FailureCode.BadRequest, $"The system table {SqlName.Quote(name)} does not have the definition that SQLite gives it.")
             : null;
+
+    /// <summary>After the highest possible rowid, SQLite chooses random ones, which would differ between the replicas.</summary>
+    private static Failure? RefusalOfRowids(SqliteConnection connection)
+    {
+        foreach (var table in PlainSqlite.Texts(connection, "SELECT name FROM sqlite_master WHERE type = 'table' AND rootpage > 0"))
+        {
+            var (name, literal) = (SqlName.Quote(table), $"'{table.Replace("'", "''", StringComparison.Ordinal)}'");
+
+            // Only tables WITHOUT ROWID are also indexes. If columns hide all names of the rowid, a primary key may be another one.
+            if (PlainSqlite.Texts(connection, $"SELECT name FROM pragma_index_info({literal})").Count > 0)
+            {
+                continue;
+            }
+
+            var columns = $"SELECT name FROM pragma_table_xinfo({literal})";
+            var rowid = SqlName.FindRowid(PlainSqlite.Texts(connection, columns))
+                ?? PlainSqlite
+                    .Texts(connection, $"{columns} WHERE pk = 1 AND upper(type) = 'INTEGER'")
+                    .Select(SqlName.Quote)
+                    .FirstOrDefault();
+            if (rowid is not null && PlainSqlite.Texts(connection, $"SELECT '' FROM {name} WHERE {rowid} = {long.MaxValue}").Count > 0)
+            {
+                return Refuse(FailureCode.BadRequest, $"The table {name} has a row with the reserved rowid {long.MaxValue}.");
+            }
+        }
+
+        return null;
+    }
 
     /// <summary>All user-defined objects, each after those that it depends on.</summary>
     private static List<Definition> Schema(SqliteConnection connection)

@@ -44,6 +44,7 @@ public sealed class ImportedFileTests : IDisposable
             + "VALUES (1); INSERT INTO c VALUES (1), (NULL)"
     )]
     [InlineData("CREATE TABLE \"a \"\"b\"(\"select\"); CREATE TABLE \"ü\"(a); CREATE INDEX \"i j\" ON \"a \"\"b\"(\"select\")")]
+    [InlineData("CREATE TABLE t(a INTEGER PRIMARY KEY) WITHOUT ROWID; INSERT INTO t VALUES (9223372036854775807)")]
     [InlineData("")]
     public void Supported_files_are_accepted_without_changes(string sql)
     {
@@ -62,6 +63,12 @@ public sealed class ImportedFileTests : IDisposable
         "CREATE TABLE p(id PRIMARY KEY); CREATE TABLE c(p REFERENCES p); INSERT INTO c VALUES (1)",
         "*The table c (to p) violates a foreign key*"
     )]
+    [InlineData("CREATE TABLE \"it's\"(a); INSERT INTO \"it's\"(rowid) VALUES (9223372036854775807)", "*reserved rowid*")]
+    [InlineData(
+        "CREATE TABLE t(a INTEGER PRIMARY KEY, rowid, oid, _rowid_); INSERT INTO t(a) VALUES (9223372036854775807)",
+        "*reserved rowid*"
+    )]
+    [InlineData("CREATE VIRTUAL TABLE f USING fts5(a); INSERT INTO f(rowid, a) VALUES (9223372036854775807, 'a')", "*reserved rowid*")]
     [InlineData("CREATE VIEW _distdb_view AS SELECT 1", "*reserved*")]
     [InlineData("CREATE TABLE t(a); CREATE VIEW v AS SELECT a REGEXP 'x' FROM t", "*view \"v\" is not supported*regexp()*")]
     [InlineData(
