@@ -118,7 +118,13 @@ internal sealed class InteractiveStatementExecutor(
         var failure = RunLimited(statement, rights, collectRows, out result);
         if (failure is not null && connection.InTransaction && connection.HasChangedMuchSince(spilledPageCount))
         {
+            // Not as a violated constraint: then clients of libSQL would assume ON CONFLICT ROLLBACK, and continue in autocommit mode.
             connection.RunInternal("ROLLBACK");
+            failure = failure with
+            {
+                Code = failure.Code == FailureCode.Constraint ? FailureCode.SqlError : failure.Code,
+                Detail = $"{failure.Detail.TrimEnd('.')}. The statement had written so much that the whole transaction was rolled back.",
+            };
         }
 
         if (!connection.InTransaction)

@@ -47,7 +47,10 @@ public sealed class LargeRollbackTests : IDisposable
     {
         var transaction = new InteractiveTransaction(new(Guid.NewGuid(), StartMs, 1), withoutForeignKeys: false);
         var outcome = _database.Writer.Step(transaction, Sql(Large), new(MayChangeSchema: true), Timeout.InfiniteTimeSpan);
-        (outcome.Failure!.Code, outcome.IsOver).Should().Be((FailureCode.Constraint, true));
+        (outcome.Failure!.Code, outcome.IsOver)
+            .Should()
+            .Be((FailureCode.SqlError, true), "only ON CONFLICT ROLLBACK returns to autocommit");
+        outcome.Failure.Detail.Should().Contain("NOT NULL").And.Contain("the whole transaction was rolled back");
         _database.Do("INSERT INTO t VALUES (7, 7)");
         _database.Value("SELECT sum(a) FROM t").Integer.Should().Be(7);
     }
