@@ -11,7 +11,7 @@ namespace DistDb.Node.Database.Writes;
 /// </summary>
 internal sealed class TableRepacker(Connection connection)
 {
-    /// <summary>Repacks all tables except internal ones and those of virtual tables. The caller reloads the schema.</summary>
+    /// <summary>Repacks the tables, except internal and virtual ones and those with generated columns. The caller reloads the schema.</summary>
     /// <returns>Why it failed, or null. After a failure, the caller must roll it back.</returns>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public Failure? Run()
@@ -24,12 +24,12 @@ internal sealed class TableRepacker(Connection connection)
         connection.RunInternal("PRAGMA ignore_check_constraints = ON");
         try
         {
-            foreach (var sql in Plan())
+            foreach (var (table, sql) in Plan())
             {
                 connection.Limit.BeginStatement();
                 if (connection.RunForClient(sql) is { } failure)
                 {
-                    return failure;
+                    return failure with { Detail = $"VACUUM failed at the table {SqlName.Quote(table)}: {failure.Detail}" };
                 }
             }
 
@@ -56,7 +56,7 @@ internal sealed class TableRepacker(Connection connection)
         );
     }
 
-    private List<string> Plan()
+    private List<(string Table, string Sql)> Plan()
     {
         var names = connection.ReadTexts("SELECT name FROM main.sqlite_master").ToHashSet(StringComparer.OrdinalIgnoreCase);
         var unused = Enumerable.Range(0, int.MaxValue).Select(i => $"vacuum_{i}").Where(name => !names.Contains(name)).Take(2).ToArray();
@@ -65,23 +65,29 @@ internal sealed class TableRepacker(Connection connection)
         var (saveCounters, restoreCounters) = names.Contains("sqlite_sequence")
             ? Copy("main.sqlite_sequence", ["rowid", "name", "seq"], unused[0])
             : ([], []);
-        List<string> plan = [.. saveCounters];
+        List<(string, string)> plan = [.. saveCounters.Select(sql => ("sqlite_sequence", sql))];
         foreach (var table in ChangedTable.LoadAll(connection))
         {
             var name = $"main.{SqlName.Quote(table.Name)}";
             if (FindColumns(table, name) is { } columns)
             {
                 var (save, restore) = Copy(name, columns, unused[1]);
-                plan.AddRange([.. save, .. restore, $"REINDEX {name}"]);
+                plan.AddRange(save.Concat(restore).Append($"REINDEX {name}").Select(sql => (table.Name, sql)));
             }
         }
 
-        return [.. plan, .. restoreCounters];
+        return [.. plan, .. restoreCounters.Select(sql => ("sqlite_sequence", sql))];
     }
 
     /// <summary>The columns from which a table's rows can be inserted again, as SQL; null if that is not possible.</summary>
     private List<string>? FindColumns(ChangedTable table, string name)
     {
+        // An insert would compute generated columns again. That can fail, and JSON functions can have other results for stored values.
+        if (connection.ReadTexts("SELECT name FROM temp.pragma_table_xinfo(?1) WHERE hidden <> 0", table.Name).Count > 0)
+        {
+            return null;
+        }
+
         var columns = connection
             .ReadTexts("SELECT name FROM temp.pragma_table_xinfo(?1) WHERE hidden = 0", table.Name)
             .ConvertAll(SqlName.Quote);

@@ -83,6 +83,22 @@ public sealed class VacuumTests : IDisposable
     }
 
     [Fact]
+    public void Generated_columns_are_not_computed_again()
+    {
+        _database.Do(
+            "CREATE TABLE stored (doc TEXT, env TEXT AS (json_object('doc', doc)) STORED)",
+            "INSERT INTO stored VALUES (json('[1]'))",
+            "CREATE TABLE failing AS SELECT 'no JSON' AS doc",
+            "ALTER TABLE failing ADD COLUMN a AS (doc ->> '$.a')"
+        );
+        var before = _database.Value("SELECT env FROM stored");
+
+        _database.Do("VACUUM");
+
+        _database.Value("SELECT env FROM stored").Should().Be(before);
+    }
+
+    [Fact]
     public void It_changes_nothing_if_it_exceeds_its_time_limit()
     {
         _database.Do("CREATE TABLE t (a CHECK (a > 0))", $"{Numbers} INSERT INTO t SELECT i FROM n");
