@@ -27,7 +27,7 @@ internal sealed class LocalNode(Func<ClusterNode?> find) : ILocalNode
             return null;
         }
 
-        var time = node.TimeoutOf(timeout == Timeout.InfiniteTimeSpan ? TimeSpan.MaxValue : timeout, TokenRole.Admin);
+        var time = node.TimeoutOf(timeout == Timeout.InfiniteTimeSpan ? TimeSpan.MaxValue : timeout, token: null);
         var query = new Statement(statement.Sql, StatementParameters.FromPositional(statement.Values)) { Counters = counters };
         switch (
             await node.QueryAsync(database, query, new(isStrong, new(minIndex)), new ReadLimits(time), cancellation).ConfigureAwait(false)

@@ -404,11 +404,14 @@ internal sealed class ClusterNode : BackgroundService
     public Task<WriteResult> PromoteAsync(NodeId node, CancellationToken cancellationToken) =>
         _writer.SubmitAsync(new PromoteOperation(node.Value), cancellationToken);
 
-    /// <summary>The time limit of a request. A wish above the role's maximum is reduced, because clients cannot know that.</summary>
+    /// <summary>The time limit of a request. A wish above the client's maximum is reduced, because clients cannot know that.</summary>
     /// <param name="wanted">The limit that the client asks for, or null.</param>
-    public TimeSpan TimeoutOf(TimeSpan? wanted, TokenRole role)
+    /// <param name="token">The client's token; null if it needs none.</param>
+    public TimeSpan TimeoutOf(TimeSpan? wanted, StoredToken? token)
     {
-        var max = role.MayTakeLong() && _options.RequestTimeoutMax > RequestTimeout ? _options.RequestTimeoutMax : RequestTimeout;
+        // A long write blocks all databases, so the client must be trusted with all of them.
+        var mayTakeLong = token is null || (token.Role.MayTakeLong() && token.Databases.Count == 0);
+        var max = mayTakeLong && _options.RequestTimeoutMax > RequestTimeout ? _options.RequestTimeoutMax : RequestTimeout;
         return wanted > max ? max : wanted ?? RequestTimeout;
     }
 

@@ -191,7 +191,7 @@ internal sealed partial class DatabaseTransfers(
 
             var load = new LoadDatabaseOperation(name, staging, length, replaces, foreignKeys);
             var result = await pending
-                .SubmitAsync(command with { Operation = load }, time.DeadlineAfter(_loadLimit))
+                .SubmitAsync(command with { Operation = load }, time.DeadlineAfter(_loadLimit), abandoned: CancellationToken.None)
                 .WaitAsync(cancellationToken)
                 .ConfigureAwait(false);
             isLoaded = result is WriteResult.Done;
@@ -350,7 +350,10 @@ internal sealed partial class DatabaseTransfers(
         var deadline = time.DeadlineAfter(_pieceLimit);
         while (true)
         {
-            var result = await pending.SubmitAsync(command, deadline).WaitAsync(cancellationToken).ConfigureAwait(false);
+            var result = await pending
+                .SubmitAsync(command, deadline, abandoned: CancellationToken.None)
+                .WaitAsync(cancellationToken)
+                .ConfigureAwait(false);
             switch (result)
             {
                 case WriteResult.Done:

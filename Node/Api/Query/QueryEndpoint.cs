@@ -103,7 +103,7 @@ internal sealed class QueryEndpoint(
 
     private async Task QueryAsync(HttpContext context, QueryRequest request, MemoryReservation memory, long started)
     {
-        var limits = new ReadLimits(node.TimeoutOf(request.Timeout, ClientAccess.Of(context).Role))
+        var limits = new ReadLimits(node.TimeoutOf(request.Timeout, ClientAccess.Of(context).Token))
         {
             RowsMax = request.RowsMax,
             Memory = memory,
@@ -189,7 +189,7 @@ internal sealed class QueryEndpoint(
             Client = ClientOf(context),
             Token = access.TokenName,
         };
-        var timeout = node.TimeoutOf(request.Timeout, access.Role);
+        var timeout = node.TimeoutOf(request.Timeout, access.Token);
         if (request.IsQueued)
         {
             var added = queued.Add(request.Id ?? Guid.NewGuid().ToString("N"), request, node.QueueAsync(write, timeout));

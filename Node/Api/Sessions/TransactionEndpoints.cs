@@ -194,7 +194,7 @@ internal static class TransactionEndpoints
     {
         var started = Stopwatch.GetTimestamp();
         var transaction = native.Transaction;
-        var limit = node.TimeoutOf(steps.Timeout, transaction.Options.Role);
+        var limit = node.TimeoutOf(steps.Timeout, transaction.Options.Token);
         var results = new List<StatementResult>();
         if (native.CommittedIndex is not null && steps is not { EndsWithCommit: true, Statements.Count: 0 })
         {

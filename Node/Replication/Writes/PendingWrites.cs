@@ -105,7 +105,14 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     /// <param name="resultBytesMax">Bytes of memory reserved for result rows. A write that returns more is rolled back and fails with
     /// <see cref="Failure.ResultBytes"/>.</param>
     /// <param name="isQueued">Whether the client does not wait for the result.</param>
-    public Task<WriteResult> SubmitAsync(WriteCommand write, Deadline deadline, long resultBytesMax = 0, bool isQueued = false)
+    /// <param name="abandoned">Ends the wait early, so that the write is not sent to another leader.</param>
+    public Task<WriteResult> SubmitAsync(
+        WriteCommand write,
+        Deadline deadline,
+        long resultBytesMax = 0,
+        bool isQueued = false,
+        CancellationToken abandoned = default
+    )
     {
         if (write.Operation is { } operation && RefusalOf(operation) is { } refusal)
         {
@@ -127,7 +134,11 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
             }
 
             var command = write with { Id = new(self.Value, incarnation, _nextSequence++) };
-            pending = new(command, bytes, deadline, resultBytesMax, NodeTracing.Current) { AddedAtMs = time.GetTickMs() };
+            pending = new(command, bytes, deadline, resultBytesMax, NodeTracing.Current)
+            {
+                AddedAtMs = time.GetTickMs(),
+                Abandoned = abandoned,
+            };
             _pending.Add(command.Id.Sequence, pending);
             if (isQueued)
             {
@@ -297,6 +308,11 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     /// <summary>Whether the wait for a write is over. The caller holds the lock.</summary>
     private bool HasExpired(Pending pending, bool isSettled)
     {
+        if (pending.Abandoned.IsCancellationRequested)
+        {
+            return true;
+        }
+
         var end = pending.Deadline;
         if (_leadership?.Leader is null)
         {
@@ -581,6 +597,8 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         public Deadline Deadline { get; } = deadline;
 
         public long AddedAtMs { get; init; }
+
+        public CancellationToken Abandoned { get; init; }
 
         public long ResultBytesMax { get; } = resultBytesMax;
 

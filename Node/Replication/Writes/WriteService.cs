@@ -68,10 +68,13 @@ internal sealed class WriteService(
         var deadline = time.DeadlineAfter(timeout);
         using var span = raft.Leadership.Leader == self ? null : NodeTracing.Start("forward", ActivityKind.Client);
         span?.SetTag("distdb.leader", raft.Leadership.Leader?.Value);
+
+        // Without its client, a long write is not begun again after a change of the leader. So an operator can end it.
+        var abandoned = timeout > requestTimeout ? cancellationToken : default;
         var result = await (
             memory is null
-                ? pending.SubmitAsync(write, deadline, resultBytesMax, isQueued).WaitAsync(cancellationToken)
-                : SubmitAsync(write, deadline, memory, cancellationToken)
+                ? pending.SubmitAsync(write, deadline, resultBytesMax, isQueued, abandoned).WaitAsync(cancellationToken)
+                : SubmitAsync(write, deadline, memory, abandoned, cancellationToken)
         ).ConfigureAwait(false);
         if (result is WriteResult.Done { Index: var index } && index > position.Acknowledged)
         {
@@ -110,7 +113,7 @@ internal sealed class WriteService(
     /// <summary>Replicates an operation.</summary>
     public async Task<WriteResult> SubmitAsync(Operation operation, CancellationToken cancellationToken) =>
         await pending
-            .SubmitAsync(new WriteCommand { Operation = operation }, time.DeadlineAfter(requestTimeout))
+            .SubmitAsync(new WriteCommand { Operation = operation }, time.DeadlineAfter(requestTimeout), abandoned: CancellationToken.None)
             .WaitAsync(cancellationToken)
             .ConfigureAwait(false);
 
@@ -122,6 +125,7 @@ internal sealed class WriteService(
         WriteCommand write,
         Deadline deadline,
         MemoryReservation memory,
+        CancellationToken abandoned,
         CancellationToken cancellationToken
     )
     {
@@ -129,7 +133,7 @@ internal sealed class WriteService(
         while (true)
         {
             var result = await pending
-                .SubmitAsync(write, deadline, Math.Min(ResultBytesFree + setApart, resultBytesMax))
+                .SubmitAsync(write, deadline, Math.Min(ResultBytesFree + setApart, resultBytesMax), isQueued: false, abandoned)
                 .WaitAsync(cancellationToken)
                 .ConfigureAwait(false);
             if (result is not WriteResult.NotDone { Failure.ResultBytes: { } needed })

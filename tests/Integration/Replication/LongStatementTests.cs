@@ -1,5 +1,6 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Statements;
+using DistDb.Node.Database.Writes;
 using DistDb.Node.Transport;
 using static DistDb.Tests.Integration.Replication.LeadershipWindowTests;
 
@@ -17,11 +18,15 @@ public sealed class LongStatementTests
     {
         await using var cluster = await InProcessCluster.StartAsync(size: 1);
         var node = cluster[0];
-        node.TimeoutOf(null, TokenRole.Admin).Should().Be(node.RequestTimeout);
-        node.TimeoutOf(TimeSpan.FromSeconds(1), TokenRole.Read).Should().Be(TimeSpan.FromSeconds(1));
-        node.TimeoutOf(_hour, TokenRole.Write).Should().Be(node.RequestTimeout);
-        node.TimeoutOf(_hour, TokenRole.Schema).Should().Be(_hour);
-        node.TimeoutOf(100 * _hour, TokenRole.Admin).Should().Be(6 * _hour);
+        node.TimeoutOf(null, Token(TokenRole.Admin)).Should().Be(node.RequestTimeout);
+        node.TimeoutOf(TimeSpan.FromSeconds(1), Token(TokenRole.Read)).Should().Be(TimeSpan.FromSeconds(1));
+        node.TimeoutOf(_hour, Token(TokenRole.Write)).Should().Be(node.RequestTimeout);
+        node.TimeoutOf(_hour, Token(TokenRole.Schema)).Should().Be(_hour);
+        node.TimeoutOf(100 * _hour, Token(TokenRole.Admin)).Should().Be(6 * _hour);
+        node.TimeoutOf(_hour, token: null).Should().Be(_hour);
+        node.TimeoutOf(_hour, Token(TokenRole.Schema, "tenant")).Should().Be(node.RequestTimeout);
+
+        static StoredToken Token(TokenRole role, params string[] databases) => new("token", role, databases, 0, null, default);
     }
 
     [Fact]

@@ -61,6 +61,19 @@ public sealed class WriteExpiryTests
     }
 
     [Fact]
+    public void An_abandoned_write_is_not_sent_to_the_next_leader()
+    {
+        Follow();
+        _ = _pending.SubmitAsync(new(), _time.DeadlineAfter(_hour), abandoned: new(canceled: true));
+        _pending.Sweep();
+
+        _pending.LeadershipChanged(new(new(2), new(2), Role.Follower, default, false));
+        _pending.AppliedTerm(new(2));
+
+        _sent.Should().ContainSingle();
+    }
+
+    [Fact]
     public async Task A_long_limit_does_not_apply_to_the_wait_for_a_leader()
     {
         var write = _pending.SubmitAsync(new(), _time.DeadlineAfter(_hour));
