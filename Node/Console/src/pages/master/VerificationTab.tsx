@@ -1,4 +1,4 @@
-import { Badge, Button, Group, Stack, Table, Text } from '@mantine/core'
+import { Badge, Button, Group, Progress, Stack, Table, Text } from '@mantine/core'
 import { useState } from 'react'
 import type { Verification } from '../../api/types'
 import { ConfirmDialog } from '../../components/ConfirmDialog'
@@ -7,7 +7,7 @@ import { ErrorAlert } from '../../components/ErrorAlert'
 import { NodeDot } from '../../components/NodeDot'
 import { Panel } from '../../components/Panel'
 import { ScrollTable } from '../../components/ScrollTable'
-import { formatMs, formatTime } from '../../format'
+import { formatInteger, formatMs, formatTime } from '../../format'
 import { useAction } from '../../state/action'
 import { useClusterValue, useConnection } from '../../state/cluster'
 import { useSession } from '../../state/session'
@@ -35,6 +35,7 @@ export function VerificationTab() {
   return (
     <Stack gap="md">
       <ErrorAlert error={error} />
+      <Running />
       <Panel
         title="Last verification"
         actions={
@@ -68,6 +69,27 @@ export function VerificationTab() {
       )}
     </Stack>
   )
+}
+
+/** The progress of the verifications that the nodes coordinate, including those in the background. */
+function Running() {
+  const nodes = useClusterValue(cluster => cluster?.nodes)
+  return nodes?.map(({ id, status }) => {
+    const progress = status?.verifying
+    return (
+      progress && (
+        <Panel key={id} title={`Verification in progress on node ${id}`}>
+          <Stack gap="xs">
+            <Progress aria-label="Compared databases" value={(100 * progress.databases_done) / Math.max(1, progress.databases_total)} />
+            <Text size="sm">
+              Compared {formatInteger(progress.databases_done)} of {formatInteger(progress.databases_total)} databases; read{' '}
+              {formatInteger(progress.rows_read)} rows.
+            </Text>
+          </Stack>
+        </Panel>
+      )
+    )
+  })
 }
 
 function Result({ result }: { result: Verification }) {
