@@ -533,7 +533,10 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
             if (database.Writer.AppliedIndex < _expectedIndexes.GetValueOrDefault(name))
             {
                 database.Dispose();
-                throw Damaged(path, $"it lacks entry {_expectedIndexes[name]}, so it was replaced by an older copy");
+                throw Damaged(
+                    path,
+                    $"it lacks entry {_expectedIndexes[name]}, so another program has truncated it or put an older copy there"
+                );
             }
 
             _open[name] = database;

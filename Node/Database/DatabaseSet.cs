@@ -178,7 +178,7 @@ internal sealed class DatabaseSet : IDisposable
 
     /// <summary>Says which file is damaged and how, as a sentence for operators. Thread safe.</summary>
     public string DescribeDamage(StorageFailedException error) =>
-        error.Path is { } path ? $"The database {path} is damaged: {error.Reason}." : $"A database in {Folder} is damaged: {error.Reason}.";
+        $"{(error.Path is { } path ? $"The database {path}" : $"A database in {Folder}")} is damaged: {error.Reason.TrimEnd('.')}.";
 
     /// <summary>The fingerprint of the SQLite that executed an entry. Thread safe.</summary>
     internal string FingerprintAt(long index) => _sqlite.FingerprintAt(index);

@@ -57,6 +57,7 @@ internal sealed partial class NodeReadiness(
             ReadinessAspect.Leader when raft.Leadership.Leader is null => $"The leader is unknown: {availability.DescribeQuorum()}",
             ReadinessAspect.Leader when IsLeaderDoubted =>
                 $"The leader, node {raft.Leadership.Leader}, accepts no writes, because its data is in doubt; see its status.",
+            ReadinessAspect.Membership or ReadinessAspect.Progress when writes.Repair is not null && receiver.Progress is null => null,
             ReadinessAspect.Membership when writes.Applied.ClusterId == Guid.Empty =>
                 "The cluster has not been formed yet, or this node has not been informed.",
             ReadinessAspect.Membership when !availability.IsMember => "This node is not a member of the cluster, or not yet.",

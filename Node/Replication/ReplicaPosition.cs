@@ -93,8 +93,8 @@ internal sealed class ReplicaPosition
     }
 
     /// <summary>
-    /// Sets the index. Called by the write loop only, in order. After a repair, the index can be slightly lower than before. That is
-    /// harmless, because the entries in between did not change any data.
+    /// Raises <see cref="Applied"/>. Called by the write loop only. After a repair, entries are applied again, and their lower indexes are
+    /// ignored.
     /// </summary>
     public void Advance(LogIndex index)
     {

@@ -71,7 +71,7 @@ internal sealed class BatchExecutor(
         var batch = new ExecutedBatch(applied.Index.Next, term, _time.GetTimestamp());
         databases.Begin(new(batch.Index.Value, databases.AppliedTimeMs, 0));
         databases.SetMembership(MembershipCodec.Encode(proposal.Membership));
-        raft.Propose(term, batch.Index, proposal.Membership, proposal.Basis, refused: Open(batch));
+        raft.Propose(term, batch.Index, proposal.Membership, proposal.Basis, refused: Announce(batch));
     }
 
     /// <summary>Proposes the next entry: the cluster's id, or the waiting writes that fit into one batch.</summary>
@@ -109,7 +109,7 @@ internal sealed class BatchExecutor(
             return;
         }
 
-        raft.Propose(term, batch.Index, LogCommandCodec.Encode(command), refused: Open(batch));
+        raft.Propose(term, batch.Index, LogCommandCodec.Encode(command), refused: Announce(batch));
     }
 
     /// <summary>Commits this node's proposal to the databases.</summary>
@@ -150,7 +150,7 @@ internal sealed class BatchExecutor(
     }
 
     /// <summary>Reports an executed batch to the scheduler. Returns what the Raft loop calls if it rejects the proposal.</summary>
-    private Action Open(ExecutedBatch batch)
+    private Action Announce(ExecutedBatch batch)
     {
         var entry = batch.ToEntry(self, databases.MayRejectCommit);
         scheduler.Opened(entry);

@@ -54,7 +54,7 @@ internal sealed class EntryApplier(
         {
             _open.Clear();
             _isPrepared = true;
-            Open(Execute(entry, batch));
+            Announce(Execute(entry, batch));
         }
         catch (ReplayMismatchException)
         {
@@ -82,7 +82,7 @@ internal sealed class EntryApplier(
         if (command is not WriteBatch batch)
         {
             ExecuteWithoutWrites(entry, command);
-            Open([]);
+            Announce([]);
             return;
         }
 
@@ -94,7 +94,7 @@ internal sealed class EntryApplier(
             own = Execute(_read.Dequeue(), next);
         }
 
-        Open(own);
+        Announce(own);
     }
 
     /// <summary>Commits the open entries to the databases.</summary>
@@ -182,7 +182,7 @@ internal sealed class EntryApplier(
 
     /// <summary>Reports the executed entries to the scheduler.</summary>
     /// <param name="own">The results that clients of this node wait for, which are all in the last entry.</param>
-    private void Open(List<(WriteId Id, IReadOnlyList<StatementResult> Results)> own)
+    private void Announce(List<(WriteId Id, IReadOnlyList<StatementResult> Results)> own)
     {
         var (entry, command, started) = _open[^1];
         foreach (var (id, _) in NodeTracing.IsOn ? own : [])
