@@ -1,6 +1,8 @@
 namespace DistDb.Node.Replication;
 
-/// <summary>A point in time by which something must be done, on a monotonic clock. The default never passes, and supports nothing else.</summary>
+/// <summary>
+/// A point in time by which something must be done, on a monotonic clock. The default never passes, and supports nothing else.
+/// </summary>
 internal readonly struct Deadline(TimeProvider time, long tickMs)
 {
     private readonly TimeProvider? _time = time;

@@ -11,7 +11,9 @@ namespace DistDb.Node.Database.Writes;
 /// </summary>
 internal sealed class TableRepacker(Connection connection)
 {
-    /// <summary>Repacks the tables, except internal and virtual ones and those with generated columns. The caller reloads the schema.</summary>
+    /// <summary>
+    /// Repacks the tables, except internal and virtual ones and those with generated columns. The caller reloads the schema.
+    /// </summary>
     /// <returns>Why it failed, or null. After a failure, the caller must roll it back.</returns>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public Failure? Run()
