@@ -93,7 +93,7 @@ internal sealed class DatabaseSet : IDisposable
     /// <summary>
     /// Why clients cannot write to a database, as a sentence; null if they can, or if the database is not open. Thread safe.
     /// </summary>
-    public string? FaultOf(string name) => Faults.GetValueOrDefault(name);
+    public string? FaultOf(string name) => _databases.Find(name)?.Writer.Fault;
 
     /// <summary>The open databases that clients cannot write to, with the reasons as sentences. Thread safe.</summary>
     public IReadOnlyDictionary<string, string> Faults => _databases.Faults;

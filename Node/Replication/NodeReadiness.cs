@@ -27,10 +27,14 @@ internal sealed partial class NodeReadiness(
     private const long ProgressReportMs = 2000;
     private const long UnreadyReportMs = 1000;
 
+    /// <summary>Finding faults takes a millisecond with a thousand open databases.</summary>
+    private const long FaultReportMs = 2000;
+
     /// <summary>A node that is more entries behind than this is not ready.</summary>
     private const long LagMax = 1000;
 
     private long _catchUpLoggedAtMs;
+    private long _faultsDueAtMs;
     private long? _unreadySinceMs;
     private IReadOnlyDictionary<string, string> _reportedFaults = new Dictionary<string, string>();
     private bool _saidReady;
@@ -113,6 +117,12 @@ internal sealed partial class NodeReadiness(
     /// <summary>Logs each database that is read-only because of its schema when it is opened.</summary>
     private void ReportFaults()
     {
+        if (time.GetTickMs() < _faultsDueAtMs)
+        {
+            return;
+        }
+
+        _faultsDueAtMs = time.GetTickMs() + FaultReportMs;
         var faults = databases.Faults;
         foreach (var (name, fault) in faults.Where(f => !_reportedFaults.ContainsKey(f.Key)))
         {
