@@ -26,7 +26,14 @@ internal sealed class DuplicateFilter
         Early,
     }
 
-    public Arrival Arrive(WriteId id, long oldestPending, out Failure? verdict, long predecessor = 0)
+    /// <summary>Notes that a copy has arrived.</summary>
+    /// <param name="id">The write.</param>
+    /// <param name="oldestPending">The first write of its node that still needs an answer.</param>
+    /// <param name="verdict">The error if it was rejected before.</param>
+    /// <param name="predecessor">The last queued write that its node still waits for; 0 for none, null if the order does not
+    /// matter.</param>
+    /// <param name="isQueued">Whether it must not follow later writes.</param>
+    public Arrival Arrive(WriteId id, long oldestPending, out Failure? verdict, long? predecessor = null, bool isQueued = false)
     {
         verdict = null;
         var key = (id.Node, id.Incarnation);
@@ -46,12 +53,24 @@ internal sealed class DuplicateFilter
             return verdict is null ? Arrival.Known : Arrival.Refused;
         }
 
-        if (predecessor >= window.Oldest && !window.Writes.ContainsKey(predecessor))
+        if (predecessor >= window.Oldest && !window.Writes.ContainsKey(predecessor.Value))
         {
             return Arrival.Early;
         }
 
+        // A later write did not wait for this one, so their node has given up on it.
+        if (isQueued && id.Sequence < window.LastOrdered && window.Predecessors.Any(p => p.Key > id.Sequence && p.Value < id.Sequence))
+        {
+            return Arrival.Known;
+        }
+
         window.Writes.Add(id.Sequence, null);
+        if (predecessor is { } before)
+        {
+            window.Predecessors[id.Sequence] = before;
+            window.LastOrdered = Math.Max(window.LastOrdered, id.Sequence);
+        }
+
         return Arrival.New;
     }
 
@@ -81,11 +100,18 @@ internal sealed class DuplicateFilter
 
         public Dictionary<long, Failure?> Writes { get; } = [];
 
+        /// <summary>Those of the accepted writes whose order matters.</summary>
+        public Dictionary<long, long> Predecessors { get; } = [];
+
+        /// <summary>The last of these writes.</summary>
+        public long LastOrdered { get; set; }
+
         public void ForgetBefore(long oldestPending)
         {
             for (; Oldest < oldestPending; Oldest++)
             {
                 Writes.Remove(Oldest);
+                Predecessors.Remove(Oldest);
             }
         }
     }

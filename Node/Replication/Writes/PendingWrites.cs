@@ -345,6 +345,10 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
             }
 
             left.ForEach(l => Remove(l.Pending));
+            foreach (var (pending, _, _) in left.Where(l => !l.IsSettled && !_stopped))
+            {
+                Overtake(pending);
+            }
         }
 
         foreach (var (pending, isSettled, wasHeldBack) in left)
@@ -523,13 +527,9 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
                 return;
             }
 
-            if (verdictOf is null && pending.Command is { Operation: null, Interactive: null })
+            if (verdictOf is null)
             {
-                // The leader has rejected these, and its answer is on the way or lost. Another leader would execute them too late.
-                foreach (var earlier in QueuedBefore(pending).Where(p => p.Command.Database == pending.Command.Database))
-                {
-                    earlier.IsOvertaken = true;
-                }
+                Overtake(pending);
             }
 
             Remove(pending);
@@ -538,6 +538,21 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
 
         pending.Completion.SetResult(result);
         SendOutbox();
+    }
+
+    /// <summary>
+    /// A write is in the log, or may be. If earlier queued writes are not, the leader has rejected them, and its answer is on the way or
+    /// lost. Another leader would execute them too late. The caller holds the lock.
+    /// </summary>
+    private void Overtake(Pending pending)
+    {
+        if (pending.Command is { Operation: null, Interactive: null })
+        {
+            foreach (var earlier in QueuedBefore(pending).Where(p => p.Command.Database == pending.Command.Database))
+            {
+                earlier.IsOvertaken = true;
+            }
+        }
     }
 
     private static Failure Overloaded() =>
@@ -560,7 +575,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
             : new(
                 FailureCode.Conflict,
                 "The write was not executed, and its error was lost when the leader changed. It was not repeated, because later "
-                    + "writes were already executed; send it again if the order does not matter."
+                    + "writes may have been executed; send it again if the order does not matter."
             );
 
     private static Failure Stopping() =>
@@ -610,7 +625,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         /// <summary>Whether a copy may be in an entry that this node skipped.</summary>
         public bool MayBeSkipped { get; set; }
 
-        /// <summary>Whether it is queued, and a later write to its database is already in the log.</summary>
+        /// <summary>Whether it is queued, and a later write to its database is in the log, or may be.</summary>
         public bool IsOvertaken { get; set; }
 
         public long SentAtMs { get; set; }

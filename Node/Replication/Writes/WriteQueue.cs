@@ -139,7 +139,8 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
     private bool TryAdd(ForwardedWrite write, out Failure? verdict)
     {
         var id = write.Command.Id;
-        var arrival = _duplicates.Arrive(id, write.OldestPending, out verdict, write.Predecessor);
+        long? predecessor = write.Command is { Operation: null, Interactive: null } ? write.Predecessor : null;
+        var arrival = _duplicates.Arrive(id, write.OldestPending, out verdict, predecessor, write.IsQueued);
         if (arrival != DuplicateFilter.Arrival.New)
         {
             return arrival != DuplicateFilter.Arrival.Early;

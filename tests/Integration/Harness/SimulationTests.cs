@@ -108,6 +108,7 @@ public sealed class SimulationTests
     [InlineData(1_004_618)] // the only founding member lost its disk and created a second cluster
     [InlineData(1_007_953)] // the removal of the last spare voter was still in progress when the others were healed
     [InlineData(901_261)] // a learner had newer entries than all nodes that could be elected, and one of them needed its vote
+    [InlineData(6028)] // a queued write was repeated after a later one whose client had stopped waiting
     public void Previously_failing_seeds_pass(int seed) => Simulation.Run(seed).LeaderCount.Should().BePositive();
 
     [Theory]

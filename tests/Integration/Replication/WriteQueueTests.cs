@@ -68,6 +68,19 @@ public sealed class WriteQueueTests
     }
 
     [Fact]
+    public void A_queued_write_that_its_node_has_given_up_does_not_follow_later_ones()
+    {
+        var queue = Create(new());
+        var (ordinary, queued, later) = (Write(1), Write(1) with { IsQueued = true }, Write(1));
+        queue.Enqueue(later);
+
+        queue.Enqueue(queued);
+        queue.Enqueue(ordinary);
+
+        Take(queue).Should().Equal(3, 1);
+    }
+
+    [Fact]
     public void Returned_writes_are_taken_first_and_in_order()
     {
         var queue = Create(new() { BatchWritesMax = 3 });
