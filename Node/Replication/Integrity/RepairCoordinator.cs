@@ -103,7 +103,7 @@ internal sealed partial class RepairCoordinator(
 
         // Nodes that wait for a copy cannot be compared. They ask each donor in turn.
         bool NeedsCopy(NodeId node) => _copyRequestedAtMs.TryGetValue(node, out var at) && now - at <= voters.Length * DonorTimeoutMs;
-        var canBeCompared = voters.Count(v => v == self || (transport.StateOf(v).IsConnected && !NeedsCopy(v))) > voters.Length / 2;
+        var canBeCompared = voters.Count(v => v == self || (IsConnectedWithItsLog(v) && !NeedsCopy(v))) > voters.Length / 2;
 
         // Nor can those that wait for the peer's vote. It needs its copy for that, which must not influence the vote.
         canBeCompared &= database is null || _undecided is not [_, ..] undecided || undecided.Any(index => MayWrite(index, database));
@@ -403,6 +403,12 @@ internal sealed partial class RepairCoordinator(
             }
         }
     }
+
+    /// <summary>A member that has lost its log has no content, and requests none until a majority has added it again.</summary>
+    private bool IsConnectedWithItsLog(NodeId member) =>
+        transport.StateOf(member).IsConnected
+        && directory.Membership.Find(member) is { LogId: var recorded }
+        && (recorded == 0 || recorded == transport.IdentityOf(member)?.LogId);
 
     /// <summary>Whether an entry can change a database. If it is no longer in the log, that is assumed.</summary>
     private bool MayWrite(LogIndex index, string database)

@@ -747,6 +747,27 @@ public sealed class VerificationTests
         await cluster.CheckAsync();
     }
 
+    [Fact]
+    public async Task A_leader_does_not_wait_for_a_comparison_with_a_node_that_has_lost_its_files()
+    {
+        await using var cluster = await InProcessCluster.StartAsync(_ => _shortLogs);
+        await cluster.UntilAsync(() => cluster[0].Membership.Members.All(m => m.LogId != 0), "all logs are recorded");
+        await cluster.SettleAsync();
+        var behind = cluster[1].LastLogIndex;
+        await cluster.CrashAsync(1);
+        await InsertAsync(cluster, 0, "x", 100);
+        await cluster.UntilAsync(() => cluster[0].FirstLogIndex > behind + 20, "node 1 will need a snapshot");
+        await cluster.CrashAsync(2);
+        await cluster.CrashAsync(0);
+        cluster.Wipe(2);
+
+        await Task.WhenAll(Enumerable.Range(0, 3).Select(node => cluster.StartAsync(node)));
+        await cluster.ElectAsync(0);
+
+        await cluster.UntilAsync(() => Enumerable.Range(0, 3).All(node => cluster[node].IsReady), "all nodes have the data again");
+        await cluster.CheckAsync();
+    }
+
     /// <summary>Starts a cluster with the databases tenant0 and so on, each with one row in <c>t(a)</c>.</summary>
     private static async Task<InProcessCluster> StartWithTenantsAsync(ReplicationOptions options, int count)
     {
