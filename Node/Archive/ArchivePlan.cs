@@ -40,7 +40,7 @@ internal sealed record ArchivePlan(string Database, long Index, long TimeMs, Lis
                     break;
                 }
 
-                (index, timeMs) = (entry.Index.Value, batch?.TimeMs ?? timeMs);
+                (index, timeMs) = (entry.Index.Value, Math.Max(batch?.TimeMs ?? 0, timeMs));
                 foreach (var write in batch?.Writes ?? [])
                 {
                     switch (write.Command.Operation)

@@ -203,7 +203,7 @@ internal sealed class ArchiveReplay : IDisposable
         if (_database is not null)
         {
             _database.Dispose();
-            _database = DatabaseWriter.Open(_path, _options, keepsHistory: false, ForeignKeys);
+            _database = DatabaseWriter.Open(_path, _options, ForeignKeys);
         }
     }
 
@@ -282,7 +282,7 @@ internal sealed class ArchiveReplay : IDisposable
     /// <summary>Opens the database file and sets its applied entry.</summary>
     private DatabaseWriter Open(EntryContext context)
     {
-        var writer = DatabaseWriter.Open(_path, _options, keepsHistory: false, ForeignKeys);
+        var writer = DatabaseWriter.Open(_path, _options, ForeignKeys);
         try
         {
             writer.Begin(context);

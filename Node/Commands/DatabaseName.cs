@@ -18,6 +18,9 @@ internal sealed record DatabaseName
     public const string Rule =
         "a database name has 1 to 64 characters: letters (a to z, A to Z), digits, \"_\" and \"-\", but no \"-\" at the beginning";
 
+    /// <summary>The file, and the lane, of what belongs to no database: their list, tokens, members and settings.</summary>
+    public const string Cluster = InternalPrefix + "_cluster";
+
     private const string InternalPrefix = "_distdb";
     private const string StagingPrefix = InternalPrefix + "_staging_";
 

@@ -12,8 +12,11 @@ internal sealed record BootstrapCommand(Guid ClusterId, string? Sqlite) : LogCom
     public SchemaPolicy SchemaPolicy { get; init; }
 }
 
-/// <summary>The writes of one or more clients. Every replica executes them in this order, with the same time and seed.</summary>
-/// <param name="TimeMs">Milliseconds since 1970 UTC; never decreases from entry to entry. The value of every <c>'now'</c> in these
+/// <summary>
+/// The writes of one or more clients to one database, or a single operation. Every replica executes them in this order, with the same time
+/// and seed.
+/// </summary>
+/// <param name="TimeMs">Milliseconds since 1970 UTC; never decreases within a database. The value of every <c>'now'</c> in these
 /// writes.</param>
 /// <param name="Seed">The seed of <c>random()</c> and <c>randomblob()</c> in these writes.</param>
 /// <param name="Writes">Only writes that succeeded on the leader; at least one.</param>
@@ -28,8 +31,15 @@ internal sealed record WriteBatch(long TimeMs, ulong Seed, IReadOnlyList<LoggedW
     /// </summary>
     public long ChangesBytesMax { get; init; }
 
-    /// <summary>Whether one of the writes is an <see cref="Operation"/>.</summary>
-    public bool HasOperation => Writes.Any(w => w.Command.Operation is not null);
+    /// <summary>The lanes that it needs. By default, only that of its writes.</summary>
+    public EntryScope Scope
+    {
+        get => field ?? new(Writes[0].Command.Lane);
+        init;
+    }
+
+    /// <summary>The last entry that changed the same file before; 0 if there is none.</summary>
+    public long Previous { get; init; }
 }
 
 /// <summary>A write in a batch, with its effect on the leader.</summary>

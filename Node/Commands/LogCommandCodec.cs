@@ -10,7 +10,9 @@ namespace DistDb.Node.Commands;
 ///   kind 1   bootstrap
 ///            cluster id: 16 bytes, fingerprint of SQLite: optional text, SchemaPolicy: byte
 ///   kind 2   write batch
-///            time: signed, seed: 8 bytes, changes bytes max: signed, has history: bool, [history], count, count x (write, [summary])
+///            time: signed, scope, previous entry: signed, seed: 8 bytes, changes bytes max: signed, has history: bool, [history],
+///            count, count x (write, [summary])
+/// scope      lane: text, is exclusive: bool, count, count x other lane: text
 /// history    rows max: signed, age max: signed, count, count x (node: signed, address: text)
 /// summary    operation: text (empty for no summary), table: optional text
 /// write      command, rows affected: signed, last insert id: signed
@@ -109,6 +111,20 @@ internal static class LogCommandCodec
     {
         var reader = new WireReader(bytes);
         return reader.ReadByte() == KindWriteBatch ? reader.ReadSigned() : null;
+    }
+
+    /// <summary>Reads only the scope of an entry.</summary>
+    /// <exception cref="InvalidDataException">The bytes are damaged.</exception>
+    public static EntryScope ScopeOf(ReadOnlySpan<byte> bytes)
+    {
+        var reader = new WireReader(bytes);
+        if (reader.ReadByte() != KindWriteBatch)
+        {
+            return EntryScope.All;
+        }
+
+        _ = reader.ReadSigned();
+        return ReadScope(ref reader);
     }
 
     /// <summary>Writes a single command, to be sent from its origin to the leader.</summary>
@@ -443,6 +459,11 @@ internal static class LogCommandCodec
     {
         writer.WriteByte(KindWriteBatch);
         writer.WriteSigned(batch.TimeMs);
+        var scope = batch.Scope;
+        writer.WriteText(scope.Lane);
+        writer.WriteBool(scope.IsExclusive);
+        writer.WriteTexts(scope.Others);
+        writer.WriteSigned(batch.Previous);
         writer.WriteFixed64(batch.Seed);
         writer.WriteSigned(batch.ChangesBytesMax);
         writer.WriteBool(batch.History is not null);
@@ -472,6 +493,9 @@ internal static class LogCommandCodec
         }
     }
 
+    private static EntryScope ReadScope(ref WireReader reader) =>
+        new(reader.ReadText()) { IsExclusive = reader.ReadBool(), Others = reader.ReadTexts() };
+
     private static HistorySettings ReadHistory(ref WireReader reader)
     {
         var rowsMax = reader.ReadSigned();
@@ -496,6 +520,8 @@ internal static class LogCommandCodec
     private static WriteBatch ReadBatch(ref WireReader reader)
     {
         var timeMs = reader.ReadSigned();
+        var scope = ReadScope(ref reader);
+        var previous = reader.ReadSigned();
         var seed = reader.ReadFixed64();
         var changesBytesMax = reader.ReadSigned();
         var hasHistory = reader.ReadBool();
@@ -510,7 +536,13 @@ internal static class LogCommandCodec
             };
         }
 
-        return new(timeMs, seed, writes) { History = history, ChangesBytesMax = changesBytesMax };
+        return new(timeMs, seed, writes)
+        {
+            Scope = scope,
+            Previous = previous,
+            History = history,
+            ChangesBytesMax = changesBytesMax,
+        };
     }
 
     /// <exception cref="InvalidDataException">The bytes are damaged.</exception>

@@ -52,6 +52,12 @@ internal sealed record WriteCommand
     /// <summary>The client's role. The leader checks the statements against it; replicas that apply the entry do not check again.</summary>
     public TokenRole Role { get; init; } = TokenRole.Admin;
 
+    /// <summary>The lane that executes it: its database, or <see cref="DatabaseName.Cluster"/> for an operation.</summary>
+    public string Lane => Operation is null ? Database : DatabaseName.Cluster;
+
+    /// <summary>Whether it is neither an operation nor the commit of an interactive transaction, for which other writes may wait.</summary>
+    public bool IsPlain => Operation is null && Interactive is null;
+
     /// <inheritdoc cref="SharedLimit.ShareOf"/>
     public string? Share => SharedLimit.ShareOf(Token, Role);
 

@@ -19,7 +19,9 @@ internal sealed unsafe class Connection : IDisposable
     private const int LimitLikePatternLength = 8;
     private const int LimitVariableNumber = 9;
     private const int LimitTriggerDepth = 10;
+    private const int StatusSchemaUsed = 2;
     private const int StatusDeferredForeignKeys = 10;
+    private const int StatusCacheSpill = 12;
 
     /// <summary>
     /// Maximum number of file handles of a connection: the file, its write-ahead log, and that log's index, which all connections to a file
@@ -233,42 +235,13 @@ internal sealed unsafe class Connection : IDisposable
     public void DeferForeignKeys(bool isOn) => RunInternal(isOn ? "PRAGMA defer_foreign_keys = ON" : "PRAGMA defer_foreign_keys = OFF");
 
     /// <summary>Whether a deferred foreign key is violated.</summary>
-    public bool HasForeignKeyViolation
-    {
-        get
-        {
-            int current,
-                highest;
-            _ = Sqlite.sqlite3_db_status(_handle, StatusDeferredForeignKeys, &current, &highest, 0);
-            return current != 0;
-        }
-    }
+    public bool HasForeignKeyViolation => ReadStatus(StatusDeferredForeignKeys) != 0;
 
     /// <summary>The bytes of memory that the loaded schema uses.</summary>
-    public int SchemaBytes
-    {
-        get
-        {
-            const int StatusSchemaUsed = 2;
-            int current,
-                highest;
-            _ = Sqlite.sqlite3_db_status(_handle, StatusSchemaUsed, &current, &highest, 0);
-            return current;
-        }
-    }
+    public int SchemaBytes => ReadStatus(StatusSchemaUsed);
 
     /// <summary>Counts the changed pages that did not fit into the cache, and were written before their commit. It may overflow.</summary>
-    public int SpilledPageCount
-    {
-        get
-        {
-            const int StatusCacheSpill = 12;
-            int current,
-                highest;
-            _ = Sqlite.sqlite3_db_status(_handle, StatusCacheSpill, &current, &highest, 0);
-            return current;
-        }
-    }
+    public int SpilledPageCount => ReadStatus(StatusCacheSpill);
 
     /// <summary>Whether the open file was deleted or replaced by another one.</summary>
     public bool HasMoved
@@ -585,5 +558,13 @@ internal sealed unsafe class Connection : IDisposable
         {
             throw new InvalidOperationException($"This SQLite does not support the configuration option {option}.");
         }
+    }
+
+    private int ReadStatus(int counter)
+    {
+        int current,
+            highest;
+        _ = Sqlite.sqlite3_db_status(_handle, counter, &current, &highest, 0);
+        return current;
     }
 }

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.Diagnostics;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Statements;
@@ -9,40 +8,39 @@ using DistDb.Node.Platform;
 namespace DistDb.Node.Database;
 
 /// <summary>
-/// The open databases. Files other than <c>main</c> are opened when needed, and closed when too many are open.
-/// <para>Only the writing thread may use it, except for members that are marked as thread safe.</para>
+/// The open databases. Files are opened when needed, and closed when too many are open; a <see cref="DatabaseLease"/> prevents that.
+/// Thread safe. Opening or closing one file delays no user of another.
 /// </summary>
 /// <param name="folder">The folder of the files. Nothing is opened yet.</param>
 internal sealed class DatabaseCache(string folder, DatabaseOptions options, DatabaseList list)
 {
-    /// <summary>
-    /// Number of databases to close at once: more than one, so that the search is not repeated at every request, but few, because a request
-    /// waits for it.
-    /// </summary>
+    /// <summary>The most databases to close at once, because a request or a lane waits for it.</summary>
     private const int ClosedAtOnce = 8;
 
-    // Guards the set of open databases.
+    // Guards the following fields, and the leases of the databases.
     private readonly Lock _lock = new();
-    private readonly Dictionary<string, ReplicaDatabase> _open = [];
+    private readonly Dictionary<string, LinkedListNode<ReplicaDatabase>> _open = [];
+
+    // The open databases, the least recently used first.
+    private readonly LinkedList<ReplicaDatabase> _byUse = new();
     private readonly Dictionary<string, FileStamp> _closed = [];
-    private ReplicaDatabase? _main;
+
+    // The files that a thread is opening, closing, replacing or deleting. They do not count as open.
+    private readonly Dictionary<string, TaskCompletionSource> _changing = [];
     private TaskCompletionSource? _reopened;
+    private volatile ReplicaDatabase? _cluster;
 
-    // Databases with commits that a power failure could undo. Used by the writing thread only.
-    private readonly HashSet<string> _unconfirmed = [];
-
-    // Databases that were changed since the last checkpoint began, or since they were last found compact. Writing thread only.
-    private readonly HashSet<string> _changedSinceCheckpoint = [];
-    private readonly HashSet<string> _mayNeedCompaction = [];
-    private RunningCheckpoint? _checkpoint;
-
-    // The entry that a file must include when it is first opened, if the start has not examined it.
-    private readonly Dictionary<string, long> _expectedIndexes = [];
-
-    // The sizes of closed files, which do not change. Written under the lock.
+    // The sizes of closed files, which do not change. Read without the lock.
     private readonly ConcurrentDictionary<string, long> _closedBytes = [];
 
-    /// <summary>The folder of the files. Thread safe.</summary>
+    private enum Purpose
+    {
+        Query,
+        Snapshot,
+        Write,
+    }
+
+    /// <summary>The folder of the files.</summary>
     public string Folder { get; } = folder;
 
     /// <summary>
@@ -51,57 +49,27 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     /// </summary>
     public Lock RenameLock { get; } = new();
 
-    /// <summary>Settings, with the SQLite that the files are opened with. Thread safe.</summary>
+    /// <summary>Settings, with the SQLite that the files are opened with.</summary>
     public DatabaseOptions Options { get; private set; } = options;
 
-    /// <summary>Whether <c>main</c> is open. Thread safe.</summary>
-    public bool IsOpen => _main is not null;
+    /// <summary>Whether the cluster's file is open.</summary>
+    public bool IsOpen => _cluster is not null;
 
-    /// <summary>The open <c>main</c>.</summary>
+    /// <summary>The writer of the cluster's file, which is never closed alone.</summary>
     /// <exception cref="InvalidOperationException">The databases are closed.</exception>
-    public ReplicaDatabase Main => _main ?? throw new InvalidOperationException($"The databases in {Folder} are not open.");
+    public DatabaseWriter Cluster => _cluster?.Writer ?? throw new InvalidOperationException($"The databases in {Folder} are not open.");
 
-    /// <summary>The number of open databases. Thread safe.</summary>
-    public int Count
+    /// <summary>The open databases, without the cluster's file.</summary>
+    public IReadOnlyList<ReplicaDatabase> OpenDatabases
     {
         get
         {
             lock (_lock)
             {
-                return _open.Count;
+                return [.. _byUse];
             }
         }
     }
-
-    /// <inheritdoc cref="DatabaseSet.Faults"/>
-    public IReadOnlyDictionary<string, string> Faults
-    {
-        get
-        {
-            lock (_lock)
-            {
-                return _open.Values.Where(d => d.Writer.Fault is not null).ToDictionary(d => d.Name, d => d.Writer.Fault!);
-            }
-        }
-    }
-
-    /// <summary>The names of the open databases. Thread safe.</summary>
-    public IReadOnlyList<string> OpenNames
-    {
-        get
-        {
-            lock (_lock)
-            {
-                return [.. _open.Keys];
-            }
-        }
-    }
-
-    /// <inheritdoc cref="DatabaseSet.IsCheckpointing"/>
-    public bool IsCheckpointing => _checkpoint is not null;
-
-    /// <inheritdoc cref="DatabaseSet.ChangedSinceCheckpointCount"/>
-    public int ChangedSinceCheckpointCount => _changedSinceCheckpoint.Count;
 
     /// <inheritdoc cref="DatabaseSet.ByteCount"/>
     public long ByteCount(string name)
@@ -114,7 +82,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         lock (_lock)
         {
             var bytes = Math.Max(0, FileStamp.Of(PathOf(name)).ByteCount);
-            if (IsOpen && !_open.ContainsKey(name) && list.Names.Contains(name))
+            if (IsOpen && !_open.ContainsKey(name) && !_changing.ContainsKey(name) && list.Names.Contains(name))
             {
                 _closedBytes[name] = bytes;
             }
@@ -123,105 +91,73 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         }
     }
 
-    /// <summary>The path of a database's file. Thread safe.</summary>
+    /// <summary>The path of a database's file.</summary>
     public string PathOf(string name) => DatabaseFile.PathIn(Folder, name);
 
     /// <summary>Selects the SQLite for the files, which must be closed.</summary>
     public void UseLibrary(SqliteLibrary library) => Options = Options with { Library = library };
 
-    /// <summary>Opens <c>main</c>, creating it if necessary. The other databases can be used after that.</summary>
+    /// <summary>Opens the cluster's file, creating it if necessary. The databases can be used after that.</summary>
     /// <exception cref="StorageFailedException">It cannot be opened.</exception>
-    public ReplicaDatabase OpenMain()
-    {
-        var name = DatabaseName.Main.Value;
-        var main = ReplicaDatabase.Open(name, PathOf(name), Options, foreignKeys: true);
-        lock (_lock)
-        {
-            _main = main;
-            _open[name] = main;
-        }
+    public void OpenCluster() => _cluster = Open(DatabaseName.Cluster);
 
-        MarkUnconfirmed(name);
-        return main;
-    }
-
-    /// <summary>An existing database, for writing. Opens it if necessary.</summary>
+    /// <summary>Keeps an existing database, or the cluster's file, open for its lane.</summary>
     /// <exception cref="StorageFailedException">It cannot be opened, or was changed while it was closed.</exception>
-    public ReplicaDatabase Get(string name)
+    public DatabaseLease LeaseForWriting(string name) => Lease(name, Purpose.Write);
+
+    /// <summary>Keeps a database open for its lane, if it is open and was written since; otherwise returns null.</summary>
+    public DatabaseLease? LeaseIfWritten(string name)
     {
         lock (_lock)
         {
-            return FindOrOpen(name, forWriting: true);
+            return Find(name) is { } database && (database.IsUsedByWriter || database == _cluster) ? Lease(database, Purpose.Write) : null;
         }
     }
 
-    /// <summary>A database if it is open, or null. Thread safe.</summary>
+    /// <summary>A database if it is open, or null.</summary>
     public ReplicaDatabase? Find(string name)
     {
         lock (_lock)
         {
-            return _open.GetValueOrDefault(name);
+            return name == DatabaseName.Cluster ? _cluster : _open.GetValueOrDefault(name)?.Value;
         }
     }
 
     /// <inheritdoc cref="DatabaseSet.LeaseAsync"/>
     public async Task<DatabaseLease?> LeaseAsync(string name, CancellationToken cancellationToken)
     {
-        while (true)
+        DatabaseLease? lease;
+        while (TryLease(name, Purpose.Query, out lease) is { } change)
         {
-            Task reopened;
-            lock (_lock)
-            {
-                if (_reopened is null)
-                {
-                    if (!list.Names.Contains(name))
-                    {
-                        return null;
-                    }
-
-                    var database = FindOrOpen(name, forWriting: false);
-                    database.LeaseCount++;
-                    return new(database, () => EndLease(database));
-                }
-
-                reopened = _reopened.Task;
-            }
-
-            await reopened.WaitAsync(cancellationToken).ConfigureAwait(false);
+            await change.WaitAsync(cancellationToken).ConfigureAwait(false);
         }
+
+        return lease;
     }
 
-    /// <summary>Keeps an existing database open. If it was closed, it is closed again afterwards. Thread safe.</summary>
+    /// <summary>Keeps an existing database open. If it was closed, it is closed again afterwards.</summary>
     /// <exception cref="StorageFailedException">It cannot be opened, or all databases are closed.</exception>
-    public DatabaseLease LeaseBriefly(string name)
-    {
-        lock (_lock)
-        {
-            if (!IsOpen)
-            {
-                throw new StorageFailedException($"The databases in {Folder} are closed.", SqliteErrors.Interrupt);
-            }
+    public DatabaseLease LeaseBriefly(string name) => Lease(name, Purpose.Snapshot);
 
-            var wasClosed = !_open.ContainsKey(name);
-            var database = FindOrOpen(name, forWriting: false);
-            database.LeaseCount++;
-            return new(database, () => EndLease(database, closes: wasClosed));
-        }
-    }
-
-    /// <summary>Creates a database as part of a log entry. Its file is on disk when this returns, but its content may not be.</summary>
+    /// <summary>Creates an empty database. It is on disk when this returns.</summary>
+    /// <param name="name">Its name. Files of an earlier one are deleted: SQLite would apply its write-ahead log to the new file.</param>
+    /// <param name="entry">The entry that creates it; null for a built-in database.</param>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public void Create(string name, bool foreignKeys, EntryContext entry)
+    public void Create(string name, EntryContext? entry)
     {
         Delete(name);
-        var database = ReplicaDatabase.Open(name, PathOf(name), Options, foreignKeys);
+        var database = Open(name);
         try
         {
-            database.Writer.Begin(entry);
-            database.Writer.Commit();
+            if (entry is { } context)
+            {
+                database.Writer.Begin(context);
+                database.Writer.Commit();
+            }
+
             if (database.Writer.Checkpoint() is null)
             {
-                _unconfirmed.Add(name);
+                DatabaseFile.FlushLog(PathOf(name));
             }
 
             FolderSync.Flush(Folder);
@@ -232,274 +168,149 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
             throw;
         }
 
+        database.IsUsedByWriter = true;
         lock (_lock)
         {
-            database.IsUsedByWriter = true;
-            _open[name] = database;
+            _open[name] = _byUse.AddLast(database);
         }
     }
 
-    /// <summary>Creates the file of a built-in database if it is missing.</summary>
-    /// <returns>Whether it should have existed.</returns>
-    /// <exception cref="StorageFailedException">It should have existed, and may not be renewed.</exception>
-    public bool CreateBuiltIn(RegisteredDatabase registered, bool mayRenewHistory)
-    {
-        var path = PathOf(registered.Name);
-        var wasThere = registered.Touched != 0;
-        if (wasThere && !(mayRenewHistory && registered.Name == DatabaseName.HistoryQuery.Value))
-        {
-            throw Damaged(path, "the file is missing");
-        }
-
-        // SQLite would apply a leftover write-ahead log to the new file.
-        DatabaseFile.Delete(path);
-        using (ReplicaDatabase.Open(registered.Name, path, Options, registered.ForeignKeys)) { }
-
-        FolderSync.Flush(Folder);
-        return wasThere;
-    }
-
-    /// <summary>The last entry that a database includes when this node starts.</summary>
+    /// <summary>Reads the last entry of a closed file, and its time.</summary>
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
-    public long FindAppliedIndex(string name)
+    public (long Index, long TimeMs) ReadPosition(string name)
     {
         var path = PathOf(name);
         if (!File.Exists(path + "-wal"))
         {
-            return DatabaseFile.ReadAppliedIndex(path);
+            return DatabaseFile.ReadPosition(path);
         }
 
-        // Changes in SQLite's write-ahead log count, but may not be on disk yet.
-        MarkUnconfirmed(name);
         using var connection = Connection.OpenReader(path, Options.Library);
-        using var state = connection.CreateInternal("SELECT applied_index FROM _distdb_state");
-        return state.Step() ? state.Integer(0) : 0;
-    }
-
-    /// <summary>Makes a file count as damaged if it lacks an entry when it is first opened.</summary>
-    public void Expect(string name, long index)
-    {
-        lock (_lock)
-        {
-            _expectedIndexes[name] = index;
-        }
+        return ReplicaState.Read(connection);
     }
 
     /// <summary>Deletes a database. Queries that still read it receive an error.</summary>
     /// <exception cref="IOException">A file cannot be deleted.</exception>
     public void Delete(string name)
     {
-        ReplicaDatabase? database;
-        lock (_lock)
+        var database = BeginChange(name);
+        try
         {
-            _open.Remove(name, out database);
-            _closed.Remove(name);
-            _expectedIndexes.Remove(name);
-            _closedBytes.TryRemove(name, out _);
-        }
+            if (database is null)
+            {
+                DatabaseFile.Delete(PathOf(name));
+                return;
+            }
 
-        _unconfirmed.Remove(name);
-        if (database is null)
-        {
-            DatabaseFile.Delete(PathOf(name));
-            return;
+            // SQLite finds the files of a database by name. A reader that opened it during the deletion could use the write-ahead log of
+            // the next database with that name, so end the readers first.
+            database.Readers.RunDrop(() =>
+            {
+                database.Dispose();
+                DatabaseFile.Delete(PathOf(name));
+            });
         }
-
-        // SQLite finds the files of a database by name. A reader that opened it during the deletion could use the write-ahead log of the
-        // next database with that name, so end the readers first.
-        database.Readers.RunDrop(() =>
+        finally
         {
-            database.Dispose();
-            DatabaseFile.Delete(PathOf(name));
-        });
+            EndChange(name, null, null);
+        }
     }
 
     /// <summary>
     /// Replaces a database's file, which may be closed, damaged or missing, and opens the new one. It is on disk when this returns; a crash
     /// leaves the old or the new content. An open entry of the database is discarded, and its read transactions end. Running queries are
-    /// repeated, and open snapshots keep the old content. No snapshot may be opened meanwhile. After an error, all databases are closed.
+    /// repeated, and open snapshots keep the old content. After an error, the database counts as damaged.
     /// </summary>
     /// <param name="closedFile">The new file, without a write-ahead log. It is moved.</param>
     /// <exception cref="StorageFailedException">The new file cannot be opened.</exception>
     /// <exception cref="IOException">The storage failed: the node must stop.</exception>
     public void Replace(string name, string closedFile)
     {
+        FileReplacement.Commit(PathOf(name), closedFile);
+        var old = BeginChange(name);
+        ReplicaDatabase? database = null;
         try
         {
-            FileReplacement.Commit(PathOf(name), closedFile);
-            ReplicaDatabase? old;
-            lock (_lock)
-            {
-                _reopened = new(TaskCreationOptions.RunContinuationsAsynchronously);
-                _open.Remove(name, out old);
-                _closed.Remove(name);
-            }
-
             old?.CloseForReplacement();
             lock (RenameLock)
             {
                 FileReplacement.Complete(PathOf(name));
             }
 
-            _ = name == DatabaseName.Main.Value ? OpenMain() : Get(name);
-        }
-        catch
-        {
-            // The old file may have lost its write-ahead log, so it must not be used again.
-            Close();
-            throw;
+            database = Open(name);
+            database.IsUsedByWriter = true;
         }
         finally
         {
-            lock (_lock)
-            {
-                _reopened?.SetResult();
-                _reopened = null;
-            }
+            // The old file may have lost its write-ahead log. No file has this stamp, so it is not used again.
+            EndChange(name, database, database is null ? default(FileStamp) : null);
         }
     }
 
-    /// <summary>Notes that a database is about to be changed, so that <see cref="Checkpoint"/> syncs it.</summary>
-    public void MarkUnconfirmed(string name)
-    {
-        _unconfirmed.Add(name);
-        _changedSinceCheckpoint.Add(name);
-        _mayNeedCompaction.Add(name);
-    }
-
-    /// <inheritdoc cref="DatabaseSet.Checkpoint"/>
-    /// <param name="appliedIndex">The last entry that all databases include.</param>
-    /// <param name="limit">The time after which no further database is synced.</param>
-    public long? Checkpoint(long appliedIndex, TimeSpan limit)
-    {
-        if (_checkpoint is null)
-        {
-            _checkpoint = new(appliedIndex, new(_unconfirmed));
-            _changedSinceCheckpoint.Clear();
-        }
-
-        var (checkpoint, started) = (_checkpoint, Stopwatch.GetTimestamp());
-        while (checkpoint.Remaining.TryDequeue(out var name))
-        {
-            if (_unconfirmed.Contains(name) && list.Names.Contains(name) && Get(name).Writer.Checkpoint() is null)
-            {
-                checkpoint.IsIncomplete = true;
-            }
-            else
-            {
-                _unconfirmed.Remove(name);
-            }
-
-            if (checkpoint.Remaining.Count > 0 && limit != Timeout.InfiniteTimeSpan && Stopwatch.GetElapsedTime(started) >= limit)
-            {
-                CloseExcess();
-                return null;
-            }
-        }
-
-        _checkpoint = null;
-        if (checkpoint.IsIncomplete)
-        {
-            return null;
-        }
-
-        SyncedIndexFile.Write(Folder, checkpoint.Index);
-        return checkpoint.Index;
-    }
-
-    /// <inheritdoc cref="DatabaseSet.Compact"/>
-    public bool Compact()
-    {
-        foreach (var name in _mayNeedCompaction)
-        {
-            if (Find(name) is { } database && (database.IsUsedByWriter || database == _main))
-            {
-                if (database.Writer.Compact())
-                {
-                    return true;
-                }
-
-                if (database.Writer.HasInteractiveTransaction)
-                {
-                    continue;
-                }
-            }
-
-            _mayNeedCompaction.Remove(name);
-        }
-
-        return false;
-    }
-
-    /// <summary>Closes the least recently used databases while too many are open.</summary>
+    /// <summary>Closes the least recently used databases if too many are open. Only a lane may call it: it syncs them.</summary>
+    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public void CloseExcess()
     {
-        while (true)
+        for (var i = 0; i < ClosedAtOnce && TakeExcess(mayBeWritten: true) is { } database; i++)
         {
-            // Readers get the lock between the rounds.
-            lock (_lock)
-            {
-                var closed = CloseExcess(d => !d.Writer.IsBegun);
-                _unconfirmed.ExceptWith(closed.Where(d => d.IsUsedByWriter).Select(d => d.Name));
-                if (closed.Count == 0 || _open.Count <= Options.OpenDatabasesMax && !HasTooManyHandles())
-                {
-                    return;
-                }
-            }
+            Close(database);
         }
     }
 
     /// <summary>
     /// Waits for running queries, closes the connections that read, and blocks new queries while <paramref name="action"/> runs. The action
-    /// may close the databases and open others.
+    /// may close the databases and open others. No lane may be running.
     /// </summary>
     public void RunWithoutReaders(Action action)
     {
-        List<ReplicaDatabase> open;
+        var reopened = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         lock (_lock)
         {
-            _reopened = new(TaskCreationOptions.RunContinuationsAsynchronously);
-            open = [.. _open.Values];
+            _reopened = reopened;
         }
 
         try
         {
-            RunWithoutReaders(open, 0, action);
+            WaitForChanges();
+            RunWithoutReaders(OpenDatabases, 0, action);
         }
         finally
         {
             lock (_lock)
             {
-                _reopened.SetResult();
                 _reopened = null;
             }
+
+            reopened.SetResult();
         }
     }
 
-    /// <summary>Closes all databases.</summary>
+    /// <summary>Closes all files. No lane may be running.</summary>
     public void Close()
     {
+        ReplicaDatabase? cluster;
         lock (_lock)
         {
-            foreach (var database in _open.Values)
+            (cluster, _cluster) = (_cluster, null);
+        }
+
+        WaitForChanges();
+        lock (_lock)
+        {
+            foreach (var database in _byUse)
             {
                 database.Dispose();
             }
 
+            cluster?.Dispose();
             _open.Clear();
+            _byUse.Clear();
             _closed.Clear();
-            _expectedIndexes.Clear();
             _closedBytes.Clear();
-            _main = null;
         }
-
-        _unconfirmed.Clear();
-        _changedSinceCheckpoint.Clear();
-        _mayNeedCompaction.Clear();
-        _checkpoint = null;
     }
 
-    private static void RunWithoutReaders(List<ReplicaDatabase> open, int first, Action action)
+    private static void RunWithoutReaders(IReadOnlyList<ReplicaDatabase> open, int first, Action action)
     {
         if (first < open.Count)
         {
@@ -510,114 +321,232 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         action();
     }
 
-    private static StorageFailedException Damaged(string path, string reason) =>
-        new($"The database {path} cannot be used: {reason}.", SqliteErrors.Corrupt, reason) { Path = path };
+    private ReplicaDatabase Open(string name) => ReplicaDatabase.Open(name, PathOf(name), Options, list.HasForeignKeys(name));
 
-    /// <summary>The caller holds the lock.</summary>
-    private ReplicaDatabase FindOrOpen(string name, bool forWriting)
+    private DatabaseLease Lease(string name, Purpose purpose)
     {
-        if (!IsOpen)
+        DatabaseLease? lease;
+        while (TryLease(name, purpose, out lease) is { } change)
         {
-            throw new StorageFailedException($"The databases in {Folder} were just moved aside.", SqliteErrors.Corrupt);
+            change.Wait();
         }
 
-        if (!_open.TryGetValue(name, out var database))
+        return lease!;
+    }
+
+    /// <summary>Leases a database, and opens it if necessary. A query gets no lease if it does not exist.</summary>
+    /// <returns>What to wait for before the next attempt; null if there is an answer.</returns>
+    private Task? TryLease(string name, Purpose purpose, out DatabaseLease? lease)
+    {
+        lease = null;
+        FileStamp? stamp;
+        lock (_lock)
         {
-            var path = PathOf(name);
-            if (!File.Exists(path) || (_closed.TryGetValue(name, out var stamp) && stamp != FileStamp.Of(path)))
+            if ((_changing.GetValueOrDefault(name) ?? (purpose == Purpose.Query ? _reopened : null)) is { } change)
             {
-                throw Damaged(path, "it was deleted, replaced or changed by another program while this node was running");
+                return change.Task;
             }
 
-            database = ReplicaDatabase.Open(name, path, Options, list.HasForeignKeys(name));
-            if (database.Writer.AppliedIndex < _expectedIndexes.GetValueOrDefault(name))
+            if (purpose == Purpose.Query && !list.Names.Contains(name))
             {
-                database.Dispose();
-                throw Damaged(
-                    path,
-                    $"it lacks entry {_expectedIndexes[name]}, so another program has truncated it or put an older copy there"
-                );
+                return null;
             }
 
-            _open[name] = database;
-            _closed.Remove(name);
-            _expectedIndexes.Remove(name);
-            _closedBytes.TryRemove(name, out _);
+            if (!IsOpen)
+            {
+                var code = purpose == Purpose.Snapshot ? SqliteErrors.Interrupt : SqliteErrors.Corrupt;
+                throw new StorageFailedException($"The databases in {Folder} are closed, or were just moved aside.", code);
+            }
+
+            if (Find(name) is { } open)
+            {
+                lease = Lease(open, purpose);
+                return null;
+            }
+
+            stamp = _closed.TryGetValue(name, out var known) ? known : null;
+            Detach(name);
         }
 
-        database.UsedAtMs = Environment.TickCount64;
-        database.IsUsedByWriter |= forWriting;
+        ReplicaDatabase? database = null;
+        try
+        {
+            database = OpenUnchanged(name, stamp);
+            lease = Lease(database, purpose, closes: purpose == Purpose.Snapshot);
+            return null;
+        }
+        finally
+        {
+            EndChange(name, database, database is null ? stamp : null);
+        }
+    }
+
+    /// <summary>The caller holds the lock, or has just opened the database.</summary>
+    private DatabaseLease Lease(ReplicaDatabase database, Purpose purpose, bool closes = false)
+    {
+        database.LeaseCount++;
+        database.IsUsedByWriter |= purpose == Purpose.Write;
+        lock (_lock)
+        {
+            if (_open.TryGetValue(database.Name, out var node))
+            {
+                _byUse.Remove(node);
+                _byUse.AddLast(node);
+            }
+        }
+
+        return new(database, () => EndLease(database, purpose, closes));
+    }
+
+    private ReplicaDatabase OpenUnchanged(string name, FileStamp? stamp)
+    {
+        var path = PathOf(name);
+        if (!File.Exists(path) || (stamp is not null && stamp != FileStamp.Of(path)))
+        {
+            throw DatabaseFile.Damaged(path, "it was deleted, replaced or changed by another program while this node was running");
+        }
+
+        var database = Open(name);
+        if (database.Writer.AppliedIndex < list.PositionOf(name))
+        {
+            database.Dispose();
+            throw DatabaseFile.TooOld(path, list.PositionOf(name));
+        }
+
+        list.SetPosition(name, database.Writer.AppliedIndex);
         return database;
     }
 
-    /// <summary>Thread safe.</summary>
-    private void EndLease(ReplicaDatabase database, bool closes = false)
+    private void EndLease(ReplicaDatabase database, Purpose purpose, bool closes)
     {
         lock (_lock)
         {
             database.LeaseCount--;
-            if (_reopened is not null)
-            {
-                return;
-            }
+            closes =
+                closes && MayClose(database, mayBeWritten: false) && Find(database.Name) == database && Detach(database.Name) is not null;
+        }
 
-            if (closes && database is { LeaseCount: 0, IsUsedByWriter: false } && _open.GetValueOrDefault(database.Name) == database)
-            {
-                Close(database);
-            }
+        if (closes)
+        {
+            Close(database);
+        }
 
-            // The writing thread closes databases only while it writes.
-            CloseExcess(d => !d.IsUsedByWriter);
+        // Lanes close databases only while they write.
+        for (var i = 0; purpose != Purpose.Write && i < ClosedAtOnce && TakeExcess(mayBeWritten: false) is { } excess; i++)
+        {
+            Close(excess);
         }
     }
 
-    /// <summary>Closes the least recently used databases that the calling thread may close. The caller holds the lock.</summary>
-    private List<ReplicaDatabase> CloseExcess(Func<ReplicaDatabase, bool> mayClose)
-    {
-        List<ReplicaDatabase> closed = [];
-        var kept = Math.Min(Options.OpenDatabasesMax, DatabaseOptions.OpenDatabasesMin);
-        if (_open.Count <= kept || (_open.Count <= Options.OpenDatabasesMax && !IsOpenTooMuch()))
-        {
-            return closed;
-        }
+    /// <summary>The caller holds the lock.</summary>
+    private bool MayClose(ReplicaDatabase database, bool mayBeWritten) =>
+        _reopened is null
+        && IsOpen
+        && database.LeaseCount == 0
+        && (!database.IsUsedByWriter || (mayBeWritten && !database.Writer.HasInteractiveTransaction));
 
-        foreach (
-            var database in _open
-                .Values.Where(d => d != _main && d.LeaseCount == 0 && mayClose(d))
-                .OrderBy(d => d.UsedAtMs)
-                .Take(Math.Min(_open.Count - kept, ClosedAtOnce))
-                .ToList()
-        )
+    /// <summary>The next database that the caller must <see cref="Close(ReplicaDatabase)"/>, or null.</summary>
+    private ReplicaDatabase? TakeExcess(bool mayBeWritten)
+    {
+        lock (_lock)
+        {
+            var isTooMuch =
+                _open.Count > Options.OpenDatabasesMax
+                || (
+                    _open.Count > DatabaseOptions.OpenDatabasesMin
+                    && (
+                        Connection.FileHandleCount > Options.FileHandlesMax
+                        || SqliteLibrary.MemoryBytes > DatabaseOptions.OpenMemoryBytesMax
+                    )
+                );
+            return isTooMuch && _byUse.FirstOrDefault(d => MayClose(d, mayBeWritten)) is { } oldest ? Detach(oldest.Name) : null;
+        }
+    }
+
+    /// <summary>Closes a detached database, unless another program prevents its checkpoint.</summary>
+    private void Close(ReplicaDatabase database)
+    {
+        var isClosed = false;
+        try
         {
             // A database that was only read has nothing to sync.
             if (!database.IsUsedByWriter || database.Writer.Checkpoint() is not null)
             {
-                Close(database);
-                closed.Add(database);
+                database.Dispose();
+                isClosed = true;
+            }
+        }
+        finally
+        {
+            EndChange(database.Name, isClosed ? null : database, isClosed ? FileStamp.Of(PathOf(database.Name)) : null);
+        }
+    }
+
+    /// <summary>Gives the caller a file until <see cref="EndChange"/>. Returns the database if it is open.</summary>
+    private ReplicaDatabase? BeginChange(string name)
+    {
+        while (true)
+        {
+            Task change;
+            lock (_lock)
+            {
+                if (!_changing.TryGetValue(name, out var other))
+                {
+                    return Detach(name);
+                }
+
+                change = other.Task;
+            }
+
+            change.Wait();
+        }
+    }
+
+    /// <summary>As <see cref="BeginChange"/>, if the caller holds the lock and no other thread has the file.</summary>
+    private ReplicaDatabase? Detach(string name)
+    {
+        _changing.Add(name, new(TaskCreationOptions.RunContinuationsAsynchronously));
+        _closed.Remove(name);
+        _closedBytes.TryRemove(name, out _);
+        if (_open.Remove(name, out var node))
+        {
+            _byUse.Remove(node);
+        }
+
+        return node?.Value;
+    }
+
+    /// <param name="name">The file.</param>
+    /// <param name="open">Its database, if it is open now.</param>
+    /// <param name="closed">The stamp that it must have when it is opened again, or null.</param>
+    private void EndChange(string name, ReplicaDatabase? open, FileStamp? closed)
+    {
+        TaskCompletionSource? change;
+        lock (_lock)
+        {
+            _changing.Remove(name, out change);
+            if (open is not null)
+            {
+                _open[name] = _byUse.AddLast(open);
+            }
+
+            if (closed is { } stamp)
+            {
+                _closed[name] = stamp;
             }
         }
 
-        return closed;
+        change!.SetResult();
     }
 
-    /// <summary>The caller holds the lock.</summary>
-    private void Close(ReplicaDatabase database)
+    private void WaitForChanges()
     {
-        _open.Remove(database.Name);
-        database.Dispose();
-        _closed[database.Name] = FileStamp.Of(PathOf(database.Name));
-    }
+        Task[] changes;
+        lock (_lock)
+        {
+            changes = [.. _changing.Values.Select(change => change.Task)];
+        }
 
-    private bool HasTooManyHandles() => Connection.FileHandleCount > Options.FileHandlesMax;
-
-    private bool IsOpenTooMuch() => HasTooManyHandles() || SqliteLibrary.MemoryBytes > DatabaseOptions.OpenMemoryBytesMax;
-
-    /// <summary>A checkpoint that is done in steps.</summary>
-    /// <param name="Index">The last entry before it began.</param>
-    /// <param name="Remaining">The databases that it has not synced yet.</param>
-    private sealed record RunningCheckpoint(long Index, Queue<string> Remaining)
-    {
-        /// <summary>Whether readers have prevented the sync of a database.</summary>
-        public bool IsIncomplete { get; set; }
+        Task.WaitAll(changes);
     }
 }

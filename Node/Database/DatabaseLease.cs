@@ -1,8 +1,9 @@
 using DistDb.Node.Database.Reads;
+using DistDb.Node.Database.Writes;
 
 namespace DistDb.Node.Database;
 
-/// <summary>Keeps a database open while it is read, unless it is dropped or replaced.</summary>
+/// <summary>Keeps a database open while it is used, unless it is dropped or replaced.</summary>
 internal sealed class DatabaseLease : IDisposable
 {
     private readonly ReplicaDatabase _database;
@@ -15,6 +16,12 @@ internal sealed class DatabaseLease : IDisposable
     }
 
     public ReadPool Readers => _database.Readers;
+
+    /// <summary>Only the database's lane may use it.</summary>
+    public DatabaseWriter Writer => _database.Writer;
+
+    /// <summary>Whether the lease was disposed.</summary>
+    public bool IsEnded => Volatile.Read(ref _end) is null;
 
     /// <summary>The last entry that changed the database. Valid only while no entry is being committed to it.</summary>
     public long AppliedIndex => _database.Writer.AppliedIndex;

@@ -5,37 +5,46 @@ using DistDb.Node.Commands;
 namespace DistDb.Node.Database;
 
 /// <summary>
-/// The names of all databases as of the last commit, and their settings. <c>main</c> stores them (<see cref="DatabaseRegistry"/>). Any
-/// thread may read the list; only the writing thread changes it.
+/// The databases as of the last commit: their names and settings, which the cluster's file stores (<see cref="DatabaseRegistry"/>), and
+/// their positions in the log. Any thread may read the list. Only the cluster's lane adds and removes databases.
 /// </summary>
 internal sealed class DatabaseList
 {
-    private readonly ConcurrentDictionary<string, long> _changedAt = [];
+    private readonly ConcurrentDictionary<string, long> _positions = [];
+    private readonly ConcurrentDictionary<string, long> _synced = [];
     private volatile ImmutableSortedSet<string> _names = [];
     private volatile ImmutableHashSet<string> _withoutForeignKeys = [];
 
     /// <summary>The names, sorted.</summary>
     public ImmutableSortedSet<string> Names => _names;
 
+    /// <summary>The names, and <see cref="DatabaseName.Cluster"/>.</summary>
+    public ImmutableSortedSet<string> Files => _names.Add(DatabaseName.Cluster);
+
+    /// <summary>Whether a name is one of <see cref="Files"/>.</summary>
+    public bool HasFile(string name) => name == DatabaseName.Cluster || _names.Contains(name);
+
     /// <summary>Whether a database enforces foreign keys.</summary>
     public bool HasForeignKeys(string name) => !_withoutForeignKeys.Contains(name);
 
-    /// <summary>The last entry that changed a database's content.</summary>
-    public long ChangedAt(string name) => _changedAt.GetValueOrDefault(name);
+    /// <summary>The last entry that a file is known to include.</summary>
+    public long PositionOf(string name) => _positions.GetValueOrDefault(name);
 
-    /// <summary>Notes that an entry has changed a database's content.</summary>
-    public void NoteChanged(string name, long index) => _changedAt[name] = index;
+    /// <summary>Notes the last entry that a file includes.</summary>
+    public void SetPosition(string name, long index) => _positions[name] = index;
 
-    /// <summary>Replaces the list with the one that <c>main</c> stores.</summary>
+    /// <summary>Notes an entry that a file has on disk.</summary>
+    public void SetSynced(string name, long index) => _synced[name] = index;
+
+    /// <summary>The entries that the files have on disk, as far as they are known.</summary>
+    public Dictionary<string, long> ListSynced() => _synced.Where(file => HasFile(file.Key)).ToDictionary();
+
+    /// <summary>Replaces the list with the stored one. No position is known then.</summary>
     public void Reset(IReadOnlyList<RegisteredDatabase> databases)
     {
-        _changedAt.Clear();
-        foreach (var database in databases.Where(d => !d.IsDropped))
-        {
-            NoteChanged(database.Name, database.Touched);
-        }
-
-        _names = [DatabaseName.Main.Value, .. databases.Where(d => !d.IsDropped).Select(d => d.Name)];
+        _positions.Clear();
+        _synced.Clear();
+        _names = [.. databases.Where(d => !d.IsDropped).Select(d => d.Name)];
         _withoutForeignKeys = [.. databases.Where(d => !d.IsDropped && !d.ForeignKeys).Select(d => d.Name)];
     }
 
@@ -55,7 +64,8 @@ internal sealed class DatabaseList
     public void Remove(string name)
     {
         _names = _names.Remove(name);
-        _changedAt.TryRemove(name, out _);
+        _positions.TryRemove(name, out _);
+        _synced.TryRemove(name, out _);
         _withoutForeignKeys = _withoutForeignKeys.Remove(name);
     }
 }

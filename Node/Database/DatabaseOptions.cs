@@ -91,12 +91,6 @@ internal sealed record DatabaseOptions
     [Range(1, 1024)]
     public int ReaderCount { get; init; } = Math.Max(4, 2 * Environment.ProcessorCount);
 
-    /// <summary>
-    /// How long rows of the query history may wait for those of later entries. If it is not zero, the writing thread must call
-    /// <see cref="DatabaseSet.FlushHistory"/> in time.
-    /// </summary>
-    public TimeSpan HistoryDelay { get; init; }
-
     /// <summary>Default timeout of a client's request.</summary>
     public static readonly TimeSpan DefaultRequestTimeout = TimeSpan.FromSeconds(10);
 

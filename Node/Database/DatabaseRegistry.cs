@@ -1,16 +1,13 @@
 namespace DistDb.Node.Database;
 
-/// <summary>
-/// The list of databases other than <c>main</c>. It is stored in <c>main</c>, so it changes with log entries. It contains the last entry
-/// that changed each database, because after a power failure a file may be older.
-/// </summary>
+/// <summary>The list of databases. It is stored in the cluster's file, so it changes with log entries.</summary>
 internal sealed class DatabaseRegistry(Connection connection) : IDisposable
 {
     /// <summary>Number of dropped databases to remember, so that files left by a crash can be deleted.</summary>
     private const int DroppedMax = 1000;
 
     private readonly InternalStatement _read = connection.CreateInternal(
-        "SELECT name, touched, dropped IS NOT NULL, foreign_keys FROM _distdb_databases ORDER BY name"
+        "SELECT name, dropped IS NOT NULL, foreign_keys FROM _distdb_databases ORDER BY name"
     );
 
     private readonly InternalStatement _find = connection.CreateInternal(
@@ -18,11 +15,7 @@ internal sealed class DatabaseRegistry(Connection connection) : IDisposable
     );
 
     private readonly InternalStatement _add = connection.CreateInternal(
-        "INSERT OR REPLACE INTO _distdb_databases(name, created, touched, dropped, foreign_keys) VALUES (?1, ?2, ?2, NULL, ?3)"
-    );
-
-    private readonly InternalStatement _touch = connection.CreateInternal(
-        "UPDATE _distdb_databases SET touched = ?2 WHERE name = ?1 AND dropped IS NULL"
+        "INSERT OR REPLACE INTO _distdb_databases(name, dropped, foreign_keys) VALUES (?1, NULL, ?2)"
     );
 
     private readonly InternalStatement _drop = connection.CreateInternal("UPDATE _distdb_databases SET dropped = ?2 WHERE name = ?1");
@@ -40,7 +33,7 @@ internal sealed class DatabaseRegistry(Connection connection) : IDisposable
         List<RegisteredDatabase> databases = [];
         while (_read.Step())
         {
-            databases.Add(new(_read.Text(0), _read.Integer(1), _read.Integer(2) != 0, _read.Integer(3) != 0));
+            databases.Add(new(_read.Text(0), _read.Integer(1) != 0, _read.Integer(2) != 0));
         }
 
         _read.Reset();
@@ -56,10 +49,7 @@ internal sealed class DatabaseRegistry(Connection connection) : IDisposable
     }
 
     /// <summary>Adds a database that an entry creates.</summary>
-    public void Add(string name, long entry, bool foreignKeys) => _add.Bind(1, name).Bind(2, entry).Bind(3, foreignKeys ? 1 : 0).Run();
-
-    /// <summary>Records that an entry changes a database.</summary>
-    public void Touch(string name, long entry) => _touch.Bind(1, name).Bind(2, entry).Run();
+    public void Add(string name, bool foreignKeys) => _add.Bind(1, name).Bind(2, foreignKeys ? 1 : 0).Run();
 
     /// <summary>Marks a database as dropped by an entry.</summary>
     public void Drop(string name, long entry)
@@ -70,7 +60,7 @@ internal sealed class DatabaseRegistry(Connection connection) : IDisposable
 
     public void Dispose()
     {
-        foreach (var statement in (ReadOnlySpan<InternalStatement>)[_read, _find, _add, _touch, _drop, _forget])
+        foreach (var statement in (ReadOnlySpan<InternalStatement>)[_read, _find, _add, _drop, _forget])
         {
             statement.Dispose();
         }

@@ -9,12 +9,10 @@ using DistDb.Node.Database.Writes;
 namespace DistDb.Node.Database;
 
 /// <summary>
-/// All databases of a node. A log entry opens a transaction in each database that it changes, and always in <c>main</c>, which stores the
-/// node's position in the log, the cluster's members and the list of databases.
-/// <para>The files are not committed atomically. <c>main</c> is committed last, and each file stores its last entry. After a crash, an
-/// entry is executed again only in the files that lack it. This works because its effect on a file depends only on the entry and that
-/// file. The query history is committed even later (<see cref="HistoryBuffer"/>); its readers wait for that.</para>
-/// <para>One thread writes. Other threads may use only members that are marked as thread safe.</para>
+/// All databases of a node, and the cluster's file (<see cref="ClusterState"/>). Each log entry belongs to one of these files, and each
+/// file stores its last entry. After a crash, the log is applied from the last checkpoint, and each file skips the entries that it has.
+/// <para>Different files may be written at the same time. A member that takes a database's name needs that database's lane, one for the
+/// cluster's state needs the cluster's lane, and one that closes the files needs all lanes (ADR 10). Other members are thread safe.</para>
 /// </summary>
 internal sealed class DatabaseSet : IDisposable
 {
@@ -27,34 +25,29 @@ internal sealed class DatabaseSet : IDisposable
     private readonly StagedDrafts _drafts;
     private readonly StagedFileLoader _loader;
     private readonly SqliteSelector _sqlite;
-    private readonly HistoryBuffer _history;
+    private long _lastTimeMs;
 
-    // Held while an entry is committed, so that a read snapshot contains the entry in all databases or in none. Taken before the lock of
-    // _databases.
-    private readonly Lock _commitLock = new();
-
-    // The entries in the open transactions that have rows for the query history.
-    private readonly List<(EntryContext Context, WriteBatch Batch)> _recorded = [];
-
-    private EntryTransaction? _entry;
-    private long _appliedIndex;
+    // The cluster's last entry when the files were opened. Databases of earlier entries may have been dropped.
+    private long _clusterOpenedAt;
 
     /// <param name="folder">The folder of the files. Nothing is opened yet.</param>
     public DatabaseSet(string folder, DatabaseOptions options)
     {
         _databases = new(folder, options, _list);
         _snapshots = new(_databases, _list);
-        _drafts = new(_databases, _list);
+        _drafts = new(_databases);
         _loader = new(_databases, _list, _drafts);
         _sqlite = new(_databases, _list);
-        _history = new(_databases);
     }
+
+    /// <summary>Raised after a change of the library, with the problems that it caused.</summary>
+    internal event Action<SqliteLibrary, RecomputeReport>? LibraryChanged;
 
     /// <summary>The folder of the files.</summary>
     public string Folder => _databases.Folder;
 
-    /// <summary>The file of <c>main</c>.</summary>
-    public string MainPath => _databases.PathOf(_mainName);
+    /// <summary>The cluster's file.</summary>
+    public string ClusterPath => _databases.PathOf(DatabaseName.Cluster);
 
     /// <summary>The SQLite that executes log entries now.</summary>
     public SqliteLibrary Library => _databases.Options.Library;
@@ -68,24 +61,56 @@ internal sealed class DatabaseSet : IDisposable
     /// <inheritdoc cref="DatabaseOptions.Extensions"/>
     public SqliteExtensions Extensions => _databases.Options.Extensions;
 
-    /// <summary>Raised after a change of the library, with the problems that it caused.</summary>
-    internal event Action<SqliteLibrary, RecomputeReport>? LibraryChanged;
-
-    /// <summary>Raised on a reader's thread when it needs <see cref="FlushHistory"/> now.</summary>
-    internal event Action? HistoryRequested
-    {
-        add => _history.Requested += value;
-        remove => _history.Requested -= value;
-    }
-
-    /// <summary>Notifies clients that follow changes. Thread safe.</summary>
+    /// <summary>Notifies clients that follow changes.</summary>
     internal ChangeNotifier ChangeNotifier { get; } = new();
 
     /// <summary>Whether the databases are open.</summary>
     public bool IsOpen => _databases.IsOpen;
 
-    /// <summary>The names of all databases, sorted. Thread safe.</summary>
+    /// <summary>The names of all databases, sorted.</summary>
     public ImmutableSortedSet<string> Names => _list.Names;
+
+    /// <inheritdoc cref="DatabaseList.Files"/>
+    public ImmutableSortedSet<string> Files => _list.Files;
+
+    /// <summary>The cluster's state.</summary>
+    public ClusterState Cluster => _databases.Cluster.Cluster!;
+
+    /// <summary>The open databases that clients cannot write to, with the reasons as sentences.</summary>
+    public IReadOnlyDictionary<string, string> Faults =>
+        _databases
+            .OpenDatabases.Select(d => (d.Name, d.Writer.Fault))
+            .Where(d => d.Fault is not null)
+            .ToDictionary(d => d.Name, d => d.Fault!);
+
+    /// <summary>The last entry that all files included when they were opened. Later entries must be applied.</summary>
+    public long OpenedIndex { get; private set; }
+
+    /// <summary>The latest time of all committed entries, in milliseconds since 1970 UTC.</summary>
+    public long LastTimeMs => Interlocked.Read(ref _lastTimeMs);
+
+    /// <summary>The time of the last entry in the cluster's file, in milliseconds since 1970 UTC. Needs its lane.</summary>
+    public long ClusterTimeMs => _databases.Cluster.AppliedTimeMs;
+
+    /// <summary>Bytes of all files, without SQLite's write-ahead logs.</summary>
+    public long TotalByteCount => Names.Sum(ByteCount);
+
+    /// <summary>The number of open databases.</summary>
+    public int OpenCount => _databases.OpenDatabases.Count;
+
+    /// <summary>Bytes of the write-ahead logs of the open databases.</summary>
+    public long WalByteCount => _databases.OpenDatabases.Sum(d => Math.Max(0, FileStamp.Of(d.Writer.Path + "-wal").ByteCount));
+
+    /// <summary>The error for a database that does not exist.</summary>
+    public static Failure NoSuchDatabase(string name) =>
+        new(
+            FailureCode.NoSuchDatabase,
+            $"The database \"{name}\" does not exist. Nothing was done; create it first (CREATE DATABASE), or omit "
+                + $"\"database\" to use \"{_mainName}\"."
+        );
+
+    /// <summary>The path of a database's file. Thread safe.</summary>
+    public string PathOf(string name) => _databases.PathOf(name);
 
     /// <summary>Whether a database enforces foreign keys, which is decided when it is created. Thread safe.</summary>
     public bool HasForeignKeys(string name) => _list.HasForeignKeys(name);
@@ -95,167 +120,110 @@ internal sealed class DatabaseSet : IDisposable
     /// </summary>
     public string? FaultOf(string name) => _databases.Find(name)?.Writer.Fault;
 
-    /// <summary>The open databases that clients cannot write to, with the reasons as sentences. Thread safe.</summary>
-    public IReadOnlyDictionary<string, string> Faults => _databases.Faults;
-
-    /// <summary>The last entry that all databases include, as of the last commit. Later entries must be applied. Thread safe.</summary>
-    public long AppliedIndex => Interlocked.Read(ref _appliedIndex);
-
-    /// <summary>
-    /// The last entry that <c>main</c> includes. Higher than <see cref="AppliedIndex"/> if another file lost more in a crash.
-    /// </summary>
-    public long MainIndex => Main.AppliedIndex;
-
-    /// <inheritdoc cref="DatabaseWriter.AppliedTimeMs"/>
-    public long AppliedTimeMs => Main.AppliedTimeMs;
-
-    /// <inheritdoc cref="DatabaseWriter.ClusterId"/>
-    public Guid? ClusterId => Main.ClusterId;
-
-    /// <inheritdoc cref="DatabaseWriter.MasterNode"/>
-    public int MasterNode => Main.MasterNode;
-
-    /// <inheritdoc cref="DatabaseWriter.SchemaPolicy"/>
-    public SchemaPolicy SchemaPolicy => Main.SchemaPolicy;
-
-    /// <summary>Whether a client may change the schema.</summary>
-    /// <param name="node">The node that it uses.</param>
-    /// <param name="client">Its address, or <see cref="ClientAddress.Application"/>.</param>
-    public bool MayChangeSchema(int node, string? client) => SchemaPolicy.Allows(client, isAtMaster: node == MasterNode);
-
-    /// <inheritdoc cref="DatabaseWriter.Tokens"/>
-    public TokenSet Tokens => Main.Tokens;
-
-    /// <inheritdoc cref="DatabaseWriter.SavedQueries"/>
-    public IReadOnlyList<SavedQuery> SavedQueries => Main.SavedQueries;
-
-    /// <inheritdoc cref="DatabaseWriter.TransactionLost"/>
-    public bool TransactionLost => _entry is { TransactionLost: true };
-
-    /// <summary>Whether SQLite may reject the commit of the open entry because of its content.</summary>
-    public bool MayRejectCommit => Entry.MayRejectCommit;
-
-    /// <summary>Whether <see cref="BeginNext"/> is possible after the open entry.</summary>
-    public bool MayShareCommit => Entry.MayShareCommit;
-
-    /// <summary>Bytes of all files, without SQLite's write-ahead logs. Thread safe.</summary>
-    public long TotalByteCount => Names.Sum(ByteCount);
-
-    /// <summary>The number of open databases. Thread safe.</summary>
-    public int OpenCount => _databases.Count;
-
-    /// <summary>Bytes of the write-ahead logs of the open databases. Thread safe.</summary>
-    public long WalByteCount => _databases.OpenNames.Sum(name => Math.Max(0, FileStamp.Of(_databases.PathOf(name) + "-wal").ByteCount));
-
-    /// <summary>Whether <see cref="Checkpoint"/> has reached its time limit, and should be called again.</summary>
-    public bool IsCheckpointing => _databases.IsCheckpointing;
-
-    /// <summary>The number of databases that were changed since the last checkpoint began. A start would have to examine them.</summary>
-    public int ChangedSinceCheckpointCount => _databases.ChangedSinceCheckpointCount;
-
-    /// <summary>The time until <see cref="FlushHistory"/> must be called, at least zero; null if no rows wait.</summary>
-    public TimeSpan? HistoryDueIn => _history.DueIn;
-
-    private DatabaseWriter Main => _databases.Main.Writer;
-
-    private EntryTransaction Entry => _entry ?? throw new InvalidOperationException("No entry is open.");
-
     /// <summary>Bytes of a database's file, without SQLite's write-ahead log; 0 if it does not exist. Thread safe.</summary>
     public long ByteCount(string name) => _databases.ByteCount(name);
 
-    /// <summary>
-    /// The databases whose content was changed after an entry, sorted. After a start, <c>main</c> counts as changed. Thread safe.
-    /// </summary>
-    public IEnumerable<string> FindChangedAfter(long index) => Names.Where(name => _list.ChangedAt(name) > index);
+    /// <summary>The last entry that changed one of the <see cref="Files"/>. Thread safe.</summary>
+    public long PositionOf(string name) => _list.PositionOf(name);
 
-    /// <summary>The database that has a file; null if there is none. Thread safe.</summary>
+    /// <summary>The last entry that the files show to be committed. It is also known after they were closed, or failed to open.</summary>
+    /// <param name="copiedIndex">Databases up to this entry do not count, because they may be copies from a node with another log.</param>
+    public long FindLastIndex(long copiedIndex = 0) =>
+        Names.Select(PositionOf).Where(index => index > copiedIndex).Append(PositionOf(DatabaseName.Cluster)).Append(OpenedIndex).Max();
+
+    /// <summary>The <see cref="Files"/> that were changed after an entry, sorted.</summary>
+    public IEnumerable<string> FindChangedAfter(long index) => Files.Where(name => PositionOf(name) > index);
+
+    /// <summary>Which of the <see cref="Files"/> has a path; null if there is none.</summary>
     public string? NameOf(string? path) =>
         Path.GetFileNameWithoutExtension(path) is { } name
-        && Names.Contains(name)
+        && _list.HasFile(name)
         && Path.GetFullPath(path!) == Path.GetFullPath(_databases.PathOf(name))
             ? name
             : null;
 
-    /// <summary>Says which file is damaged and how, as a sentence for operators. Thread safe.</summary>
+    /// <summary>Says which file is damaged and how, as a sentence for operators.</summary>
     public string DescribeDamage(StorageFailedException error) =>
         $"{(error.Path is { } path ? $"The database {path}" : $"A database in {Folder}")} is damaged: {error.Reason.TrimEnd('.')}.";
 
-    /// <summary>The fingerprint of the SQLite that executed an entry. Thread safe.</summary>
+    /// <summary>The fingerprint of the SQLite that executed an entry.</summary>
     internal string FingerprintAt(long index) => _sqlite.FingerprintAt(index);
 
     /// <summary>
-    /// Opens <c>main</c>, creating it if necessary, and checks that all other databases exist. Reads only those that were changed after the
-    /// last checkpoint.
+    /// Opens the cluster's file and <c>main</c>, and checks that all other databases exist. If one of the two is missing and the log is
+    /// complete, everything is created again from the log.
     /// </summary>
-    /// <param name="confirmedIndex">All files were synced to disk at this entry. A file that is older was not changed between its last
-    /// entry and this one.</param>
+    /// <param name="baseIndex">The log has all entries after this one.</param>
     /// <param name="mayRenewHistory">Whether a missing query history is created again, which makes it differ from other nodes'. Otherwise,
     /// a missing history is damage.</param>
+    /// <param name="findChanged">Returns the files that the log changes after an entry; null for all.</param>
     /// <returns>Whether the query history was missing and was created again. Entries that are still in the log will be added to
     /// it.</returns>
     /// <exception cref="StorageFailedException">A database is missing or cannot be opened.</exception>
-    public bool Open(long confirmedIndex, bool mayRenewHistory = false)
+    public bool Open(long baseIndex, bool mayRenewHistory = false, Func<long, IReadOnlySet<string>?>? findChanged = null)
     {
-        lock (_commitLock)
+        Directory.CreateDirectory(Folder);
+        FileReplacement.Recover(Folder);
+        if (baseIndex == 0 && !(File.Exists(ClusterPath) && File.Exists(_databases.PathOf(_mainName))))
         {
-            return OpenAll(confirmedIndex, mayRenewHistory);
+            File.Delete(Path.Combine(Folder, CheckpointFile.Name));
+            DatabaseFile.Delete(ClusterPath);
         }
+        else if (!File.Exists(ClusterPath))
+        {
+            throw DatabaseFile.Damaged(ClusterPath, "the file is missing");
+        }
+
+        var survey = new DatabaseSurvey(_databases, _list, CheckpointFile.Read(Folder));
+        OpenedIndex = survey.Index;
+        OpenFiles(() => survey.Run(baseIndex, mayRenewHistory, findChanged));
+        (OpenedIndex, _clusterOpenedAt) = (survey.Index, PositionOf(DatabaseName.Cluster));
+        Interlocked.Exchange(ref _lastTimeMs, survey.TimeMs);
+        return survey.IsHistoryRenewed;
     }
 
     /// <summary>Begins a log entry.</summary>
+    /// <param name="name">Its database, or <see cref="DatabaseName.Cluster"/>.</param>
+    /// <param name="entry">The entry.</param>
+    /// <returns>Null if it was applied before the files were opened.</returns>
     /// <inheritdoc cref="DatabaseWriter.Begin" path="/exception"/>
-    public void Begin(EntryContext entry)
+    public EntryTransaction? Begin(string name, EntryContext entry)
     {
-        if (_entry is not null)
+        if (!_list.HasFile(name))
         {
-            throw new InvalidOperationException($"Entry {_entry.Context.Index} is still open.");
+            return entry.Index <= _clusterOpenedAt
+                ? null
+                : throw new DatabaseTamperedException(
+                    $"Entry {entry.Index} writes to the database \"{name}\", which this node does not have."
+                );
         }
 
-        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(entry.Index, AppliedIndex, nameof(entry));
-        _entry = new(entry, _databases, _list, _loader);
-        _entry.Begin();
-    }
-
-    /// <summary>
-    /// Ends the open entry, which was replayed, and begins the next one, which has no operation. Both are committed or rolled back
-    /// together. The content is the same as with a commit for each.
-    /// </summary>
-    /// <param name="batch">The open entry's writes.</param>
-    /// <exception cref="InvalidOperationException"><see cref="MayShareCommit"/> is false.</exception>
-    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public void BeginNext(WriteBatch batch, EntryContext next)
-    {
-        if (!MayShareCommit)
+        if (entry.Index <= PositionOf(name))
         {
-            throw new InvalidOperationException($"Entry {Entry.Context.Index} needs its own commit.");
+            return null;
         }
 
-        Record(batch);
-        Entry.BeginNext(next);
-    }
-
-    /// <summary>The last entry that changed a database's content for clients; may be higher if this node was just started.</summary>
-    public long ContentIndexOf(string name) => name == _mainName ? _list.ChangedAt(name) : WriterOf(name).AppliedIndex;
-
-    /// <inheritdoc cref="DatabaseWriter.Step"/>
-    public StepOutcome Step(string name, InteractiveTransaction transaction, Statement statement, WriteRights rights, TimeSpan limit) =>
-        WriterOf(name).Step(transaction, statement, rights, limit);
-
-    /// <inheritdoc cref="DatabaseWriter.Describe(InteractiveTransaction, Statement)"/>
-    public StepOutcome Describe(string name, InteractiveTransaction transaction, Statement statement) =>
-        _databases.Get(name).Writer.Describe(transaction, statement);
-
-    /// <summary>Rolls back the effects of a database's interactive transaction until it continues.</summary>
-    public void Suspend(string name)
-    {
-        if (IsOpen && Names.Contains(name))
+        var lease = _databases.LeaseForWriting(name);
+        EntryTransaction? transaction = null;
+        try
         {
-            _databases.Get(name).Writer.Suspend();
+            return transaction = entry.Index <= lease.AppliedIndex ? null : new(name, lease, entry);
+        }
+        finally
+        {
+            if (transaction is null)
+            {
+                lease.Dispose();
+            }
         }
     }
+
+    /// <summary>Whether a later entry may share an open one's commit. The content is then the same as with a commit for each.</summary>
+    public bool MayShareCommit(EntryTransaction entry, long nextIndex) =>
+        entry.Name != DatabaseName.Cluster && entry.Writer.MayShareCommit && !_snapshots.Separates(entry.Context.Index, nextIndex);
 
     /// <inheritdoc cref="DatabaseWriter.Execute"/>
-    public WriteOutcome Execute(WriteCommand command, int ordinal, WriteRights rights, TimeSpan limit)
+    public WriteOutcome Execute(EntryTransaction entry, WriteCommand command, int ordinal, WriteRights rights, TimeSpan limit)
     {
         var refusal = command.Operation switch
         {
@@ -263,151 +231,201 @@ internal sealed class DatabaseSet : IDisposable
             UseSqliteOperation use => _sqlite.FindRefusal(use),
             _ => null,
         };
-        return refusal is null ? Entry.Execute(command, ordinal, rights, limit) : new WriteOutcome.Failed(refusal);
+        return refusal is null ? entry.Writer.Execute(command, ordinal, rights, limit) : new WriteOutcome.Failed(refusal);
     }
 
-    /// <inheritdoc cref="DatabaseWriter.Replay"/>
-    /// <returns>One result for each statement; null if the write was already executed before a crash, so that no client waits for
-    /// it.</returns>
-    public IReadOnlyList<StatementResult>? Replay(LoggedWrite write, int ordinal, bool collectRows) =>
-        Entry.Replay(write, ordinal, collectRows);
+    /// <summary>Why clients cannot write to a database at all, or null.</summary>
+    public Failure? RefusalToWrite(string name) =>
+        !Names.Contains(name) ? NoSuchDatabase(name)
+        : name == _historyName ? new(FailureCode.Forbidden, $"The database \"{name}\" is read-only; only the cluster writes to it.")
+        : null;
 
-    /// <inheritdoc cref="DatabaseWriter.Apply"/>
-    /// <returns>Succeeded or failed; null if the write was already executed before a crash.</returns>
-    public WriteOutcome? Apply(LoggedWrite write, int ordinal, bool collectRows) => Entry.Apply(write, ordinal, collectRows);
-
-    /// <inheritdoc cref="DatabaseWriter.SetOverruled"/>
-    public void SetOverruled(ulong effect)
+    /// <inheritdoc cref="DatabaseWriter.Step"/>
+    public StepOutcome Step(string name, InteractiveTransaction transaction, Statement statement, WriteRights rights, TimeSpan limit)
     {
-        if (Entry.IsMainBehind)
-        {
-            Main.SetOverruled(effect);
-        }
+        using var lease = _databases.LeaseForWriting(name);
+        return lease.Writer.Step(transaction, statement, rights, limit);
     }
 
-    /// <inheritdoc cref="DatabaseWriter.ReadOverruled"/>
-    public Dictionary<long, ulong> ReadOverruled() => Main.ReadOverruled();
-
-    /// <inheritdoc cref="DatabaseWriter.SetMembership"/>
-    public void SetMembership(ReadOnlySpan<byte> membership)
+    /// <inheritdoc cref="DatabaseWriter.Describe(InteractiveTransaction, Statement)"/>
+    public StepOutcome Describe(string name, InteractiveTransaction transaction, Statement statement)
     {
-        if (Entry.IsMainBehind)
-        {
-            Main.SetMembership(membership);
-        }
+        using var lease = _databases.LeaseForWriting(name);
+        return lease.Writer.Describe(transaction, statement);
     }
 
-    /// <summary>Stores the cluster's id and its SQLite library, as part of the open entry.</summary>
-    /// <param name="sqlite">The library's fingerprint; null to keep the current one.</param>
-    /// <param name="policy">Which nodes accept schema changes.</param>
-    /// <inheritdoc cref="DatabaseWriter.SetClusterId" path="/exception"/>
-    public void SetClusterId(Guid id, string? sqlite, SchemaPolicy policy = default)
+    /// <summary>Rolls back the effects of a database's interactive transaction, if there is one.</summary>
+    public void Suspend(string name)
     {
-        if (!Entry.IsMainBehind)
+        using var lease = _databases.LeaseIfWritten(name);
+        lease?.Writer.Suspend();
+    }
+
+    /// <summary>Stores the cluster's id and its first settings, as part of the cluster's open entry.</summary>
+    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
+    public void Bootstrap(EntryTransaction entry, BootstrapCommand command)
+    {
+        entry.IsBootstrap = true;
+        Cluster.SetId(command.ClusterId);
+        if (command.SchemaPolicy != default)
         {
-            return;
+            Cluster.SetSchemaPolicy(command.SchemaPolicy);
         }
 
-        Main.SetClusterId(id, policy);
-        if (sqlite is not null)
+        if (command.Sqlite is { } sqlite)
         {
-            Main.SetSqlite(sqlite);
+            Cluster.SetSqlite(sqlite, entry.Context.Index);
             _sqlite.NoteRecorded(sqlite);
         }
     }
 
-    /// <summary>Commits the open entry in every database that it changes. Readers see it immediately.</summary>
-    /// <inheritdoc cref="DatabaseWriter.Commit" path="/exception"/>
-    /// <exception cref="ReplayMismatchException">SQLite rejected the commit of a database that the entry's writes changed.</exception>
-    /// <param name="batch">The entry's writes, for the query history; null if they are not recorded.</param>
-    public void Commit(WriteBatch? batch = null)
+    /// <summary>Records on disk that a majority saw another effect of an entry than its leader. The cluster has no open entry.</summary>
+    /// <param name="index">The entry, which may belong to any file.</param>
+    /// <param name="effect">The majority's effect, as in <see cref="ReplayMismatchException"/>.</param>
+    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
+    public void RecordOverruled(long index, ulong effect)
     {
-        var entry = Entry;
-        if (entry.OperationCommand is { Operation: UseSqliteOperation use } command)
+        _databases.Cluster.CommitWithoutEntry(() => Cluster.SetOverruled(index, effect));
+        DatabaseFile.FlushLog(ClusterPath);
+    }
+
+    /// <summary>Commits an entry, and creates, replaces or deletes the files that its operation names. Readers see it at once.</summary>
+    /// <inheritdoc cref="DatabaseWriter.Commit" path="/exception"/>
+    /// <exception cref="ReplayMismatchException">SQLite rejected the commit. The caller rolls back.</exception>
+    public void Commit(EntryTransaction entry)
+    {
+        var (name, context) = (entry.Name, entry.Context);
+        NoteTime(context);
+        switch (entry.Operation?.Operation)
         {
-            _history.Flush();
-            ChangeLibrary(use, entry.Context, command, batch);
+            case UseSqliteOperation use:
+                entry.Rollback();
+                ChangeLibrary(use, context, entry.Operation);
+                return;
+            case CreateDatabaseOperation create when !Names.Contains(create.Name):
+                CreateFile(create.Name, create.ForeignKeys, context);
+                CommitFile(entry);
+                _list.Add(create.Name);
+                break;
+            case DropDatabaseOperation drop when Names.Contains(drop.Name):
+                CommitFile(entry);
+                DeleteFile(drop.Name, context);
+                break;
+            case LoadDatabaseOperation load:
+                LoadFile(load, context);
+                CommitFile(entry);
+                _list.Add(load.Name);
+                DeleteFile(load.Staging, context);
+                ChangeNotifier.Notify(load.Name);
+                break;
+            default:
+                CommitFile(entry);
+                break;
+        }
+
+        if (entry.Writer.HasChanges)
+        {
+            ChangeNotifier.Notify(name);
+        }
+
+        _ = _drafts.Advance(name, entry.Writer);
+        entry.End();
+        if (name == DatabaseName.Cluster && _sqlite.NeedsOtherLibrary)
+        {
+            // The entry recorded the library that executes the next ones.
+            RunWhileClosed(() => OpenFiles());
+        }
+    }
+
+    /// <summary>Adds the writes of committed entries to the query history, unless it has them. Needs the history's lane.</summary>
+    /// <param name="entries">Entries in the order of the log, without a gap since the last call.</param>
+    /// <inheritdoc cref="DatabaseWriter.Commit" path="/exception"/>
+    public void Record(IEnumerable<(long Index, WriteBatch Batch)> entries)
+    {
+        Queue<(long Index, WriteBatch Batch)> waiting = new(entries.Where(e => QueryHistory.Concerns(e.Batch)));
+        if (waiting.Count == 0)
+        {
             return;
         }
 
-        string[] begun = [.. entry.BegunNames];
-        lock (_commitLock)
+        using var lease = _databases.LeaseForWriting(_historyName);
+        while (waiting.TryDequeue(out var first))
         {
-            Record(batch);
-            CommitAll(entry, batch);
-            _history.Add(_recorded, mayWait: batch is { HasOperation: false });
-            _recorded.Clear();
-        }
+            if (first.Index <= lease.AppliedIndex)
+            {
+                continue;
+            }
 
-        NotifyChanges(begun, batch);
-        _drafts.Note(begun);
-        _ = _drafts.Advance();
-        _databases.CloseExcess();
-        if (_sqlite.NeedsOtherLibrary)
-        {
-            // The entry recorded the library that executes the next ones.
-            RunWhileClosed(() => Open(AppliedIndex));
+            List<(long Index, WriteBatch Batch)> group = [first];
+            while (waiting.TryPeek(out var next) && !_snapshots.Separates(first.Index, next.Index))
+            {
+                group.Add(waiting.Dequeue());
+            }
+
+            var context = new EntryContext(group[^1].Index, group[^1].Batch.TimeMs, 0);
+            _snapshots.Preserve(_historyName, context.Index, context.TimeMs);
+            lease.Writer.Begin(context);
+            lease.Writer.History!.Add(group);
+            lease.Writer.Commit();
+            _list.SetPosition(_historyName, context.Index);
         }
     }
 
-    /// <summary>Rolls back the open entry in all databases. Does nothing if none is open.</summary>
-    /// <inheritdoc cref="DatabaseWriter.Rollback" path="/exception"/>
-    public void Rollback()
-    {
-        _entry?.Rollback();
-        _recorded.Clear();
-        _entry = null;
-    }
-
-    /// <summary>Syncs all committed changes to disk, or continues to do so. No entry is open.</summary>
-    /// <param name="limit">The time after which no further database is synced; null for no limit.</param>
-    /// <returns>The last entry that now survives a power failure. Null if the time was too short (<see cref="IsCheckpointing"/>), if
-    /// readers prevented a complete checkpoint, or if another program is doing one: try again later.</returns>
+    /// <summary>Syncs the committed entries of a file to disk. Does nothing if it was dropped.</summary>
+    /// <param name="name">One of the <see cref="Files"/>.</param>
+    /// <param name="hasLane">Whether the caller has its lane, without an open entry. If not, only its write-ahead log is synced.</param>
     /// <inheritdoc cref="DatabaseWriter.Checkpoint" path="/exception"/>
-    public long? Checkpoint(TimeSpan? limit = null)
+    /// <exception cref="IOException">The storage failed: the node must stop.</exception>
+    public void Sync(string name, bool hasLane)
     {
-        _history.Flush();
+        var position = PositionOf(name);
+        using var lease = hasLane ? _databases.LeaseIfWritten(name) : null;
+        // A checkpoint would undo the statements of an interactive transaction, and long reads prevent it.
+        if (lease is not { Writer.HasInteractiveTransaction: false } || lease.Writer.Checkpoint() is null)
+        {
+            DatabaseFile.FlushLog(_databases.PathOf(name));
+        }
 
-        // Every commit changes main, so main is synced too, and it contains AppliedIndex.
-        return _databases.Checkpoint(AppliedIndex, limit ?? Timeout.InfiniteTimeSpan);
+        _list.SetSynced(name, position);
     }
 
-    /// <summary>Commits the waiting rows of the query history. An entry may be open.</summary>
-    /// <inheritdoc cref="DatabaseWriter.Commit" path="/exception"/>
-    public void FlushHistory() => _history.Flush();
+    /// <summary>Records on disk that all files have an entry there, so that the log up to it is no longer needed.</summary>
+    /// <param name="index">The entry. Each file that was changed up to it was synced afterwards.</param>
+    /// <exception cref="IOException">The storage failed: the node must stop.</exception>
+    public void WriteCheckpoint(long index) => new CheckpointFile(index, LastTimeMs, _list.ListSynced()).Write(Folder);
 
-    /// <summary>Ends all waits for <see cref="FlushHistory"/>, because the writing thread ends.</summary>
-    public void AbandonHistory() => _history.Abandon();
-
-    /// <summary>Continues the drafts of staged files, or compacts a changed database, for a few milliseconds. No entry is open.</summary>
+    /// <summary>Continues the draft of a staged file, or compacts a database, for a few milliseconds. It has no open entry.</summary>
     /// <returns>Whether there was something to do.</returns>
     /// <inheritdoc cref="DatabaseWriter.Compact" path="/exception"/>
-    public bool Compact() => _entry is null && (_drafts.Advance() || _databases.Compact());
+    public bool Compact(string name)
+    {
+        using var lease = _databases.LeaseIfWritten(name);
+        return lease is not null && (_drafts.Advance(name, lease.Writer) || lease.Writer.Compact());
+    }
+
+    /// <inheritdoc cref="DatabaseCache.CloseExcess"/>
+    public void CloseExcess() => _databases.CloseExcess();
 
     /// <summary>
-    /// Keeps a database open for reading; null if it does not exist. Waits while the content is being replaced, and until the query
-    /// history is complete. Thread safe.
+    /// Keeps a database open for reading; null if it does not exist. Waits while the content is being replaced. Thread safe.
     /// </summary>
     /// <exception cref="OperationCanceledException">Cancelled while waiting.</exception>
     /// <exception cref="StorageFailedException">The database cannot be opened, or there is no content now.</exception>
     public Task<DatabaseLease?> LeaseAsync(string name, CancellationToken cancellationToken) =>
-        name == _historyName ? LeaseHistoryAsync(cancellationToken) : _databases.LeaseAsync(name, cancellationToken);
+        _databases.LeaseAsync(name, cancellationToken);
 
     /// <summary>
-    /// Begins a read snapshot as of the last commit. Thread safe. With the query history, it waits for <see cref="FlushHistory"/>, so the
-    /// writing thread may call it only after that, or after an entry with an operation.
+    /// Begins a read snapshot at an entry, which the files need not have yet (<see cref="ContentSnapshot.Complete"/>). No lane may commit a
+    /// later entry before this returns. Uses no disk.
     /// </summary>
-    /// <returns>Null if some files are older than others, or none are open.</returns>
-    /// <param name="names">The databases, sorted; those that do not exist are left out. Null for all.</param>
-    public ContentSnapshot? Pin(IReadOnlyCollection<string>? names = null) =>
-        Pin(all => names?.Where(all.Contains) ?? all, hasHistory: names?.Contains(_historyName) != false);
-
-    /// <inheritdoc cref="Pin(IReadOnlyCollection{string}?)"/>
-    /// <param name="includes">Selects the databases by their names.</param>
-    public ContentSnapshot? Pin(Func<string, bool> includes) => Pin(all => all.Where(includes), includes(_historyName));
+    /// <param name="index">The entry.</param>
+    /// <param name="includes">Selects among the <see cref="Files"/>.</param>
+    /// <returns>Null if the list of databases is already past that entry, or the files are closed.</returns>
+    public ContentSnapshot? Pin(long index, Func<string, bool> includes) =>
+        IsOpen && PositionOf(DatabaseName.Cluster) <= index ? _snapshots.Open(index, () => LastTimeMs, includes) : null;
 
     /// <summary>
-    /// Replaces all databases with those of another folder. Waits for running queries, and blocks later ones until it is complete. After a
+    /// Replaces all databases with those of a sealed folder. Waits for running queries, and blocks later ones until it is complete. After a
     /// crash in between, <see cref="DatabaseFile.ReplaceFolder"/> completes it.
     /// </summary>
     /// <param name="index">The last entry that its files include.</param>
@@ -443,67 +461,20 @@ internal sealed class DatabaseSet : IDisposable
             ChangeNotifier.NotifyAll();
         });
 
+    /// <summary>Closes the files, and rolls back their open entries.</summary>
     public void Dispose() => Close();
 
-    /// <summary>The error for a database that does not exist.</summary>
-    public static Failure NoSuchDatabase(string name) =>
-        new(
-            FailureCode.NoSuchDatabase,
-            $"The database \"{name}\" does not exist. Nothing was done; create it first (CREATE DATABASE), or omit "
-                + $"\"database\" to use \"{_mainName}\"."
-        );
-
-    private bool OpenAll(long confirmedIndex, bool mayRenewHistory)
+    /// <summary>Opens the cluster's file and <c>main</c> with the library that they need. After an error, all files are closed.</summary>
+    /// <param name="survey">Fills the list of databases; null if it is still valid.</param>
+    private void OpenFiles(Action? survey = null)
     {
-        var isHistoryRenewed = false;
-        Directory.CreateDirectory(Folder);
-        FileReplacement.Recover(Folder);
         _sqlite.Select();
-        var main = _databases.OpenMain().Writer;
+        _databases.OpenCluster();
         try
         {
-            var registered = main.Registry.Read();
-            _list.Reset(registered);
-            _drafts.Note(Names);
-            var applied = main.AppliedIndex;
-            _list.NoteChanged(_mainName, applied);
-
-            // If a file is damaged, this tells how new its replacement must be.
-            Interlocked.Exchange(ref _appliedIndex, applied);
-
-            // A higher number belongs to another main.
-            var synced = Math.Max(confirmedIndex, SyncedIndexFile.Read(Folder) is var noted && noted <= applied ? noted : 0);
-            var files = Directory.EnumerateFiles(Folder).Select(Path.GetFileName).ToHashSet();
-            foreach (var database in registered)
-            {
-                var file = database.Name + DatabaseFile.Extension;
-                if (database.IsDropped)
-                {
-                    if (files.Overlaps([file, file + "-wal", file + "-shm"]))
-                    {
-                        _databases.Delete(database.Name);
-                    }
-
-                    continue;
-                }
-
-                if (!files.Contains(file))
-                {
-                    isHistoryRenewed |= _databases.CreateBuiltIn(database, mayRenewHistory);
-                }
-
-                if (database.Touched <= synced && database.Name != _historyName)
-                {
-                    _databases.Expect(database.Name, database.Touched);
-                }
-                else if (_databases.FindAppliedIndex(database.Name) is var index && index < database.Touched)
-                {
-                    applied = Math.Min(applied, Math.Max(index, confirmedIndex));
-                }
-            }
-
-            Interlocked.Exchange(ref _appliedIndex, applied);
-            return isHistoryRenewed;
+            survey?.Invoke();
+            // Most applications use only main. Its lock keeps other programs out, and its problems show at the start.
+            _databases.LeaseForWriting(_mainName).Dispose();
         }
         catch
         {
@@ -512,144 +483,69 @@ internal sealed class DatabaseSet : IDisposable
         }
     }
 
-    /// <summary>The writer of an existing database, which includes all committed entries.</summary>
-    private DatabaseWriter WriterOf(string name)
+    private void NoteTime(EntryContext entry)
     {
-        if (name == _historyName)
+        for (var known = LastTimeMs; known < entry.TimeMs; known = LastTimeMs)
         {
-            _history.Flush();
-        }
-
-        return _databases.Get(name).Writer;
-    }
-
-    private async Task<DatabaseLease?> LeaseHistoryAsync(CancellationToken cancellationToken)
-    {
-        await _history.RequestFlushAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
-        return await _databases.LeaseAsync(_historyName, cancellationToken).ConfigureAwait(false);
-    }
-
-    private ContentSnapshot? Pin(Func<ImmutableSortedSet<string>, IEnumerable<string>> select, bool hasHistory) =>
-        hasHistory ? PinWithHistory(select) : PinNow(select);
-
-    private ContentSnapshot? PinWithHistory(Func<ImmutableSortedSet<string>, IEnumerable<string>> select)
-    {
-        Task written;
-        lock (_commitLock)
-        {
-            _history.Pause();
-            written = _history.RequestFlushAsync();
-        }
-
-        try
-        {
-            written.Wait();
-
-            // During a commit, the buffer has rows although it is paused.
-            lock (_commitLock)
-            {
-                var snapshot = _history.IsEmpty ? PinNow(select) : null;
-
-                // The history is committed apart from the entries, and nearly all of them change it.
-                snapshot?.Preserve(_historyName);
-                return snapshot;
-            }
-        }
-        finally
-        {
-            _history.Resume();
+            Interlocked.CompareExchange(ref _lastTimeMs, entry.TimeMs, known);
         }
     }
 
-    private ContentSnapshot? PinNow(Func<ImmutableSortedSet<string>, IEnumerable<string>> select)
+    private void CommitFile(EntryTransaction entry)
     {
-        lock (_commitLock)
+        _snapshots.Preserve(entry.Name, entry.Context.Index, entry.Context.TimeMs);
+        entry.CommitFile();
+        _list.SetPosition(entry.Name, entry.Context.Index);
+    }
+
+    /// <summary>
+    /// This precedes the cluster's commit. If a crash loses that, all later entries of the database are applied again too.
+    /// </summary>
+    private void CreateFile(string name, bool foreignKeys, EntryContext entry)
+    {
+        _snapshots.Preserve(name, entry.Index, entry.TimeMs);
+        _list.SetForeignKeys(name, foreignKeys);
+        _databases.Create(name, entry);
+        _list.SetPosition(name, entry.Index);
+    }
+
+    private void LoadFile(LoadDatabaseOperation load, EntryContext entry)
+    {
+        var isNew = !Names.Contains(load.Name);
+        if (isNew)
         {
-            return IsOpen && Main.AppliedIndex == AppliedIndex
-                ? _snapshots.Open([.. select(Names)], AppliedIndex, Main.AppliedTimeMs)
-                : null;
+            CreateFile(load.Name, load.ForeignKeys, entry);
+        }
+
+        _snapshots.Preserve(load.Name, entry.Index, entry.TimeMs);
+        using var target = _databases.LeaseForWriting(load.Name);
+        if (isNew || target.AppliedIndex < entry.Index)
+        {
+            _loader.Load(target.Writer.Path, load, entry);
+            _list.SetPosition(load.Name, entry.Index);
         }
     }
 
-    private void Record(WriteBatch? batch)
+    private void DeleteFile(string name, EntryContext entry)
     {
-        if (QueryHistory.Concerns(batch))
-        {
-            Entry.TouchHistory();
-            _recorded.Add((Entry.Context, batch));
-        }
+        _snapshots.Preserve(name, entry.Index, entry.TimeMs);
+        _list.Remove(name);
+        // If a power failure lost the drop but not the deletion of the files, earlier entries would be applied to missing files.
+        DatabaseFile.FlushLog(ClusterPath);
+        _databases.Delete(name);
+        _drafts.Delete(name);
+        ChangeNotifier.Notify(name);
     }
 
-    private void CommitAll(EntryTransaction entry, WriteBatch? batch)
-    {
-        foreach (var name in _snapshots.IsEmpty ? [] : entry.AffectedNames)
-        {
-            _snapshots.Preserve(name);
-        }
-
-        var (created, dropped) = (entry.Created, entry.Dropped);
-        if (created is not null)
-        {
-            _list.SetForeignKeys(created.Name, created.ForeignKeys);
-            _databases.Create(created.Name, created.ForeignKeys, entry.Context);
-        }
-
-        entry.Commit(batch);
-        foreach (var (name, index) in entry.Touched)
-        {
-            _list.NoteChanged(name, index);
-        }
-
-        if (entry.MainContentIndex is { } changed)
-        {
-            _list.NoteChanged(_mainName, changed);
-        }
-
-        Interlocked.Exchange(ref _appliedIndex, entry.Context.Index);
-        if (created is not null)
-        {
-            _list.Add(created.Name);
-            _list.NoteChanged(created.Name, entry.Context.Index);
-        }
-
-        if (dropped is not null)
-        {
-            _list.Remove(dropped);
-
-            // If a power failure lost the drop but not the deletion of the files, earlier entries would be applied to missing files.
-            DatabaseFile.FlushLog(MainPath);
-            _databases.Delete(dropped);
-        }
-
-        _entry = null;
-    }
-
-    private void NotifyChanges(string[] begun, WriteBatch? batch)
-    {
-        if (batch?.Writes[^1].Command.Operation is DropDatabaseOperation or LoadDatabaseOperation)
-        {
-            ChangeNotifier.NotifyAll();
-            return;
-        }
-
-        foreach (var name in begun)
-        {
-            if (_databases.Find(name) is { Writer.HasChanges: true })
-            {
-                ChangeNotifier.Notify(name);
-            }
-        }
-    }
-
-    /// <summary>Changes the library as part of the open entry: closes all files, and reopens them with the new library.</summary>
-    private void ChangeLibrary(UseSqliteOperation operation, EntryContext entry, WriteCommand command, WriteBatch? batch)
+    /// <summary>Changes the library as part of an entry: closes all files, and reopens them with the new library.</summary>
+    private void ChangeLibrary(UseSqliteOperation operation, EntryContext entry, WriteCommand command)
     {
         var library = _sqlite.Find(operation, entry.Index);
         RecomputeReport report = new();
         RunWhileClosed(() =>
         {
-            report = _sqlite.Change(library, entry, command, batch);
-            Open(entry.Index);
+            report = _sqlite.Change(library, entry, command);
+            OpenFiles();
         });
         ChangeNotifier.NotifyAll();
         LibraryChanged?.Invoke(library, report);
@@ -664,16 +560,9 @@ internal sealed class DatabaseSet : IDisposable
 
     private void Close()
     {
-        _entry = null;
-        _recorded.Clear();
-        lock (_commitLock)
-        {
-            // This also keeps two libraries from having a file open at once: closing it in one releases the POSIX locks of both.
-            _snapshots.Close();
-            _databases.Close();
-            _history.Clear();
-        }
-
+        // This also keeps two libraries from having a file open at once: closing it in one releases the POSIX locks of both.
+        _snapshots.Close();
+        _databases.Close();
         _drafts.Clear();
     }
 }

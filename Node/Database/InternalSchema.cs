@@ -18,12 +18,9 @@ internal static class InternalSchema
                 id INTEGER PRIMARY KEY CHECK (id = 1),
                 applied_index INTEGER NOT NULL,
                 time_ms INTEGER NOT NULL,
-                cluster_id BLOB,
-                master_node INTEGER NOT NULL,
-                membership BLOB,
                 pin INTEGER NOT NULL)
             """,
-        "INSERT OR IGNORE INTO _distdb_state VALUES (1, 0, 0, NULL, 0, NULL, 0)",
+        "INSERT OR IGNORE INTO _distdb_state VALUES (1, 0, 0, 0)",
         // Writes with an idempotency key; see IdempotencyStore.
         """
             CREATE TABLE IF NOT EXISTS _distdb_requests(
@@ -45,42 +42,6 @@ internal static class InternalSchema
             SELECT 1, (SELECT count(*) FROM _distdb_requests), (SELECT ifnull(sum({RequestBytes}), 0) FROM _distdb_requests)
             WHERE NOT EXISTS (SELECT 1 FROM _distdb_request_totals)
             """,
-        // The databases other than main, used in main only; see DatabaseRegistry.
-        """
-            CREATE TABLE IF NOT EXISTS _distdb_databases(
-                name TEXT PRIMARY KEY,
-                created INTEGER NOT NULL,
-                touched INTEGER NOT NULL,
-                dropped INTEGER,
-                foreign_keys INTEGER NOT NULL) WITHOUT ROWID
-            """,
-        "INSERT OR IGNORE INTO _distdb_databases VALUES ('history_query', 0, 0, NULL, 1)",
-        // The SQLite that executes entries from "since" on, and the previous one; used in main only; see SqliteSelector.
-        "CREATE TABLE IF NOT EXISTS _distdb_sqlite(id INTEGER PRIMARY KEY CHECK (id = 1), library TEXT NOT NULL, "
-            + "since INTEGER NOT NULL, previous TEXT)",
-        // The cluster's settings, used in main only. Without a row, a setting has its default.
-        "CREATE TABLE IF NOT EXISTS _distdb_settings(name TEXT PRIMARY KEY, value INTEGER NOT NULL) WITHOUT ROWID",
-        // The tokens, used in main only; see TokenTable.
-        """
-            CREATE TABLE IF NOT EXISTS _distdb_tokens(
-                name TEXT PRIMARY KEY,
-                hash BLOB NOT NULL,
-                role INTEGER NOT NULL,
-                databases TEXT,
-                created_ms INTEGER NOT NULL,
-                expires_ms INTEGER) WITHOUT ROWID
-            """,
-        // The saved queries, used in main only; see SavedQueryTable.
-        """
-            CREATE TABLE IF NOT EXISTS _distdb_queries(
-                database TEXT NOT NULL,
-                name TEXT NOT NULL,
-                sql TEXT NOT NULL,
-                PRIMARY KEY (database, name)) WITHOUT ROWID
-            """,
-        // Entries whose effect differs from the leader's record, because a majority saw another one (an EffectDigest). Like other content,
-        // it is the same on all replicas and in every copy.
-        "CREATE TABLE IF NOT EXISTS _distdb_overruled(entry INTEGER PRIMARY KEY, observation INTEGER NOT NULL)",
         // The change feed; see ChangeLog.
         """
             CREATE TABLE IF NOT EXISTS _distdb_changes(

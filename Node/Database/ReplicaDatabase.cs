@@ -1,4 +1,3 @@
-using DistDb.Node.Commands;
 using DistDb.Node.Database.Reads;
 using DistDb.Node.Database.Writes;
 
@@ -21,7 +20,7 @@ internal sealed class ReplicaDatabase : IDisposable
 
     public string Name { get; }
 
-    /// <summary>Used by the thread that applies entries only.</summary>
+    /// <summary>Used by its lane only.</summary>
     public DatabaseWriter Writer { get; }
 
     /// <summary>Thread safe.</summary>
@@ -30,20 +29,17 @@ internal sealed class ReplicaDatabase : IDisposable
     /// <summary>Whether it was closed, usually because it was dropped. Then errors of queries say nothing about the current file.</summary>
     public bool IsDisposed => Volatile.Read(ref _isDisposed);
 
-    /// <summary>The number of current users of <see cref="Readers"/>.</summary>
+    /// <summary>The number of its <see cref="DatabaseLease"/>s.</summary>
     public int LeaseCount { get; set; }
 
-    /// <summary>Whether the thread that applies entries has used it since it was opened. Until then, other threads may close it.</summary>
+    /// <summary>Whether its lane has used it since it was opened. Until then, it needs no sync, so readers may close it.</summary>
     public bool IsUsedByWriter { get; set; }
-
-    /// <summary>When it was last used, in <see cref="Environment.TickCount64"/>.</summary>
-    public long UsedAtMs { get; set; } = Environment.TickCount64;
 
     /// <summary>Opens the file, and creates it if necessary.</summary>
     /// <exception cref="StorageFailedException">It cannot be opened.</exception>
     public static ReplicaDatabase Open(string name, string path, DatabaseOptions options, bool foreignKeys)
     {
-        var writer = DatabaseWriter.Open(path, options, keepsHistory: name == DatabaseName.HistoryQuery.Value, foreignKeys);
+        var writer = DatabaseWriter.Open(path, options, foreignKeys);
         var readers = new ReadPool(path, options, foreignKeys);
         try
         {

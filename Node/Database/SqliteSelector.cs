@@ -1,4 +1,5 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Recomputing;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
@@ -7,12 +8,10 @@ namespace DistDb.Node.Database;
 
 /// <summary>
 /// Selects the SQLite that executes log entries. All replicas use the one that the log names, so that they stay identical while nodes are
-/// upgraded one by one. A log entry changes it (docs/adr/0024). Only the writing thread uses it, except for <see cref="FingerprintAt"/>.
+/// upgraded one by one. A log entry changes it (docs/adr/0024). It needs all lanes, except for <see cref="FingerprintAt"/>.
 /// </summary>
 internal sealed class SqliteSelector(DatabaseCache databases, DatabaseList list)
 {
-    private static readonly string _mainName = DatabaseName.Main.Value;
-
     private volatile SqliteRecord? _recorded;
 
     /// <summary>Whether the files must be reopened, because an entry recorded another library than the one that has them open.</summary>
@@ -49,55 +48,51 @@ internal sealed class SqliteSelector(DatabaseCache databases, DatabaseList list)
         SqliteLibrary.Find(operation.Fingerprint) ?? throw Missing($"SQLite {operation.Version} since entry {entry}");
 
     /// <summary>
-    /// Executes the entry that changes the library: recomputes stored values of expressions in all files, which must be closed. <c>main</c>
-    /// is last, so that after a crash the entry is repeated for the files that lack it.
+    /// Executes the entry that changes the library: recomputes stored values of expressions in all files, which must be closed. The
+    /// cluster's file is last, so that after a crash the entry is repeated for the files that lack it.
     /// </summary>
-    /// <param name="batch">Its writes, for the query history; null if they are not recorded.</param>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public RecomputeReport Change(SqliteLibrary library, EntryContext entry, WriteCommand command, WriteBatch? batch)
+    public RecomputeReport Change(SqliteLibrary library, EntryContext entry, WriteCommand command)
     {
         RecomputeReport report = new();
         databases.UseLibrary(library);
-        foreach (var name in list.Names.Where(n => n != _mainName))
+        // The history has no expressions, and may lack earlier entries.
+        foreach (var name in list.Names.Where(n => n != DatabaseName.HistoryQuery.Value))
         {
-            Recompute(name, writer =>
-            {
-                if (writer.History is { } history && QueryHistory.Concerns(batch))
-                {
-                    history.Add([(entry, batch)]);
-                }
-            });
+            Commit(name, writer => report.Add(name, writer.Recompute()));
         }
 
-        Recompute(_mainName, writer => writer.Apply(new(command, default), ordinal: 0, collectRows: false));
+        Commit(DatabaseName.Cluster, writer => writer.Apply(new(command, default), ordinal: 0, collectRows: false));
         return report;
 
-        void Recompute(string name, Action<DatabaseWriter> write)
+        void Commit(string name, Action<DatabaseWriter> write)
         {
-            var keepsHistory = name == DatabaseName.HistoryQuery.Value;
-            using var writer = DatabaseWriter.Open(databases.PathOf(name), databases.Options, keepsHistory, list.HasForeignKeys(name));
+            using var writer = DatabaseWriter.Open(databases.PathOf(name), databases.Options, list.HasForeignKeys(name));
             if (writer.AppliedIndex < entry.Index)
             {
-                writer.Begin(entry);
+                writer.Begin(name == DatabaseName.Cluster ? entry with { ChangesBytesMax = null } : entry);
                 write(writer);
-                report.Add(name, writer.Recompute());
                 writer.Commit();
             }
+
+            list.SetPosition(name, writer.AppliedIndex);
+            DatabaseFile.FlushLog(writer.Path);
+            list.SetSynced(name, writer.AppliedIndex);
         }
     }
 
     private SqliteLibrary FindRecorded()
     {
         var current = databases.Options.Library;
-        var mainPath = databases.PathOf(_mainName);
-        if (!File.Exists(mainPath))
+        var path = databases.PathOf(DatabaseName.Cluster);
+        if (!File.Exists(path))
         {
             return current;
         }
 
         try
         {
-            using var connection = Connection.OpenReader(mainPath);
+            using var connection = Connection.OpenReader(path);
             _recorded = SqliteRecord.Read(connection);
         }
         catch (StorageFailedException)

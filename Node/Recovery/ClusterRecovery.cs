@@ -56,7 +56,7 @@ internal static class ClusterRecovery
             [
                 Next(EntryKind.Configuration, MembershipCodec.Encode(membership)),
                 Next(EntryKind.Command, LogCommandCodec.Encode(new BootstrapCommand(clusterId, Sqlite: null))),
-                Next(EntryKind.Command, LogCommandCodec.Encode(Promotion(folder.Node, timeMs))),
+                Next(EntryKind.Command, LogCommandCodec.Encode(Promotion(folder.Node, timeMs) with { Previous = index.Value })),
             ]
         );
         return summary with { NewClusterId = clusterId };
@@ -78,7 +78,7 @@ internal static class ClusterRecovery
     /// <param name="timeMs">The latest time of all entries.</param>
     private static RecoverySummary Summarize(NodeFolder folder, RaftStorage log, out long timeMs)
     {
-        var path = folder.DatabasePath("main");
+        var path = folder.DatabasePath(DatabaseName.Cluster);
         SnapshotInstallation.Recover(folder, log);
         if (!File.Exists(path) && log.BaseIndex > LogIndex.Zero)
         {
@@ -106,32 +106,34 @@ internal static class ClusterRecovery
 
         using var databases = new DatabaseSet(folder.DatabasesPath, new());
         databases.Open(log.BaseIndex.Value);
-        if (databases.MainIndex > log.LastIndex.Value || databases.AppliedIndex < log.BaseIndex.Value)
+        var last = databases.FindLastIndex();
+        if (last > log.LastIndex.Value || databases.OpenedIndex < log.BaseIndex.Value)
         {
             throw new RaftStorageException(
-                $"The databases in {folder.DatabasesPath} are at entry {databases.AppliedIndex}, but the Raft log "
+                $"The databases in {folder.DatabasesPath} are at entry {last}, but the Raft log "
                     + $"{folder.RaftLogPath} contains only the entries after {log.BaseIndex} up to {log.LastIndex}: one "
                     + "of them was replaced by another copy. Nothing was changed; recover from another node, or from a "
                     + "backup."
             );
         }
 
-        timeMs = Math.Max(databases.AppliedTimeMs, LastLoggedTimeMs(log, new(databases.AppliedIndex)));
+        timeMs = Math.Max(databases.LastTimeMs, LastLoggedTimeMs(log, new(last)));
         return new()
         {
             Node = folder.Node,
             EntryCount = log.LastIndex - log.BaseIndex,
             LastIndex = log.LastIndex,
             LastTerm = log.TermAt(log.LastIndex),
-            AppliedIndex = new(databases.AppliedIndex),
+            AppliedIndex = new(last),
             OldMembership = log.ReadConfigurations() is [.., var newest] ? MembershipCodec.Decode(newest.Data.Span) : log.BaseMembership,
-            OldClusterId = log.ClusterId ?? databases.ClusterId,
+            OldClusterId = log.ClusterId ?? databases.Cluster.Id,
         };
     }
 
-    /// <summary>The time of the last entry that has a time and is not applied; 0 if there is none.</summary>
+    /// <summary>The latest time of the entries that are not applied; 0 if there is none.</summary>
     private static long LastLoggedTimeMs(RaftStorage log, LogIndex applied)
     {
+        var timeMs = 0L;
         for (var index = log.LastIndex; index > applied; index = index.Previous)
         {
             if (
@@ -139,11 +141,11 @@ internal static class ClusterRecovery
                 && LogCommandCodec.Decode(entry.Data.Span) is WriteBatch batch
             )
             {
-                return batch.TimeMs;
+                timeMs = Math.Max(timeMs, batch.TimeMs);
             }
         }
 
-        return 0;
+        return timeMs;
     }
 
     private static WriteBatch Promotion(NodeId node, long afterMs) =>

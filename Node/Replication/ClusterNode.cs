@@ -110,15 +110,29 @@ internal sealed class ClusterNode : BackgroundService
             Time,
             logger
         );
-        _sqlite = new(Id, folder, options.SqliteLibraries, databases, raft, _writer, health, replica.Directory, transport, Time, logger);
+        _sqlite = new(
+            Id,
+            folder,
+            options.SqliteLibraries,
+            databases,
+            replica.Pinner,
+            raft,
+            _writer,
+            health,
+            replica.Directory,
+            transport,
+            Time,
+            logger
+        );
         databases.LibraryChanged += _sqlite.Changed;
         _masterRole = new(Id, options.Maintenance, raft, writes.Applied, _writer, logger);
-        _statistics = new(options.Maintenance, RequestTimeout, databases, _reads, _writer, Time, logger);
+        _statistics = new(options.Maintenance, RequestTimeout, databases, position, _reads, _writer, Time, logger);
         Transfers = new(
             folder,
             RequestTimeout,
             options.Writes.ResendInterval,
             databases,
+            replica.Pinner,
             replica.Pending,
             writes,
             barrier,
@@ -142,10 +156,10 @@ internal sealed class ClusterNode : BackgroundService
     public Guid ClusterId => _replica.Writes.Applied.ClusterId;
 
     /// <summary>The master. It alone can restore databases, and unless the policy says otherwise, change the schema.</summary>
-    public NodeId Master => _replica.Writes.Applied.MasterNode;
+    public NodeId Master => _replica.Writes.Applied.Rules.Master;
 
     /// <summary>Which nodes accept schema changes.</summary>
-    public SchemaPolicy SchemaPolicy => _replica.Writes.Applied.SchemaPolicy;
+    public SchemaPolicy SchemaPolicy => _replica.Writes.Applied.Rules.SchemaPolicy;
 
     /// <summary>The saved queries of all databases, sorted by database and name.</summary>
     public IReadOnlyList<SavedQuery> SavedQueries => _replica.Writes.Applied.SavedQueries;
@@ -163,6 +177,9 @@ internal sealed class ClusterNode : BackgroundService
 
     /// <inheritdoc cref="ReplicaPosition.Acknowledged"/>
     public LogIndex AcknowledgedIndex => _replica.Position.Acknowledged;
+
+    /// <inheritdoc cref="ReplicaPosition.AcknowledgedOf"/>
+    public LogIndex AcknowledgedOf(string database) => _replica.Position.AcknowledgedOf(database);
 
     /// <inheritdoc cref="ReplicaPosition.Applied"/>
     public LogIndex AppliedIndex => _replica.Position.Applied;
@@ -329,8 +346,9 @@ internal sealed class ClusterNode : BackgroundService
     /// Waits until this node has applied an entry, so that clients do not see older data here than they saw on another node.
     /// </summary>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
-    public Task WaitForAsync(LogIndex index, CancellationToken cancellationToken) =>
-        _replica.Position.WaitForAsync(index, cancellationToken);
+    /// <param name="database">The database that must have it; null for all.</param>
+    public Task WaitForAsync(string? database, LogIndex index, CancellationToken cancellationToken) =>
+        _replica.Position.WaitForAsync(database, index, cancellationToken);
 
     /// <inheritdoc cref="ReadBarrier"/>
     public ReadBarrier Barrier => _replica.Barrier;
@@ -409,8 +427,7 @@ internal sealed class ClusterNode : BackgroundService
     /// <param name="token">The client's token; null if it needs none.</param>
     public TimeSpan TimeoutOf(TimeSpan? wanted, StoredToken? token)
     {
-        // A long write blocks all databases, so the client must be trusted with all of them.
-        var mayTakeLong = token is null || (token.Role.MayTakeLong() && token.Databases.Count == 0);
+        var mayTakeLong = token is null || token.Role.MayTakeLong();
         var max = mayTakeLong && _options.RequestTimeoutMax > RequestTimeout ? _options.RequestTimeoutMax : RequestTimeout;
         return wanted > max ? max : wanted ?? RequestTimeout;
     }

@@ -15,6 +15,7 @@ internal sealed partial class DatabaseTransfers(
     TimeSpan requestTimeout,
     TimeSpan resendInterval,
     DatabaseSet databases,
+    ContentPinner pinner,
     PendingWrites pending,
     WriteLoop writes,
     ReadBarrier barrier,
@@ -67,7 +68,7 @@ internal sealed partial class DatabaseTransfers(
         }
 
         if (
-            await barrier.WaitAsync(new(isStrong), time.DeadlineAfter(requestTimeout), cancellationToken).ConfigureAwait(false) is
+            await barrier.WaitAsync(name, new(isStrong), time.DeadlineAfter(requestTimeout), cancellationToken).ConfigureAwait(false) is
             { } behind
         )
         {
@@ -75,11 +76,11 @@ internal sealed partial class DatabaseTransfers(
         }
 
         return await Task.Run(
-                () =>
+                async () =>
                 {
                     try
                     {
-                        return BackUp(name, folder, cancellationToken);
+                        return await BackUpAsync(name, folder, cancellationToken).ConfigureAwait(false);
                     }
                     catch (DatabaseTamperedException)
                     {
@@ -247,7 +248,7 @@ internal sealed partial class DatabaseTransfers(
         return await SHA256.HashDataAsync(file, cancellationToken).ConfigureAwait(false);
     }
 
-    private (IReadOnlyList<BackupDescription> Databases, Failure? Failure) BackUp(
+    private async Task<(IReadOnlyList<BackupDescription> Databases, Failure? Failure)> BackUpAsync(
         string? name,
         string folder,
         CancellationToken cancellationToken
@@ -256,9 +257,7 @@ internal sealed partial class DatabaseTransfers(
         List<BackupDescription> made = [];
 
         // The snapshot selects the databases, because an earlier list could lack one that exists at its entry.
-        using (
-            var content = databases.Pin(n => name is null ? !DatabaseName.IsStaging(n) && n != DatabaseName.HistoryQuery.Value : n == name)
-        )
+        using (var content = await pinner.PinAsync(name, hasInternals: false, cancellationToken).ConfigureAwait(false))
         {
             if (content is null)
             {
@@ -367,7 +366,7 @@ internal sealed partial class DatabaseTransfers(
                 case WriteResult.NotDone { Failure: { Code: FailureCode.NoSuchDatabase or FailureCode.NotMaster } }:
                     return new(
                         FailureCode.Conflict,
-                        $"Node {writes.Applied.MasterNode} became the master during the upload. Nothing was changed; "
+                        $"Node {writes.Applied.Rules.Master} became the master during the upload. Nothing was changed; "
                             + "send the file to that node."
                     );
                 case WriteResult.NotDone { Failure: { Code: FailureCode.OutcomeUnknown } failure }:

@@ -19,14 +19,14 @@ internal sealed partial class MasterRole(
     ILogger logger
 )
 {
-    private NodeId _master = applied.MasterNode;
+    private NodeId _master = applied.Rules.Master;
     private Task _takeover = Task.CompletedTask;
 
     /// <summary>Called every few dozen milliseconds.</summary>
     /// <param name="isReady">Whether this node serves clients.</param>
     public void Sweep(bool isReady)
     {
-        var master = applied.MasterNode;
+        var master = applied.Rules.Master;
         if (master != _master)
         {
             LogMasterChanged(master, _master);
@@ -34,7 +34,7 @@ internal sealed partial class MasterRole(
         }
 
         if (
-            applied.SchemaPolicy == SchemaPolicy.Forward
+            applied.Rules.SchemaPolicy == SchemaPolicy.Forward
             && master != self
             && isReady
             && raft.Leadership.IsLeader

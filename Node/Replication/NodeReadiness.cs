@@ -49,7 +49,7 @@ internal sealed partial class NodeReadiness(
     public bool IsUpToDate =>
         raft.Leadership.Leader is not null
         && writes.Applied.ClusterId != Guid.Empty
-        && raft.CommitIndex - position.Applied < LagMax
+        && writes.Scheduler.Lag < LagMax
         && availability.IsMember
         && tokens.HasCaughtUp
         && health.Current.CanServe;
@@ -67,7 +67,7 @@ internal sealed partial class NodeReadiness(
             ReadinessAspect.Membership when !availability.IsMember => "This node is not a member of the cluster, or not yet.",
             ReadinessAspect.Progress when receiver.Progress is { } s =>
                 $"This node is receiving a snapshot: {s.Arrived >> 20} of {s.Total >> 20} MiB.",
-            ReadinessAspect.Progress when raft.CommitIndex - position.Applied >= LagMax =>
+            ReadinessAspect.Progress when writes.Scheduler.Lag >= LagMax =>
                 $"This node has applied entry {position.Applied} of {raft.CommitIndex}.",
             ReadinessAspect.Progress when !tokens.HasCaughtUp => "This node has not caught up with the cluster since its start.",
             ReadinessAspect.Content when repair.Repair is { } task => $"{task.Reason} {task.Step}",
@@ -76,7 +76,7 @@ internal sealed partial class NodeReadiness(
             ReadinessAspect.Content when !health.Current.IsTrusted =>
                 "This node's data differs from the majority's. Run distdb verify --repair.",
             ReadinessAspect.Content when availability.AwaitsRestore =>
-                $"This node waits for the cluster's data (--restore-from); see the log of node {writes.Applied.MasterNode}.",
+                $"This node waits for the cluster's data (--restore-from); see the log of node {writes.Applied.Rules.Master}.",
             _ => null,
         };
 
@@ -146,7 +146,7 @@ internal sealed partial class NodeReadiness(
             _catchUpLoggedAtMs = now;
             LogSnapshotProgress(snapshot.Arrived >> 20, snapshot.Total >> 20);
         }
-        else if (raft.CommitIndex - position.Applied > LagMax)
+        else if (writes.Scheduler.Lag > LagMax)
         {
             _catchUpLoggedAtMs = now;
             LogCatchUp(position.Applied, raft.CommitIndex);

@@ -53,14 +53,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
             Log = RaftStorage.Open(folder.RaftLogPath, Id, options.Log.Storage with { Instruments = instruments });
             Directory = new(Id, cluster, transport, Log.Membership ?? cluster.InitialMembership);
             SnapshotInstallation.Recover(folder, Log);
-            Databases = new(
-                folder.DatabasesPath,
-                databaseOptions with
-                {
-                    Library = options.SqliteLibraries[0],
-                    HistoryDelay = WriteLoop.HistoryDelay,
-                }
-            );
+            Databases = new(folder.DatabasesPath, databaseOptions with { Library = options.SqliteLibraries[0] });
             var replacement = new DatabaseStartup(folder, Databases, Log, Directory, time, logger).Open();
             Health = new(new());
             if (replacement is not null)
@@ -69,11 +62,16 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
             }
 
             // Consensus
-            var core = CreateCore(cluster, isWithoutDatabases: replacement is not null);
+            var core = CreateCore(
+                cluster,
+                new(replacement is null ? Databases.FindLastIndex(DatabaseQuarantine.FindCopied(folder).Value) : 0)
+            );
             Reports = new(transport);
             var preference = new LeaderPreference(Id, Health, Directory, Reports);
             Raft = new(core, Log, transport, options, preference, this);
-            Availability = new(Id, cluster, Log, Directory, transport, Health, Raft, options.StartsFromBackup, () => Writes!.Applied.Phase);
+            var applied = new AppliedState(Databases);
+            applied.ClusterIdChanged += Raft.SetClusterId;
+            Availability = new(Id, cluster, Log, Directory, transport, Health, Raft, options.StartsFromBackup, () => applied.Rules.Phase);
 
             // Content
             Verifier = new(
@@ -81,7 +79,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
                 options.Maintenance,
                 Databases,
                 () => Directory.Membership,
-                () => Position.Applied,
+                Position,
                 database => Repair!.FindObstacle(database),
                 operation => Pending!.SubmitAsync(new() { Operation = operation }, time.DeadlineAfter(options.RequestTimeout)),
                 transport,
@@ -99,6 +97,8 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
             _sender = new(
                 folder.SnapshotPath,
                 Databases,
+                Position,
+                database => Pinner!.PinAsync(database, hasInternals: true, CancellationToken.None),
                 Log.TermAt,
                 () => Raft.Leadership.Term,
                 transport.Send,
@@ -128,6 +128,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
                 Raft,
                 Pending,
                 Position,
+                applied,
                 replayed,
                 Health,
                 Directory,
@@ -142,6 +143,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
                 logger
             );
 
+            Pinner = new(Databases, Writes.Scheduler, Position, options.RequestTimeout, time);
             Barrier = new(
                 Writes.Scheduler,
                 Position,
@@ -195,7 +197,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
                 Raft,
                 transport,
                 Writes.Scheduler.Propose,
-                () => Writes.Applied.MasterNode,
+                () => Writes.Applied.Rules.Master,
                 options.Maintenance.RemoveDeadAfter,
                 time,
                 logger
@@ -293,6 +295,8 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
 
     public ReadBarrier Barrier { get; }
 
+    public ContentPinner Pinner { get; }
+
     public SnapshotReceiver Receiver { get; }
 
     public RepairCoordinator Repair { get; }
@@ -304,7 +308,6 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
     public void Sweep(bool isUpToDate)
     {
         Writes.Sweep();
-        Pending.Sweep();
         LeaderCalls.Sweep();
         Members.Sweep();
         Files.Sweep(Log, Raft);
@@ -339,14 +342,14 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
 
     void IRaftEvents.LeadershipChanged(Leadership leadership)
     {
-        // First the write loop, so that the writes it drops can be sent to the new leader.
-        Writes.Scheduler.LeadershipChanged(leadership);
+        // First the scheduler, so that the writes it drops can be sent to the new leader.
+        Writes.LeadershipChanged(leadership);
         Pending.LeadershipChanged(leadership);
         LeaderCalls.LeadershipChanged(leadership);
         _leadershipReporter.Report(leadership);
     }
 
-    void IRaftEvents.EntryReceived(Entry entry) => Writes.Scheduler.Received(entry);
+    void IRaftEvents.EntriesReceived(IReadOnlyList<Entry> entries) => Writes.Scheduler.Received(entries);
 
     void IRaftEvents.Committed(LogIndex index) => Writes.Scheduler.Committed(index);
 
@@ -364,7 +367,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
 
     void IWriteEvents.Overruled(Divergence divergence) => Repair.OnOverruled(divergence);
 
-    void IWriteEvents.ComparisonApplied(LogIndex index, CompareOperation operation) => Verifier.Begin(index, operation);
+    void IWriteEvents.ComparisonCommitted(LogIndex index, CompareOperation operation) => Verifier.Begin(index, operation);
 
     void IWriteEvents.ReplacementBegins(string reason) => Repair.OnRepairBegins(reason);
 
@@ -384,8 +387,8 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
 
     /// <summary>Creates the Raft core with the state in the log.</summary>
     /// <param name="cluster">The settings from the command line.</param>
-    /// <param name="isWithoutDatabases">Whether the databases cannot be used, so that nothing counts as applied.</param>
-    private RaftNode CreateCore(ClusterSettings cluster, bool isWithoutDatabases) =>
+    /// <param name="committed">The last entry that the databases show to be committed.</param>
+    private RaftNode CreateCore(ClusterSettings cluster, LogIndex committed) =>
         new(
             Id,
             Log.LogId,
@@ -393,7 +396,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
             Log.IsVotingSuspended,
             Log.HardState,
             Log,
-            LogIndex.Max(isWithoutDatabases ? LogIndex.Zero : new(Databases.MainIndex), Log.BaseIndex),
+            LogIndex.Max(committed, Log.BaseIndex),
             _options.Raft,
             new Random(RandomNumberGenerator.GetInt32(int.MaxValue))
         )

@@ -28,7 +28,7 @@ internal sealed partial class ReplicaLoops(
     public async Task RunAsync(Action sweep, CancellationToken stoppingToken)
     {
         var raft = LoopThread.Start("distdb raft", replica.Raft.Run);
-        var writes = LoopThread.Start("distdb writes", replica.Writes.Run, StatementLimits.WriterStackBytes);
+        var writes = replica.Writes.RunAsync();
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken);
         List<Task> all = [raft, writes, SweepAsync(sweep, stop.Token)];
         if (replica.Archiver is { } archiver)

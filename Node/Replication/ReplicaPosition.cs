@@ -1,12 +1,32 @@
+using DistDb.Node.Commands;
 using DistDb.Node.Raft;
 
 namespace DistDb.Node.Replication;
 
-/// <summary>How far this node has applied the log, and the requests that wait for more. Thread safe.</summary>
+/// <summary>
+/// How far this node has applied the log, in each lane and in all of them, and the requests that wait for more. Where a member takes a
+/// lane, null means all except the query history, which may lag. Thread safe; only the write scheduler changes it.
+/// </summary>
 internal sealed class ReplicaPosition
 {
+    private const string AllLanes = "";
+    private static readonly string _historyName = DatabaseName.HistoryQuery.Value;
+
     private readonly Lock _lock = new();
-    private readonly SortedSet<Waiter> _waiting = new(Comparer<Waiter>.Create((a, b) => (a.Index, a.Order).CompareTo((b.Index, b.Order))));
+
+    // The lanes with committed entries that are not applied yet, and the same in the order of their first such entry.
+    private readonly Dictionary<string, (LogIndex First, LogIndex Acknowledged)> _behind = [];
+    private readonly SortedSet<(LogIndex First, string Lane)> _inOrder = new(
+        Comparer<(LogIndex First, string Lane)>.Create(
+            (a, b) => a.First == b.First ? string.CompareOrdinal(a.Lane, b.Lane) : a.First.CompareTo(b.First)
+        )
+    );
+    private readonly Dictionary<string, SortedSet<Waiter>> _waiting = [];
+    private LogIndex _dispatched;
+    private LogIndex _recorded;
+
+    // Reads of all lanes wait for this entry.
+    private LogIndex _floor;
     private long _applied;
     private long _acknowledged;
     private long _order;
@@ -14,14 +34,23 @@ internal sealed class ReplicaPosition
     /// <summary>Raised when a request begins to wait.</summary>
     public event Action? Waiting;
 
-    /// <summary>The last index that is applied and committed to the database. Reads that start now see its effects.</summary>
+    /// <summary>The last index up to which all lanes have applied the log. It never decreases.</summary>
     public LogIndex Applied => new(Interlocked.Read(ref _applied));
 
-    /// <summary>
-    /// The last index that clients may know: at least <see cref="Applied"/>, and higher while the entry of an answered write is being
-    /// committed to the database. Reads must wait for it.
-    /// </summary>
+    /// <summary>The last index that clients of this node may know, of any lane. At least <see cref="Applied"/>.</summary>
     public LogIndex Acknowledged => new(Interlocked.Read(ref _acknowledged));
+
+    /// <summary>The last index that lanes have received, or that they must reach again after a crash or a repair.</summary>
+    public LogIndex Dispatched
+    {
+        get
+        {
+            lock (_lock)
+            {
+                return LogIndex.Max(_dispatched, _floor);
+            }
+        }
+    }
 
     /// <summary>The number of waiting requests.</summary>
     public int WaiterCount
@@ -30,45 +59,69 @@ internal sealed class ReplicaPosition
         {
             lock (_lock)
             {
-                return _waiting.Count;
+                return _waiting.Values.Sum(waiters => waiters.Count);
             }
+        }
+    }
+
+    /// <summary>The last index up to which a lane's entries are in its file. Reads that start now see their effects.</summary>
+    public LogIndex AppliedOf(string? lane)
+    {
+        lock (_lock)
+        {
+            return Find(lane ?? AllLanes);
+        }
+    }
+
+    /// <summary>
+    /// The last index that clients may know of a lane: at least <see cref="AppliedOf"/>, and higher while the entry of an answered write
+    /// is being committed to its file. Reads must wait for it.
+    /// </summary>
+    public LogIndex AcknowledgedOf(string? lane)
+    {
+        lock (_lock)
+        {
+            return lane is null ? Acknowledged
+                : lane != _historyName && _behind.TryGetValue(lane, out var behind)
+                    ? LogIndex.Max(LogIndex.Max(behind.Acknowledged, _floor), Find(lane))
+                : LogIndex.Max(_dispatched, _floor);
         }
     }
 
     /// <summary>Whether a request waits for this entry or an earlier one.</summary>
-    public bool IsAwaited(LogIndex index)
+    /// <param name="index">The entry.</param>
+    /// <param name="lane">The lane that must apply it; null for any.</param>
+    public bool IsAwaited(LogIndex index, string? lane = null)
     {
         lock (_lock)
         {
-            return _waiting.Min?.Index <= index.Value;
+            return _waiting.Count > 0
+                && (lane is null ? _waiting.Keys.Any(Awaits) : Awaits(lane) || (lane != _historyName && Awaits(AllLanes)));
         }
+
+        bool Awaits(string key) => _waiting.GetValueOrDefault(key)?.Min?.Index <= index;
     }
 
-    /// <summary>Waits until <paramref name="index"/> is applied.</summary>
+    /// <summary>Waits until a lane has applied its entries up to an index.</summary>
     /// <exception cref="OperationCanceledException">The token was cancelled first.</exception>
-    public async Task WaitForAsync(LogIndex index, CancellationToken cancellationToken)
+    public async Task WaitForAsync(string? lane, LogIndex index, CancellationToken cancellationToken)
     {
-        if (Applied >= index)
-        {
-            return;
-        }
-
+        lane ??= AllLanes;
         Waiter waiter;
         lock (_lock)
         {
-            if (Applied >= index)
+            if (Find(lane) >= index)
             {
                 return;
             }
 
-            waiter = new(index.Value, _order++);
-            _waiting.Add(waiter);
+            _waiting.TryAdd(lane, []);
+            _waiting[lane].Add(waiter = new(index, _order++));
         }
 
         try
         {
             Waiting?.Invoke();
-
             // Not Task.WaitAsync, which would use the thread pool in the simulator too.
             using var registration = cancellationToken.Register(() => waiter.Completion.TrySetCanceled(cancellationToken));
             await waiter.Completion.Task.ConfigureAwait(ConfigureAwaitOptions.ContinueOnCapturedContext);
@@ -78,41 +131,124 @@ internal sealed class ReplicaPosition
             // Remove the waiter, because the requested index may never be reached.
             lock (_lock)
             {
-                _waiting.Remove(waiter);
+                _waiting.GetValueOrDefault(lane)?.Remove(waiter);
+                Release(lane);
             }
+        }
+    }
+
+    /// <summary>Sets the first committed entry that a lane has not applied; null if there is none.</summary>
+    public void SetBacklog(string lane, LogIndex? first)
+    {
+        lock (_lock)
+        {
+            if (_behind.Remove(lane, out var old))
+            {
+                _inOrder.Remove((old.First, lane));
+            }
+
+            if (first is { } index)
+            {
+                _behind.Add(lane, (index, old.Acknowledged));
+                _inOrder.Add((index, lane));
+            }
+
+            Advance();
+            Release(lane);
+            Release(AllLanes);
+        }
+    }
+
+    /// <summary>All entries up to this one are applied, or in the backlog of their lanes.</summary>
+    public void Dispatch(LogIndex index)
+    {
+        lock (_lock)
+        {
+            _dispatched = index;
+            Advance();
+            foreach (var lane in _waiting.Keys)
+            {
+                Release(lane);
+            }
+        }
+    }
+
+    /// <summary>The query history has all entries up to this one.</summary>
+    public void Record(LogIndex index)
+    {
+        lock (_lock)
+        {
+            _recorded = index;
+            Release(_historyName);
         }
     }
 
     /// <summary>Makes reads wait for an entry that clients may know from now on.</summary>
-    public void Acknowledge(LogIndex index)
+    /// <param name="lane">Its lane; null if it may be any.</param>
+    /// <param name="index">The entry.</param>
+    public void Acknowledge(string? lane, LogIndex index)
     {
         lock (_lock)
         {
             Interlocked.Exchange(ref _acknowledged, Math.Max(_acknowledged, index.Value));
-        }
-    }
-
-    /// <summary>
-    /// Raises <see cref="Applied"/>. Called by the write loop only. After a repair, entries are applied again, and their lower indexes are
-    /// ignored.
-    /// </summary>
-    public void Advance(LogIndex index)
-    {
-        lock (_lock)
-        {
-            index = LogIndex.Max(index, Applied);
-            Interlocked.Exchange(ref _applied, index.Value);
-            Interlocked.Exchange(ref _acknowledged, Math.Max(_acknowledged, index.Value));
-            while (_waiting.Min is { } waiter && waiter.Index <= index.Value)
+            if (lane is null)
             {
-                _waiting.Remove(waiter);
-                waiter.Completion.TrySetResult();
+                _floor = LogIndex.Max(_floor, index);
+            }
+            else if (_behind.TryGetValue(lane, out var behind))
+            {
+                _behind[lane] = behind with { Acknowledged = index };
             }
         }
     }
 
-    private sealed record Waiter(long Index, long Order)
+    /// <summary>The files were opened, and have all entries up to this one. Reads wait until they have what clients have seen.</summary>
+    public void Restart(LogIndex index)
+    {
+        lock (_lock)
+        {
+            Acknowledge(null, _dispatched);
+            _behind.Clear();
+            _inOrder.Clear();
+            _recorded = index;
+            Dispatch(index);
+        }
+    }
+
+    private LogIndex Find(string lane) =>
+        lane == _historyName ? _recorded
+        : lane == AllLanes ? Applied
+        : LogIndex.Max(Applied, _behind.TryGetValue(lane, out var behind) ? LogIndex.Min(behind.First.Previous, _dispatched) : _dispatched);
+
+    private void Advance()
+    {
+        var applied = _inOrder.Count == 0 ? _dispatched : LogIndex.Min(_inOrder.Min.First.Previous, _dispatched);
+        Interlocked.Exchange(ref _acknowledged, Math.Max(_acknowledged, applied.Value));
+        Interlocked.Exchange(ref _applied, Math.Max(_applied, applied.Value));
+    }
+
+    private void Release(string lane)
+    {
+        if (!_waiting.TryGetValue(lane, out var waiters))
+        {
+            return;
+        }
+
+        for (var applied = Find(lane); waiters.Min is { } waiter && waiter.Index <= applied; waiters.Remove(waiter))
+        {
+            waiter.Completion.TrySetResult();
+        }
+
+        if (waiters.Count == 0)
+        {
+            _waiting.Remove(lane);
+        }
+    }
+
+    private sealed record Waiter(LogIndex Index, long Order) : IComparable<Waiter>
     {
         public TaskCompletionSource Completion { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public int CompareTo(Waiter? other) => (Index, Order).CompareTo((other!.Index, other.Order));
     }
 }

@@ -22,6 +22,7 @@ internal sealed partial class SqliteUpgrade(
     NodeFolder folder,
     IReadOnlyList<SqliteLibrary> libraries,
     DatabaseSet databases,
+    ContentPinner pinner,
     RaftLoop raft,
     WriteService writer,
     HealthMonitor health,
@@ -86,7 +87,7 @@ internal sealed partial class SqliteUpgrade(
         var copies = Path.Combine(folder.TransferPath, Guid.NewGuid().ToString("n"));
         try
         {
-            var violations = await Task.Run(() => FindViolations(library, copies)).ConfigureAwait(false);
+            var violations = await Task.Run(() => FindViolationsAsync(library, copies)).ConfigureAwait(false);
             if (violations.Count > 0)
             {
                 LogSqliteViolations(databases.Library.Version, library.Version, string.Join(' ', violations));
@@ -107,7 +108,7 @@ internal sealed partial class SqliteUpgrade(
         }
     }
 
-    private List<string> FindViolations(SqliteLibrary library, string copies)
+    private async Task<List<string>> FindViolationsAsync(SqliteLibrary library, string copies)
     {
         Directory.CreateDirectory(copies);
         try
@@ -115,7 +116,7 @@ internal sealed partial class SqliteUpgrade(
             RecomputeReport report = new();
             foreach (var name in databases.Names)
             {
-                using var content = databases.Pin([name]);
+                using var content = await pinner.PinAsync(name, hasInternals: false, CancellationToken.None).ConfigureAwait(false);
                 if (content is { Names.Count: 1 })
                 {
                     report.Add(name, content.Open(name).RecomputeCopy(library, databases.Extensions, DatabaseFile.PathIn(copies, name)));

@@ -16,6 +16,7 @@ internal sealed partial class TableStatistics(
     MaintenanceOptions options,
     TimeSpan requestTimeout,
     DatabaseSet databases,
+    ReplicaPosition position,
     ReadService reads,
     WriteService writer,
     TimeProvider time,
@@ -26,8 +27,8 @@ internal sealed partial class TableStatistics(
     private const int RowsMin = 100;
 
     /// <summary>
-    /// Other writes wait while <c>ANALYZE</c> reads a table, about 50 ms for this many rows. The statistics of a table that grows beyond it
-    /// remain useful, because they are mostly ratios.
+    /// Other writes to the database wait while <c>ANALYZE</c> reads a table, about 50 ms for this many rows. The statistics of a table that
+    /// grows beyond it remain useful, because they are mostly ratios.
     /// </summary>
     private const int RowsMax = 300_000;
 
@@ -70,9 +71,9 @@ internal sealed partial class TableStatistics(
     private async Task UpdateAsync()
     {
         var after = _examinedUpTo;
-        _examinedUpTo = databases.AppliedIndex;
+        _examinedUpTo = position.Applied.Value;
         foreach (
-            var database in databases.FindChangedAfter(after).Where(n => !DatabaseName.IsStaging(n) && n != DatabaseName.HistoryQuery.Value)
+            var database in databases.FindChangedAfter(after).Where(n => !DatabaseName.IsStaging(n) && databases.RefusalToWrite(n) is null)
         )
         {
             var known =

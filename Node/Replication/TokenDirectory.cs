@@ -27,20 +27,21 @@ internal sealed partial class TokenDirectory(
 
     private Task? _initialToken;
     private Task? _catchUp;
+    private volatile bool _hasTokens;
     private volatile bool _hasCaughtUp;
 
     /// <summary>Whether this node has applied everything that was acknowledged when it started.</summary>
     public bool HasCaughtUp => _hasCaughtUp;
 
     /// <summary>
-    /// All tokens as of the last applied entry. While the data is being replaced, the previous ones. Null if unknown: the node has no
+    /// All tokens as of the last committed entry. While the data is being replaced, the previous ones. Null if unknown: the node has no
     /// usable data, or found no tokens and must first catch up with the other nodes, which may have some.
     /// </summary>
     public TokenSet? Current =>
-        writes.Applied.Tokens is { } tokens && (tokens.All.Count > 0 || (availability.IsMember && _hasCaughtUp)) ? tokens : null;
+        writes.Applied.Rules.Tokens is { } tokens && (tokens.All.Count > 0 || (availability.IsMember && _hasTokens)) ? tokens : null;
 
     /// <summary>Whether the data that this node started with has no tokens.</summary>
-    public bool FoundNone => writes.Applied.Tokens is { All.Count: 0 };
+    public bool FoundNone => writes.Applied.Rules.Tokens is { All.Count: 0 };
 
     /// <summary>The time that decides whether a token has expired.</summary>
     public DateTimeOffset Now => time.GetUtcNow();
@@ -81,8 +82,15 @@ internal sealed partial class TokenDirectory(
         }
     }
 
-    private async Task CatchUpAsync() =>
-        _hasCaughtUp = await barrier.CatchUpAsync(time.DeadlineAfter(requestTimeout), CancellationToken.None).ConfigureAwait(false) is null;
+    private async Task CatchUpAsync()
+    {
+        // The tokens must not wait for a long write.
+        _hasTokens = _hasTokens || await ReachAsync(DatabaseName.Cluster).ConfigureAwait(false);
+        _hasCaughtUp = _hasTokens && await ReachAsync(lane: null).ConfigureAwait(false);
+
+        async Task<bool> ReachAsync(string? lane) =>
+            await barrier.CatchUpAsync(lane, time.DeadlineAfter(requestTimeout), CancellationToken.None).ConfigureAwait(false) is null;
+    }
 
     /// <summary>Proposes the initial token until there is one. If several nodes do, the first in the log wins.</summary>
     private void SweepInitialToken()

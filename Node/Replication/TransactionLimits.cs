@@ -40,10 +40,4 @@ internal sealed record TransactionLimits
     /// 4 MiB, so that heartbeats are not delayed.
     /// </summary>
     public long ResultBytesMax { get; init; } = 4 << 20;
-
-    /// <summary>
-    /// Maximum total time in which a leader repeats the statements of an interactive transaction after log entries interrupted it. Default
-    /// 2 s. The roles <c>schema</c> and <c>admin</c> get more if their statements take long.
-    /// </summary>
-    public TimeSpan RepeatMax { get; init; } = TimeSpan.FromSeconds(2);
 }

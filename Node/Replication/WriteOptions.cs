@@ -15,8 +15,8 @@ internal sealed record WriteOptions
     public long PendingBytesMax { get; init; } = 128 << 20;
 
     /// <summary>
-    /// Bytes of writes that a node sends to the leader before it waits for results; at least one write is always sent. Default 4 MiB: a few
-    /// entries, so that the leader always has work but the connections have room for heartbeats.
+    /// Bytes of writes that a node sends to the leader before it waits for results; each database may always send one write, or a
+    /// sixteenth of this. Default 4 MiB: a few entries, so that the leader always has work but the connections have room for heartbeats.
     /// </summary>
     public long ForwardedBytesMax { get; init; } = 4 << 20;
 
@@ -57,12 +57,13 @@ internal sealed record WriteOptions
     /// </summary>
     public bool RecordsReads { get; init; }
 
-    /// <summary>Waits for <see cref="ApplyDelay"/>.</summary>
-    public void DelayApplying()
+    /// <summary>Waits for the rest of <see cref="ApplyDelay"/>.</summary>
+    /// <param name="elapsed">How long the entry has waited already.</param>
+    public void DelayApplying(TimeSpan elapsed)
     {
-        if (ApplyDelay > TimeSpan.Zero)
+        if (ApplyDelay > elapsed)
         {
-            Thread.Sleep(ApplyDelay);
+            Thread.Sleep(ApplyDelay - elapsed);
         }
     }
 }

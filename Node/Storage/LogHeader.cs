@@ -16,7 +16,7 @@ namespace DistDb.Node.Storage;
 internal readonly record struct LogHeader(long Generation, long Salt, long Start, long End)
 {
     /// <summary>The version of the file format, and of the commands in it.</summary>
-    public const long Format = 5;
+    public const long Format = 6;
 
     /// <summary>The space for both copies.</summary>
     public const int ReservedBytes = 2 * PageBytes;

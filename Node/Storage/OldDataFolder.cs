@@ -6,7 +6,7 @@ namespace DistDb.Node.Storage;
 internal static class OldDataFolder
 {
     /// <summary>The first format of the log that was released.</summary>
-    private const long FirstReleasedFormat = 5;
+    private const long FirstReleasedFormat = 6;
 
     /// <summary>Reads the log's header, and changes nothing.</summary>
     /// <exception cref="RaftStorageException">The folder is that old.</exception>

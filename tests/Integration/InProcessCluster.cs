@@ -331,7 +331,7 @@ internal sealed class InProcessCluster : IAsyncDisposable
         );
 
         // The last write may have been answered before it was committed to the files.
-        await Task.WhenAll(Running.Select(n => n.WaitForAsync(n.AcknowledgedIndex, default)));
+        await Task.WhenAll(Running.Select(n => n.WaitForAsync(null, n.AcknowledgedIndex, default)));
     }
 
     /// <summary>

@@ -13,7 +13,11 @@ internal sealed class RandomCommands(int seed)
     public LogCommand LogCommand() =>
         Next(8) == 0 ? new BootstrapCommand(new Guid(Bytes(16)), Next(2) == 0 ? null : Text())
         : Next(8) == 0 ? new BootstrapCommand(new Guid(Bytes(16)), Text()) { SchemaPolicy = SchemaPolicy.Forward }
-        : new WriteBatch(Long(), (ulong)Long(), [.. Many(4, () => new LoggedWrite(Command(), new(Long(), Long())))]);
+        : new WriteBatch(Long(), (ulong)Long(), [.. Many(4, () => new LoggedWrite(Command(), new(Long(), Long())))])
+        {
+            Scope = new(Text()) { IsExclusive = Next(2) == 0, Others = [.. Many(3, Text)] },
+            Previous = Long(),
+        };
 
     public WriteCommand Command()
     {

@@ -73,7 +73,7 @@ internal static class ChangesEndpoint
         {
             var isFromNow = request.From is null;
             if (
-                await node.Barrier.WaitAsync(default, node.Time.DeadlineAfter(node.RequestTimeout), end).ConfigureAwait(false) is
+                await node.Barrier.WaitAsync(_database, default, node.Time.DeadlineAfter(node.RequestTimeout), end).ConfigureAwait(false) is
                 { } refusal
             )
             {
@@ -81,7 +81,7 @@ internal static class ChangesEndpoint
                 return;
             }
 
-            _position = request.From ?? new(node.AcknowledgedIndex.Value);
+            _position = request.From ?? new(node.AcknowledgedOf(_database).Value);
             if (await node.FindBeyondLogAsync(_position, end).ConfigureAwait(false) is { } beyond)
             {
                 await RefuseAsync(beyond.Failure, beyond.Oldest).ConfigureAwait(false);
@@ -89,7 +89,7 @@ internal static class ChangesEndpoint
             }
 
             // A node that is behind knows neither the newest changes nor which old ones were deleted.
-            var reached = node.WaitForAsync(new(_position.Index), end);
+            var reached = node.WaitForAsync(_database, new(_position.Index), end);
             if (await IsDoneAsync(reached, _timeout).ConfigureAwait(false))
             {
                 var next = node.NextChanges(_database);

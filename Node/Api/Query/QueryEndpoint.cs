@@ -193,6 +193,12 @@ internal sealed class QueryEndpoint(
         if (request.IsQueued)
         {
             var added = queued.Add(request.Id ?? Guid.NewGuid().ToString("N"), request, node.QueueAsync(write, timeout));
+            if (write.Operation is not null)
+            {
+                // It is in another lane than the later writes to its database, so only this keeps their order.
+                await added.Result.WaitAsync(context.RequestAborted).ConfigureAwait(false);
+            }
+
             await AnswerAsync(context, added).ConfigureAwait(false);
             return;
         }

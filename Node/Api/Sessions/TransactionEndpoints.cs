@@ -296,7 +296,7 @@ internal static class TransactionEndpoints
 
         var (isPretty, asObjects) = AnswerFormat.JsonOptionsOf(context.Request);
         context.Response.ContentType = "application/json";
-        var at = native.CommittedIndex ?? node.AcknowledgedIndex.Value;
+        var at = native.CommittedIndex ?? node.AcknowledgedOf(transaction.Options.Database).Value;
         AnswerHeaders.Set(context.Response, new(at), node.Id);
         var json = new Utf8JsonWriter(context.Response.BodyWriter, ResultJson.Options(isPretty));
         await using (json.ConfigureAwait(false))

@@ -39,6 +39,7 @@ internal sealed class ChangeLog : IDisposable
     private readonly InternalStatement _setFloor;
     private readonly InternalStatement _findKept;
     private readonly InternalStatement _drop;
+    private readonly InternalStatement _renumber;
     private WireWriter _piece = new();
 
     private bool _isKnown;
@@ -64,6 +65,7 @@ internal sealed class ChangeLog : IDisposable
         _setFloor = connection.CreateInternal("UPDATE _distdb_changes_state SET floor = ?1");
         _findKept = connection.CreateInternal("SELECT id, sum FROM _distdb_changes WHERE is_last = 1 AND sum >= ?1 ORDER BY id LIMIT 1");
         _drop = connection.CreateInternal("DELETE FROM _distdb_changes WHERE id <= ?1");
+        _renumber = connection.CreateInternal("UPDATE _distdb_changes SET id = id - ?1 + ?2 WHERE id >= ?1");
     }
 
     /// <summary>Set by entries with changes for clients that follow them. The owner resets it for each commit.</summary>
@@ -103,6 +105,16 @@ internal sealed class ChangeLog : IDisposable
         if (!_capture.HasOverflowed && (_capture.ChangeCount > PieceChanges || _capture.Changes.Length > PieceBytes))
         {
             StorePieces(entry, isEnd: false);
+        }
+    }
+
+    /// <summary>Changes the index with which the open entry has stored its first pieces.</summary>
+    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
+    public void Renumber(long from, long to)
+    {
+        if (_pieceCount > 0)
+        {
+            _renumber.Bind(1, new ChangePosition(from, 0).Key).Bind(2, new ChangePosition(to, 0).Key).Run();
         }
     }
 
@@ -176,6 +188,7 @@ internal sealed class ChangeLog : IDisposable
         _setFloor.Dispose();
         _findKept.Dispose();
         _drop.Dispose();
+        _renumber.Dispose();
     }
 
     private void Restart(long floor)

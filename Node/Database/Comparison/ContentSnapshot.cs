@@ -4,50 +4,81 @@ using DistDb.Node.Database.Statements;
 namespace DistDb.Node.Database.Comparison;
 
 /// <summary>
-/// A read snapshot of several databases at one log entry, while the writer continues. A database is opened only when it is read or about to
+/// A read snapshot of several databases at one log entry, while their lanes continue. A database is opened only when it is read or about to
 /// be changed, so a snapshot of thousands needs few file handles. Thread safe.
 /// </summary>
-/// <param name="timeMs">The entry's time, in milliseconds since 1970 UTC.</param>
-/// <param name="names">The databases, sorted.</param>
+/// <param name="includes">Selects the databases.</param>
 /// <param name="disposed">Called when the snapshot is disposed.</param>
 internal sealed class ContentSnapshot(
     long index,
-    long timeMs,
-    IReadOnlyList<string> names,
+    Func<string, bool> includes,
     DatabaseCache databases,
+    DatabaseList list,
     Action<ContentSnapshot> disposed
 ) : IDisposable
 {
-    /// <summary>If the writer has had to open this many databases during a copy, it copies the next small ones itself.</summary>
+    /// <summary>If lanes have had to open this many databases during a copy, they copy the next small ones themselves.</summary>
     public const int OpenMax = 32;
 
     /// <summary>
-    /// Copying this much delays the writer by a few milliseconds. A disk has room for far fewer databases that are larger.
+    /// Copying this much delays a lane by a few milliseconds. A disk has room for far fewer databases that are larger.
     /// </summary>
     private const long SmallBytesMax = 4 << 20;
 
     private readonly Lock _lock = new();
 
     // The databases that have neither been opened nor changed since the entry.
-    private readonly HashSet<string> _unopened = [.. names];
+    private readonly HashSet<string> _unopened = [];
+
+    // Until it is complete: the databases of which it is known whether they existed at the entry, and those that did.
+    private HashSet<string>? _decided = [];
+    private readonly List<string> _names = [];
+    private readonly HashSet<string> _withoutForeignKeys = [];
+    private long _timeMs;
     private readonly Dictionary<string, OpenDatabase> _open = [];
 
-    // Failures on the writing thread, which must not stop it. The reader gets them.
+    // Failures in a lane, which must not stop it. The reader gets them.
     private readonly Dictionary<string, ExceptionDispatchInfo> _failures = [];
     private Func<string, string>? _pathOfCopy;
     private bool _isDisposed;
 
-    /// <summary>The entry's time, in milliseconds since 1970 UTC.</summary>
-    public long TimeMs { get; } = timeMs;
+    /// <summary>The latest time of its entries, in milliseconds since 1970 UTC.</summary>
+    public long TimeMs => Interlocked.Read(ref _timeMs);
 
     /// <summary>The last entry whose effects the content includes.</summary>
     public long Index { get; } = index;
 
-    /// <summary>The databases, sorted.</summary>
-    public IReadOnlyList<string> Names { get; } = names;
+    /// <summary>The databases, sorted. Valid after <see cref="Complete"/>.</summary>
+    public IReadOnlyList<string> Names => _names;
 
     /// <summary>The databases that ignored foreign keys at the entry. They may have been dropped since.</summary>
-    public IReadOnlySet<string> WithoutForeignKeys { get; init; } = new HashSet<string>();
+    public IReadOnlySet<string> WithoutForeignKeys => _withoutForeignKeys;
+
+    /// <summary>Makes it readable. Call it when the lanes of its databases have applied all entries up to <see cref="Index"/>.</summary>
+    public void Complete()
+    {
+        lock (_lock)
+        {
+            var files = list.Files;
+            foreach (var name in files)
+            {
+                Decide(name);
+            }
+
+            _names.Sort(files.KeyComparer);
+            _decided = null;
+        }
+    }
+
+    /// <summary>Notes the time of one of its entries, in milliseconds since 1970 UTC.</summary>
+    public void NoteTime(long timeMs)
+    {
+        // Without the lock, which is held while files are opened.
+        for (var known = TimeMs; known < timeMs; known = TimeMs)
+        {
+            Interlocked.CompareExchange(ref _timeMs, timeMs, known);
+        }
+    }
 
     /// <summary>One of the databases. It stays open until <see cref="Release"/> or <see cref="Dispose"/>.</summary>
     /// <param name="name">One of <see cref="Names"/> that was not released.</param>
@@ -102,12 +133,18 @@ internal sealed class ContentSnapshot(
         }
     }
 
-    /// <summary>Keeps the content of a database, which the calling thread changes or deletes next.</summary>
+    /// <summary>Keeps the content of a database, which the calling thread creates, changes or deletes next.</summary>
     public void Preserve(string name)
     {
+        if (!includes(name))
+        {
+            return;
+        }
+
         lock (_lock)
         {
-            if (!_unopened.Remove(name))
+            Decide(name);
+            if (_isDisposed || !_unopened.Remove(name))
             {
                 return;
             }
@@ -148,6 +185,20 @@ internal sealed class ContentSnapshot(
         }
 
         disposed(this);
+    }
+
+    /// <summary>Notes whether a database exists, before the first entry after <see cref="Index"/> can change that.</summary>
+    private void Decide(string name)
+    {
+        if (includes(name) && _decided?.Add(name) == true && list.HasFile(name))
+        {
+            _names.Add(name);
+            _unopened.Add(name);
+            if (!list.HasForeignKeys(name))
+            {
+                _withoutForeignKeys.Add(name);
+            }
+        }
     }
 
     /// <summary>The next database to copy, or null. Open ones are first, because they hold file handles and write-ahead logs.</summary>

@@ -7,29 +7,36 @@ internal sealed class OpenSnapshots(DatabaseCache databases, DatabaseList list)
 {
     private ImmutableArray<ContentSnapshot> _open = [];
 
-    /// <summary>Begins a read snapshot. No entry may be committed during this call.</summary>
-    /// <param name="names">Existing databases, sorted.</param>
-    /// <param name="index">The last entry that they include.</param>
-    /// <param name="timeMs">Its time, in milliseconds since 1970 UTC.</param>
-    public ContentSnapshot Open(IReadOnlyList<string> names, long index, long timeMs)
+    /// <inheritdoc cref="DatabaseSet.Pin"/>
+    /// <param name="lastTimeMs">Returns the latest time of all entries that are committed, or being committed.</param>
+    public ContentSnapshot Open(long index, Func<long> lastTimeMs, Func<string, bool> includes)
     {
-        var snapshot = new ContentSnapshot(index, timeMs, names, databases, Forget)
-        {
-            WithoutForeignKeys = names.Where(name => !list.HasForeignKeys(name)).ToHashSet(),
-        };
+        var snapshot = new ContentSnapshot(index, includes, databases, list, Forget);
         ImmutableInterlocked.Update(ref _open, open => open.Add(snapshot));
+        // Only now, so that it misses no entry that is being committed.
+        snapshot.NoteTime(lastTimeMs());
         return snapshot;
     }
 
-    /// <summary>Whether there are none.</summary>
-    public bool IsEmpty => _open.IsEmpty;
+    /// <summary>Whether a snapshot includes one entry but not a later one, so that they must not share a commit.</summary>
+    public bool Separates(long earlier, long later) => _open.Any(snapshot => earlier <= snapshot.Index && snapshot.Index < later);
 
-    /// <inheritdoc cref="ContentSnapshot.Preserve"/>
-    public void Preserve(string name)
+    /// <summary>Called before an entry creates, changes or deletes a file.</summary>
+    /// <param name="name">The file.</param>
+    /// <param name="index">The entry.</param>
+    /// <param name="timeMs">Its time, in milliseconds since 1970 UTC.</param>
+    public void Preserve(string name, long index, long timeMs)
     {
         foreach (var snapshot in _open)
         {
-            snapshot.Preserve(name);
+            if (index > snapshot.Index)
+            {
+                snapshot.Preserve(name);
+            }
+            else
+            {
+                snapshot.NoteTime(timeMs);
+            }
         }
     }
 

@@ -20,6 +20,9 @@ internal sealed record TableScan(
 {
     private const string StateTable = "_distdb_state";
 
+    /// <summary>These belong to the log, and a node may learn of them at any time.</summary>
+    private static readonly string[] _notContent = ["_distdb_membership", "_distdb_overruled"];
+
     /// <summary>The scans of all tables of a database, including those of virtual tables, SQLite and the cluster.</summary>
     public static List<TableScan> All(Connection connection)
     {
@@ -43,6 +46,7 @@ internal sealed record TableScan(
             }
         }
 
+        tables.RemoveAll(t => _notContent.Contains(t.Name));
         scans.AddRange(tables.Select(t => t.Name == StateTable ? State() : Of(connection, t.Name, t.HasRowid)));
         return scans;
     }
@@ -65,12 +69,12 @@ internal sealed record TableScan(
 
     /// <summary>
     /// The scan of the internal state. It includes the values that users can store in the file header. It excludes what is not content: the
-    /// position of the last write within its entry, and the membership, which belongs to the log.
+    /// position of the last write within its entry.
     /// </summary>
     private static TableScan State() =>
         new(
             StateTable,
-            ["id", "applied_index", "time_ms", "cluster_id", "master_node", "user_version", "application_id"],
+            ["id", "applied_index", "time_ms", "user_version", "application_id"],
             $"FROM {StateTable}, temp.pragma_user_version, temp.pragma_application_id",
             1,
             [("id", 0)]

@@ -1,9 +1,7 @@
-using System.Globalization;
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Native;
 using DistDb.Node.Database.Statements;
-using DistDb.Node.Database.Writes;
 using DistDb.Node.Platform;
 using Microsoft.Data.Sqlite;
 
@@ -36,7 +34,7 @@ internal static class DatabaseFile
     public static IEnumerable<string> FindUserDatabases(string folder) =>
         (Directory.Exists(folder) ? Directory.GetFiles(folder, "*.db") : [])
             .Select(path => Path.GetFileNameWithoutExtension(path))
-            .Where(name => name != DatabaseName.HistoryQuery.Value && !DatabaseName.IsStaging(name))
+            .Where(name => name != DatabaseName.HistoryQuery.Value && name != DatabaseName.Cluster && !DatabaseName.IsStaging(name))
             .Order(StringComparer.Ordinal);
 
     /// <summary>Whether a SQLite file is in WAL mode, so that its newest rows may be in another file.</summary>
@@ -50,15 +48,25 @@ internal static class DatabaseFile
         return file.ReadByte() == Wal;
     }
 
-    /// <summary>The last log entry that a closed database file includes.</summary>
+    /// <summary>The last log entry that a closed database file includes, and its time in milliseconds since 1970 UTC.</summary>
     /// <exception cref="StorageFailedException">The file is not a DistDb database.</exception>
-    public static long ReadAppliedIndex(string path) => Convert.ToInt64(ReadState(path, "applied_index"), CultureInfo.InvariantCulture);
+    public static (long Index, long TimeMs) ReadPosition(string path) =>
+        ReadRow(path, "SELECT applied_index, time_ms FROM _distdb_state") is [long index, long timeMs] ? (index, timeMs) : default;
 
-    /// <summary>
-    /// The cluster's members at that entry, as stored by <see cref="DatabaseWriter.SetMembership"/>; null if it never was.
-    /// </summary>
-    /// <exception cref="StorageFailedException">The file is not a DistDb database.</exception>
-    public static byte[]? ReadMembership(string path) => ReadState(path, "membership") as byte[];
+    /// <summary>The members in the log's format, from the cluster's closed file; null if they never changed.</summary>
+    /// <exception cref="StorageFailedException">It is another file.</exception>
+    public static byte[]? ReadMembership(string path) =>
+        ReadRow(path, "SELECT members FROM _distdb_membership") is [byte[] members] ? members : null;
+
+    /// <summary>The error for a file that must be replaced.</summary>
+    /// <param name="path">The file.</param>
+    /// <param name="reason">Why, as a clause.</param>
+    public static StorageFailedException Damaged(string path, string reason) =>
+        new($"The database {path} cannot be used: {reason}.", SqliteErrors.Corrupt, reason) { Path = path };
+
+    /// <summary>The error for a file that lacks an entry which it once had on disk.</summary>
+    public static StorageFailedException TooOld(string path, long index) =>
+        Damaged(path, $"it lacks entry {index}, so another program has truncated it or put an older copy there");
 
     /// <summary>Deletes a closed database and SQLite's files next to it. The deletion is on disk when this returns.</summary>
     /// <exception cref="IOException">A file cannot be deleted.</exception>
@@ -73,14 +81,20 @@ internal static class DatabaseFile
     }
 
     /// <summary>
-    /// Prepares a folder for <see cref="ReplaceFolder"/> by storing a list of its files. The list is on disk when this returns.
+    /// Prepares a folder for <see cref="ReplaceFolder"/> by storing a checkpoint and a list of its files. Both are on disk when this
+    /// returns.
     /// </summary>
-    /// <exception cref="IOException">It cannot be written.</exception>
-    public static void SealFolder(string folder) =>
+    /// <param name="folder">The folder.</param>
+    /// <param name="index">The last entry that its databases include.</param>
+    /// <exception cref="IOException">They cannot be written.</exception>
+    public static void SealFolder(string folder, long index)
+    {
+        new CheckpointFile(index, TimeMs: 0, new Dictionary<string, long>()).Write(folder);
         DurableFile.Write(
             Path.Combine(folder, ListName),
-            string.Join('\n', Directory.GetFiles(folder, PathIn("", "*")).Select(Path.GetFileName))
+            string.Join('\n', Directory.GetFiles(folder, PathIn("", "*")).Select(Path.GetFileName).Append(CheckpointFile.Name))
         );
+    }
 
     /// <summary>
     /// Replaces the files in a folder with those of a sealed folder, possibly on another disk. All must be closed. Can be repeated after a
@@ -135,13 +149,20 @@ internal static class DatabaseFile
     public static void MoveTo(string path, string folder) =>
         MoveAll(_suffixes.Select(suffix => path + suffix).Where(File.Exists), Path.GetDirectoryName(path)!, folder);
 
-    /// <summary>Syncs SQLite's write-ahead log of a database to disk.</summary>
+    /// <summary>Syncs SQLite's write-ahead log of a database to disk, if there is one. The database may be in use.</summary>
     /// <exception cref="IOException">It failed.</exception>
     internal static void FlushLog(string path)
     {
-        // SQLite holds no locks on this file that closing it would release.
-        using var log = File.OpenHandle(path + "-wal", FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite);
-        FileSync.Sync(log, path + "-wal");
+        try
+        {
+            // SQLite holds no locks on this file that closing it would release.
+            using var log = File.OpenHandle(path + "-wal", FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite | FileShare.Delete);
+            FileSync.Sync(log, path + "-wal");
+        }
+        catch (IOException e) when (e is FileNotFoundException or DirectoryNotFoundException)
+        {
+            // The database was closed, replaced or dropped, each of which is on disk. Its lane notices if another program deleted it.
+        }
     }
 
     /// <summary>
@@ -280,7 +301,7 @@ internal static class DatabaseFile
         }
     }
 
-    private static object? ReadState(string path, string column)
+    private static object[]? ReadRow(string path, string query)
     {
         try
         {
@@ -290,8 +311,9 @@ internal static class DatabaseFile
             );
             connection.Open();
             using var command = connection.CreateCommand();
-            command.CommandText = $"SELECT {column} FROM _distdb_state";
-            return command.ExecuteScalar();
+            command.CommandText = query;
+            using var row = command.ExecuteReader();
+            return row.Read() ? [.. Enumerable.Range(0, row.FieldCount).Select(row.GetValue)] : null;
         }
         catch (SqliteException e)
         {

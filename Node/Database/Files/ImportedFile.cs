@@ -339,7 +339,7 @@ internal sealed class ImportedFile
         DatabaseFile.Delete(scratch);
         try
         {
-            using (var writer = DatabaseWriter.Open(scratch, new() { Extensions = _extensions }, keepsHistory: false, foreignKeys: false))
+            using (var writer = DatabaseWriter.Open(scratch, new() { Extensions = _extensions }, foreignKeys: false))
             {
                 // SQLite reads the schema again after each write, so there are only two writes.
                 var schema = Schema(connection);

@@ -1,4 +1,6 @@
+using System.Collections.Concurrent;
 using DistDb.Node.Commands;
+using DistDb.Node.Database.Writes;
 using DistDb.Node.Platform;
 
 namespace DistDb.Node.Database.Files;
@@ -6,55 +8,50 @@ namespace DistDb.Node.Database.Files;
 /// <summary>
 /// Assembles each staged file in a draft while its pieces arrive, so that the entry that loads it has little left to do. Drafts are only a
 /// cache of the staging databases: they are assembled again whenever the databases are opened, so a crash or a failed sync cannot leave a
-/// wrong one. Only the writing thread uses it.
+/// wrong one. A member that takes a staging database needs its lane.
 /// </summary>
-internal sealed class StagedDrafts(DatabaseCache databases, DatabaseList list)
+internal sealed class StagedDrafts(DatabaseCache databases)
 {
-    /// <summary>Pieces to write while other writes wait: more than an entry adds, so that a draft catches up.</summary>
+    /// <summary>Pieces to write in one step: more than an entry adds, so that a draft catches up.</summary>
     private const int PiecesAtOnce = 8;
 
     // The number of the last piece in the draft of each staging database.
-    private readonly Dictionary<string, long> _assembled = [];
+    private readonly ConcurrentDictionary<string, long> _assembled = [];
 
-    // The staging databases whose draft may lack pieces.
-    private readonly HashSet<string> _behind = [];
-
-    /// <summary>Notes that databases were changed or opened. Those that are not staging databases are ignored.</summary>
-    public void Note(IEnumerable<string> names) => _behind.UnionWith(names.Where(DatabaseName.IsStaging));
-
-    /// <summary>Adds a few missing pieces to each draft, and deletes the drafts of dropped databases. No entry is open.</summary>
+    /// <summary>Adds a few missing pieces to a draft. Does nothing for other databases than staging databases.</summary>
+    /// <param name="name">The database.</param>
+    /// <param name="writer">Its writer, without an open entry.</param>
     /// <returns>Whether pieces may still be missing.</returns>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public bool Advance()
-    {
-        // This runs after every commit.
-        if (_assembled.Count == 0 && _behind.Count == 0)
-        {
-            return false;
-        }
-
-        Delete(name => !list.Names.Contains(name));
-        _behind.RemoveWhere(name =>
-            !list.Names.Contains(name) || !databases.Get(name).Writer.HasTable(StagedFile.Table) || Assemble(name, PiecesAtOnce)
-        );
-        return _behind.Count > 0;
-    }
+    public bool Advance(string name, DatabaseWriter writer) =>
+        DatabaseName.IsStaging(name) && writer.HasTable(StagedFile.Table) && !Assemble(name, PiecesAtOnce);
 
     /// <summary>Completes a draft, and returns its path. The caller then owns the file.</summary>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public string Take(string staging)
     {
         _ = Assemble(staging, long.MaxValue);
-        _assembled.Remove(staging);
-        _behind.Remove(staging);
+        _assembled.TryRemove(staging, out _);
         return PathOf(staging);
+    }
+
+    /// <summary>Deletes the draft of a database that was dropped, if there is one.</summary>
+    public void Delete(string name)
+    {
+        // The whole folder may have been deleted.
+        if (_assembled.TryRemove(name, out _) && File.Exists(PathOf(name)))
+        {
+            LargeFile.Delete(PathOf(name));
+        }
     }
 
     /// <summary>Deletes all drafts, because the databases are closed.</summary>
     public void Clear()
     {
-        _behind.Clear();
-        Delete(_ => true);
+        foreach (var staging in _assembled.Keys)
+        {
+            Delete(staging);
+        }
     }
 
     private string PathOf(string staging) => FileReplacement.DraftOf(databases.PathOf(staging));
@@ -63,24 +60,9 @@ internal sealed class StagedDrafts(DatabaseCache databases, DatabaseList list)
     private bool Assemble(string staging, long countMax)
     {
         var path = PathOf(staging);
-
         // After an error, or if another program has deleted the draft, it starts from the beginning.
-        var after = _assembled.Remove(staging, out var known) && File.Exists(path) ? known : 0;
+        var after = _assembled.TryRemove(staging, out var known) && File.Exists(path) ? known : 0;
         var last = _assembled[staging] = StagedFile.Assemble(databases.PathOf(staging), path, databases.Options.Library, after, countMax);
         return last - after < countMax;
-    }
-
-    private void Delete(Func<string, bool> includes)
-    {
-        foreach (var staging in _assembled.Keys.Where(includes).ToList())
-        {
-            _assembled.Remove(staging);
-
-            // The whole folder may have been deleted.
-            if (File.Exists(PathOf(staging)))
-            {
-                LargeFile.Delete(PathOf(staging));
-            }
-        }
     }
 }

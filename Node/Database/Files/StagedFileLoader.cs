@@ -5,7 +5,8 @@ namespace DistDb.Node.Database.Files;
 
 /// <summary>
 /// Replaces a database's content with that of a staged file. Its draft gets the cluster's internal tables and the entry's index, and then
-/// becomes the database's file (<see cref="DatabaseCache.Replace"/>). The log entry contains nothing else. Only the writing thread uses it.
+/// becomes the database's file (<see cref="DatabaseCache.Replace"/>). The log entry contains nothing else. It needs the lanes of
+/// both databases.
 /// </summary>
 internal sealed class StagedFileLoader(DatabaseCache databases, DatabaseList list, StagedDrafts drafts)
 {
@@ -30,7 +31,7 @@ internal sealed class StagedFileLoader(DatabaseCache databases, DatabaseList lis
             );
         }
 
-        if (!load.Replaces && list.Names.Contains(load.Name) && databases.Get(load.Name).Writer.HasContent())
+        if (!load.Replaces && list.Names.Contains(load.Name) && HasContent(load.Name))
         {
             return new(
                 FailureCode.Conflict,
@@ -42,28 +43,33 @@ internal sealed class StagedFileLoader(DatabaseCache databases, DatabaseList lis
     }
 
     /// <summary>Replaces a database with the file that an entry names. The new content is on disk when this returns.</summary>
-    /// <param name="database">It is closed, and its open transaction is discarded.</param>
-    /// <param name="commit">Writes the entry's other effects on this database, if any, to the draft, and commits it.</param>
+    /// <param name="path">The database's file. It is closed, and its open transaction is discarded.</param>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public void Load(ReplicaDatabase database, LoadDatabaseOperation load, EntryContext entry, Action<DatabaseWriter> commit)
+    public void Load(string path, LoadDatabaseOperation load, EntryContext entry)
     {
         var draft = drafts.Take(load.Staging);
-        CompleteDraft(draft, database, entry, commit);
-        databases.Replace(database.Name, draft);
+        DatabaseFile.CopyInternals(path, draft);
+        CompleteDraft(draft, load.Name, entry);
+        databases.Replace(load.Name, draft);
     }
 
-    /// <summary>Copies the cluster's internal tables, as of the open entry, into the draft.</summary>
-    private void CompleteDraft(string draft, ReplicaDatabase database, EntryContext entry, Action<DatabaseWriter> commit)
+    private bool HasContent(string name)
     {
-        DatabaseFile.CopyInternals(database.Writer.Path, draft);
-        using var writer = DatabaseWriter.Open(draft, databases.Options, keepsHistory: false, list.HasForeignKeys(database.Name));
+        using var lease = databases.LeaseForWriting(name);
+        // The tables of an interactive transaction do not count.
+        lease.Writer.Suspend();
+        return lease.Writer.HasContent();
+    }
 
+    private void CompleteDraft(string draft, string name, EntryContext entry)
+    {
+        using var writer = DatabaseWriter.Open(draft, databases.Options, list.HasForeignKeys(name));
         // A database that this entry has created already includes it.
         if (writer.AppliedIndex < entry.Index)
         {
             writer.Begin(entry);
             writer.ReplaceChanges();
-            commit(writer);
+            writer.Commit();
         }
 
         // Closing does a checkpoint too, but ignores errors.

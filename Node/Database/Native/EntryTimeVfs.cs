@@ -26,9 +26,7 @@ internal static unsafe class EntryTimeVfs
     /// <returns>The name to open a database with.</returns>
     public static byte* Register(Sqlite3 sqlite)
     {
-        // Never freed, because SQLite uses both until the process ends.
-        var vfs = (Sqlite3.Vfs*)NativeMemory.Alloc((nuint)sizeof(Sqlite3.Vfs));
-        *vfs = *sqlite.sqlite3_vfs_find(null);
+        var vfs = IncrementalSync.Wrap(sqlite.sqlite3_vfs_find(null));
         vfs->Next = 0;
         vfs->Name = (byte*)Marshal.StringToCoTaskMemUTF8("distdb");
         vfs->CurrentTime = &CurrentTime;

@@ -6,7 +6,7 @@ using DistDb.Node.Database.Statements;
 namespace DistDb.Node.Database.Writes;
 
 /// <summary>
-/// The only connection that changes a database file. The write loop uses it on one thread at a time. For each log entry it calls
+/// The only connection that changes a database file. Its lane uses it on one thread at a time. For each log entry it calls
 /// <see cref="Begin"/>, then <see cref="Execute"/> (on the leader) or <see cref="Replay"/> for each write, and finally <see cref="Commit"/>
 /// or <see cref="Rollback"/>.
 /// <para>Between entries it holds the file's write lock (<see cref="WriterTransaction"/>). On the leader, the effects of one interactive
@@ -20,8 +20,6 @@ internal sealed class DatabaseWriter : IDisposable
 
     private readonly Connection _connection;
     private readonly ReplicaState _state;
-    private readonly TokenTable _tokens;
-    private readonly SavedQueryTable _queries;
     private readonly StatementCache _cache;
     private readonly ChangeCapture _changes;
     private readonly ChangeLog _changeLog;
@@ -39,22 +37,23 @@ internal sealed class DatabaseWriter : IDisposable
     // The entry before the open one in this file. It may share the commit.
     private long _previousIndex;
 
-    private DatabaseWriter(Connection connection, DatabaseOptions options, bool keepsHistory, bool foreignKeys)
+    private DatabaseWriter(Connection connection, DatabaseOptions options, bool foreignKeys)
     {
         _connection = connection;
-        if (keepsHistory)
+        var name = System.IO.Path.GetFileNameWithoutExtension(connection.Path);
+        if (name == DatabaseName.HistoryQuery.Value)
         {
-            connection.OwnSchema = [.. InternalSchema.Create, .. QueryHistory.Create];
+            (History, connection.OwnSchema) = (new(connection), [.. InternalSchema.Create, .. QueryHistory.Create]);
+        }
+        else if (name == DatabaseName.Cluster)
+        {
+            (Cluster, connection.OwnSchema) = (new(connection), [.. InternalSchema.Create, .. ClusterState.Create]);
         }
 
         _cache = new(connection, options.StatementCacheSize);
         _changes = new(connection);
         _schema = new(connection, _cache, _changes, foreignKeys);
-        Registry = new(connection);
-        History = keepsHistory ? new(connection) : null;
         _state = new(connection);
-        _tokens = new(connection);
-        _queries = new(connection);
         _changeLog = new(connection, _changes);
         _transaction = new(connection);
         _compactor = new(connection, _transaction, options.FreePercentMax);
@@ -74,7 +73,7 @@ internal sealed class DatabaseWriter : IDisposable
             connection,
             _transaction,
             _savepoint,
-            new(_state, Registry, _tokens, _queries),
+            Cluster is null ? null : new(Cluster),
             statements,
             _interactive,
             options.ResultBytesMax,
@@ -91,21 +90,6 @@ internal sealed class DatabaseWriter : IDisposable
     /// <summary>That entry's time, in milliseconds since 1970 UTC.</summary>
     public long AppliedTimeMs => _state.AppliedTimeMs;
 
-    /// <summary>The id of the content's cluster as of the last commit; null before the first entry.</summary>
-    public Guid? ClusterId => _state.ClusterId;
-
-    /// <summary>The master, as of the last commit.</summary>
-    public int MasterNode => _state.MasterNode;
-
-    /// <summary>Which nodes accept schema changes, as of the last commit.</summary>
-    public SchemaPolicy SchemaPolicy => _state.SchemaPolicy;
-
-    /// <summary>In <c>main</c>: the tokens as of the last commit.</summary>
-    public TokenSet Tokens => _tokens.Committed;
-
-    /// <summary>In <c>main</c>: the saved queries of all databases as of the last commit, sorted by database and name.</summary>
-    public IReadOnlyList<SavedQuery> SavedQueries => _queries.Committed;
-
     /// <summary>
     /// Whether the whole entry was rolled back, including earlier writes, because the last write failed: with a timeout during a change,
     /// <c>ON CONFLICT ROLLBACK</c> or <c>RAISE(ROLLBACK)</c>, after changing many pages, or in an entry that has written to a virtual
@@ -119,8 +103,11 @@ internal sealed class DatabaseWriter : IDisposable
     /// <summary>Whether the last commit contains changes for clients that follow them.</summary>
     internal bool HasChanges => _changeLog.HasChanges;
 
-    /// <summary>In <c>main</c>: the list of other databases.</summary>
-    internal DatabaseRegistry Registry { get; }
+    /// <summary>In the cluster's file: its content.</summary>
+    internal ClusterState? Cluster { get; }
+
+    /// <summary>Whether a write of the open entry has changed the schema.</summary>
+    internal bool HasChangedSchema => _schema.IsChangedByEntry;
 
     /// <summary>In the query history: its rows.</summary>
     internal QueryHistory? History { get; }
@@ -137,24 +124,21 @@ internal sealed class DatabaseWriter : IDisposable
     /// </summary>
     internal bool MayShareCommit => !_schema.IsChangedByEntry && !_schema.HasVirtualTables;
 
-    /// <summary>The index of the open entry.</summary>
-    internal long OpenIndex => _entry.Index;
-
     /// <summary>Whether the effects of an interactive transaction are present.</summary>
     internal bool HasInteractiveTransaction => _session.IsActive;
 
-    /// <summary>Whether an entry is open.</summary>
-    internal bool IsBegun => _begun;
+    /// <summary>Whether the open entry creates the database. No entry creates <c>main</c>.</summary>
+    private bool IsCreatedByEntry => _previousIndex == 0 && System.IO.Path.GetFileNameWithoutExtension(Path) != DatabaseName.Main.Value;
 
     /// <summary>Opens a database file, and creates it if necessary. The file is a normal SQLite database.</summary>
     /// <exception cref="StorageFailedException">The file cannot be opened, or is not a database.</exception>
-    /// <param name="keepsHistory">Whether it is the query history.</param>
+    /// <param name="path">The file. The query history and the cluster's file are recognized by their names.</param>
     /// <param name="foreignKeys">Whether foreign keys are enforced. This affects the results of writes, so it never changes and is the same
     /// on all replicas.</param>
-    public static DatabaseWriter Open(string path, DatabaseOptions options, bool keepsHistory = false, bool foreignKeys = true)
+    public static DatabaseWriter Open(string path, DatabaseOptions options, bool foreignKeys = true)
     {
         var connection = Connection.OpenWriter(path, options.Library, foreignKeys, options.BusyTimeout, options.Extensions);
-        var writer = new DatabaseWriter(connection, options, keepsHistory, foreignKeys);
+        var writer = new DatabaseWriter(connection, options, foreignKeys);
         try
         {
             writer.Initialize();
@@ -206,9 +190,23 @@ internal sealed class DatabaseWriter : IDisposable
     {
         RequireEntry();
         RequireValid(entry, _entry.Index);
-        _changeLog.End(_entry, isNew: _previousIndex == 0);
+        _changeLog.End(_entry, isNew: IsCreatedByEntry);
         (_previousIndex, _entry) = (_entry.Index, entry);
         BeginChanges();
+    }
+
+    /// <summary>Gives the open entry its position in the log, which the leader learns only after the execution.</summary>
+    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
+    internal void Renumber(long index)
+    {
+        RequireEntry();
+        if (index != _entry.Index)
+        {
+            RequireValid(_entry with { Index = index }, _previousIndex);
+            _changeLog.Renumber(_entry.Index, index);
+            _writes.Renumber(_entry, index);
+            _entry = _entry with { Index = index };
+        }
     }
 
     /// <summary>On the leader, executes a client's write, completely or not at all.</summary>
@@ -227,13 +225,15 @@ internal sealed class DatabaseWriter : IDisposable
     /// <param name="write">The write, with the effect that the leader recorded.</param>
     /// <param name="ordinal">Its position in the entry, from 0.</param>
     /// <param name="collectRows">Whether to return its rows; false if no client waits for them.</param>
+    /// <param name="interruption">Stops it. The caller then rolls back.</param>
+    /// <exception cref="OperationCanceledException">Interrupted.</exception>
     /// <exception cref="ReplayMismatchException">The write fails or has a different effect than on the leader. The caller rolls
     /// back.</exception>
     /// <exception cref="InvalidOperationException">No entry is open.</exception>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public IReadOnlyList<StatementResult> Replay(LoggedWrite write, int ordinal, bool collectRows)
+    public IReadOnlyList<StatementResult> Replay(LoggedWrite write, int ordinal, bool collectRows, CancellationToken interruption = default)
     {
-        switch (Apply(write, ordinal, collectRows))
+        switch (Apply(write, ordinal, collectRows, interruption))
         {
             case WriteOutcome.Succeeded { Effect: var effect, Results: var results } when effect == write.Effect:
                 return results;
@@ -262,49 +262,27 @@ internal sealed class DatabaseWriter : IDisposable
     /// </summary>
     /// <param name="ordinal">Its position in the entry, from 0.</param>
     /// <param name="collectRows">Whether to return its rows; false if no client waits for them.</param>
+    /// <param name="interruption">Stops it. The caller then rolls back.</param>
     /// <returns>Succeeded or failed.</returns>
+    /// <exception cref="OperationCanceledException">Interrupted.</exception>
     /// <exception cref="InvalidOperationException">No entry is open, or SQLite has rolled it back.</exception>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public WriteOutcome Apply(LoggedWrite write, int ordinal, bool collectRows)
+    public WriteOutcome Apply(LoggedWrite write, int ordinal, bool collectRows, CancellationToken interruption = default)
     {
         RequireEntry();
-        return _writes.Replay(_entry, write, ordinal, collectRows);
+        var outcome = _writes.Replay(_entry, write, ordinal, collectRows, interruption);
+        interruption.ThrowIfCancellationRequested();
+        return outcome;
     }
 
-    /// <summary>
-    /// Records, as part of the open entry, that its effect differs from the leader's record, because a majority saw another one.
-    /// </summary>
-    /// <param name="effect">The majority's effect, as in <see cref="ReplayMismatchException"/>.</param>
+    /// <summary>Commits a change that is not part of the content, and so belongs to no entry.</summary>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public void SetOverruled(ulong effect)
+    internal void CommitWithoutEntry(Action change)
     {
-        RequireEntry();
-        _state.SetOverruled(_entry.Index, effect);
-    }
-
-    /// <summary>The entries whose effect differs from the leader's record, with that effect.</summary>
-    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public Dictionary<long, ulong> ReadOverruled() => _state.ReadOverruled();
-
-    /// <summary>Stores the cluster's id and its first settings, as part of the open entry.</summary>
-    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public void SetClusterId(Guid id, SchemaPolicy policy = default)
-    {
-        RequireEntry();
-        _state.SetClusterId(id);
-        if (policy != default)
-        {
-            _state.SetSchemaPolicy(policy);
-        }
-    }
-
-    /// <summary>Stores, as part of the open entry, which SQLite executes entries from this one on.</summary>
-    /// <param name="fingerprint">Its <see cref="SqliteLibrary.Fingerprint"/>.</param>
-    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public void SetSqlite(string fingerprint)
-    {
-        RequireEntry();
-        _state.SetSqlite(fingerprint, _entry.Index);
+        RequireNoEntry();
+        change();
+        _transaction.Commit();
+        _transaction.Begin();
     }
 
     /// <summary>
@@ -325,15 +303,6 @@ internal sealed class DatabaseWriter : IDisposable
         return report;
     }
 
-    /// <summary>Stores the cluster's members, as part of the open entry, so that copies of the file contain them.</summary>
-    /// <param name="membership">The members in the log's format.</param>
-    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public void SetMembership(ReadOnlySpan<byte> membership)
-    {
-        RequireEntry();
-        _state.SetMembership(membership);
-    }
-
     /// <summary>
     /// Commits the open entry together with its index. Readers see it immediately. It survives a crash of this process. A power failure may
     /// undo it completely; then <see cref="AppliedIndex"/> shows after the restart from where the log must be applied again.
@@ -344,7 +313,7 @@ internal sealed class DatabaseWriter : IDisposable
     public void Commit()
     {
         RequireEntry();
-        _changeLog.End(_entry, isNew: _previousIndex == 0);
+        _changeLog.End(_entry, isNew: IsCreatedByEntry);
         _state.StoreApplied(_entry);
         _transaction.Commit();
         _changeLog.Ended(isCommitted: true);
@@ -352,9 +321,7 @@ internal sealed class DatabaseWriter : IDisposable
         _schema.EndEntry(isCommitted: true);
         _state.OnCommitted(_entry);
         _transaction.Begin();
-        _state.ReadIfChanged();
-        _tokens.EndEntry(isCommitted: true);
-        _queries.EndEntry(isCommitted: true);
+        Cluster?.EndEntry(isCommitted: true);
     }
 
     /// <summary>Rolls back the open entry. Does nothing if none is open, or if SQLite has already rolled it back.</summary>
@@ -369,8 +336,7 @@ internal sealed class DatabaseWriter : IDisposable
 
         _transaction.Rollback();
         _begun = false;
-        _tokens.EndEntry(isCommitted: false);
-        _queries.EndEntry(isCommitted: false);
+        Cluster?.EndEntry(isCommitted: false);
         _changeLog.Ended(isCommitted: false);
         _schema.EndEntry(isCommitted: false);
         _transaction.Begin();
@@ -474,10 +440,8 @@ internal sealed class DatabaseWriter : IDisposable
         _begun = false;
         _cache.Dispose();
         _writes.Dispose();
-        Registry.Dispose();
+        Cluster?.Dispose();
         History?.Dispose();
-        _tokens.Dispose();
-        _queries.Dispose();
         _state.Dispose();
         _changeLog.Dispose();
         _schema.Dispose();
@@ -509,8 +473,7 @@ internal sealed class DatabaseWriter : IDisposable
 
         _transaction.Begin();
         _state.Read();
-        _tokens.Read();
-        _queries.Read();
+        Cluster?.Read();
     }
 
     private static void RequireValid(EntryContext entry, long previousIndex)

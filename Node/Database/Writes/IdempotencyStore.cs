@@ -39,6 +39,13 @@ internal sealed class IdempotencyStore(
 
     private readonly InternalStatement _forget = connection.CreateInternal("DELETE FROM _distdb_requests WHERE key = ?1");
 
+    private readonly InternalStatement _renumber = connection.CreateInternal(
+        "UPDATE _distdb_requests SET entry_index = ?3 WHERE time_ms = ?1 AND entry_index = ?2"
+    );
+
+    // The entry that has stored the last key.
+    private long _storedIndex;
+
     // Counting a million rows at each write would take too long, and totals in memory would have to follow rollbacks.
     private readonly InternalStatement _readTotals = connection.CreateInternal("SELECT count, bytes FROM _distdb_request_totals");
 
@@ -96,11 +103,22 @@ internal sealed class IdempotencyStore(
 
         _storeTotals.Bind(1, count + 1).Bind(2, bytes + bytesAdded).Run();
         _store.Bind(1, key).Bind(2, Fingerprint(command)).Bind(3, entry.Index).Bind(4, entry.TimeMs).Bind(5, results).Run();
+        _storedIndex = entry.Index;
+    }
+
+    /// <summary>Changes the index with which the open entry has stored its keys.</summary>
+    public void Renumber(EntryContext entry, long index)
+    {
+        if (_storedIndex == entry.Index)
+        {
+            _renumber.Bind(1, entry.TimeMs).Bind(2, entry.Index).Bind(3, index).Run();
+        }
     }
 
     public void Dispose()
     {
         _find.Dispose();
+        _renumber.Dispose();
         _store.Dispose();
         _findOldest.Dispose();
         _measure.Dispose();

@@ -1,11 +1,10 @@
-using System.Diagnostics;
 using DistDb.Node.Commands;
 
 namespace DistDb.Node.Database.Writes;
 
 /// <summary>
 /// The interactive transaction whose effects are present in the writer's SQLite transaction between log entries (docs/adr/0018). They are
-/// in a savepoint, and are rolled back whenever the writer is needed for an entry, a checkpoint or anything else. The caller ensures that
+/// in a savepoint, and are rolled back whenever the writer is needed for an entry. The caller ensures that
 /// no entry is open.
 /// </summary>
 /// <param name="interactive">Executes the transaction's statements.</param>
@@ -26,13 +25,12 @@ internal sealed class InteractiveSession(
     /// <inheritdoc cref="DatabaseWriter.Step"/>
     public StepOutcome Step(InteractiveTransaction transaction, Statement statement, WriteRights rights, TimeSpan limit)
     {
-        if (_current != transaction && !TryResume(transaction))
+        if (_current != transaction && !TryResume(transaction, rights.Interruption))
         {
             return new(null, InteractiveTransaction.Irreproducible, IsOver: true);
         }
 
         statements.SetLimits(limit, rights.ResultBytesMax, rights);
-        var started = Stopwatch.GetTimestamp();
         connection.Counters.Values = statement.Counters;
         Failure? failure;
         StatementResult? result = null;
@@ -55,7 +53,6 @@ internal sealed class InteractiveSession(
         }
 
         statements.RemoveLimits();
-        transaction.ExecutedFor += Stopwatch.GetElapsedTime(started);
         failure = failure is null ? null : failure with { Counters = connection.Counters.Values };
         if (!connection.InTransaction)
         {
@@ -103,7 +100,7 @@ internal sealed class InteractiveSession(
 
     /// <summary>Executes the transaction's statements again.</summary>
     /// <returns>False if the result differs; then its effects were rolled back again.</returns>
-    private bool TryResume(InteractiveTransaction transaction)
+    private bool TryResume(InteractiveTransaction transaction, CancellationToken interruption = default)
     {
         Suspend();
         if (!connection.InTransaction)
@@ -111,12 +108,11 @@ internal sealed class InteractiveSession(
             writerTransaction.Begin();
         }
 
-        var started = Stopwatch.GetTimestamp();
         interactive.ClearSavepoints();
         statements.Begin(transaction.WithoutForeignKeys);
         savepoint.Begin(new(0, transaction.Context.TimeMs, transaction.Context.Seed), 0);
         _current = transaction;
-        statements.RemoveLimits();
+        statements.RemoveLimits(interruption);
         long rowsAffected = 0;
         for (var i = 0; i < transaction.Statements.Count; i++)
         {
@@ -138,7 +134,6 @@ internal sealed class InteractiveSession(
             rowsAffected += result!.RowsAffected;
         }
 
-        transaction.RepeatedFor += Stopwatch.GetElapsedTime(started);
         if (new WriteEffect(rowsAffected, connection.LastInsertId) == transaction.Effect || transaction.Statements.Count == 0)
         {
             return true;

@@ -34,12 +34,6 @@ internal sealed class InteractiveTransaction(TransactionContext context, bool wi
     /// <summary>The combined effect of its statements, which must be the same when they are repeated.</summary>
     public WriteEffect Effect { get; private set; }
 
-    /// <summary>The total time spent on executing statements for the first time.</summary>
-    public TimeSpan ExecutedFor { get; internal set; }
-
-    /// <summary>The total time spent on repeating statements.</summary>
-    public TimeSpan RepeatedFor { get; internal set; }
-
     /// <summary>The number of reads, so that each gets its own random numbers.</summary>
     internal int ReadCount { get; set; }
 

@@ -3,14 +3,14 @@ using DistDb.Node.Commands;
 
 namespace DistDb.Node.Database.Writes;
 
-/// <summary>Executes the part of an operation that changes the content of <c>main</c>; <see cref="DatabaseSet"/> does the rest.</summary>
-internal sealed class OperationExecutor(ReplicaState state, DatabaseRegistry registry, TokenTable tokens, SavedQueryTable queries)
+/// <summary>Executes the part of an operation that changes the cluster's state; <see cref="DatabaseSet"/> does the rest.</summary>
+internal sealed class OperationExecutor(ClusterState state)
 {
     /// <summary>Checks the limits for a new operation. One in the log is executed whatever the limits are now.</summary>
     /// <returns>Why it is rejected, or null.</returns>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public Failure? CheckLimits(Operation operation) =>
-        operation is SaveQueryOperation { Query: var query } ? queries.CheckLimits(query) : null;
+        operation is SaveQueryOperation { Query: var query } ? state.Queries.CheckLimits(query) : null;
 
     /// <summary>Executes an operation as part of the open entry.</summary>
     /// <returns>Why it failed, or null.</returns>
@@ -38,49 +38,47 @@ internal sealed class OperationExecutor(ReplicaState state, DatabaseRegistry reg
             case CreateDatabaseOperation or DropDatabaseOperation or LoadDatabaseOperation when !rights.MayChangeSchema:
                 return new(FailureCode.NotMaster, "Only the master may create, replace and drop databases; send this to it.");
             case LoadDatabaseOperation { Name: var name, Staging: var staging, ForeignKeys: var foreignKeys }:
-                if (!Exists(name))
+                if (!state.Registry.Contains(name))
                 {
-                    registry.Add(name, entry.Index, foreignKeys);
+                    state.Registry.Add(name, foreignKeys);
                 }
 
-                registry.Drop(staging, entry.Index);
+                state.Registry.Drop(staging, entry.Index);
                 return null;
             case CreateDatabaseOperation { Name: var name, IfNotExists: var isOptional, ForeignKeys: var foreignKeys }:
-                if (!Exists(name))
+                if (!state.Registry.Contains(name))
                 {
-                    registry.Add(name, entry.Index, foreignKeys);
+                    state.Registry.Add(name, foreignKeys);
                     return null;
                 }
 
                 return isOptional ? null : new(FailureCode.Conflict, $"The database \"{name}\" already exists. Nothing was changed.");
             case DropDatabaseOperation { Name: var name, IfExists: var isOptional }:
-                if (registry.Contains(name))
+                if (state.Registry.Contains(name))
                 {
-                    registry.Drop(name, entry.Index);
-                    queries.DeleteAll(name);
-                    tokens.RemoveDatabase(name);
+                    state.Registry.Drop(name, entry.Index);
+                    state.Queries.DeleteAll(name);
+                    state.Tokens.RemoveDatabase(name);
                     return null;
                 }
 
                 return isOptional ? null : new(FailureCode.NoSuchDatabase, $"The database \"{name}\" does not exist.");
             case CreateTokenOperation create:
-                return tokens.Add(create, entry.TimeMs);
+                return state.Tokens.Add(create, entry.TimeMs);
             case RevokeTokenOperation { Name: var name }:
-                return tokens.Remove(name);
+                return state.Tokens.Remove(name);
             case SaveQueryOperation { Query: var query }:
-                if (!Exists(query.Database))
+                if (!state.Registry.Contains(query.Database))
                 {
                     return DatabaseSet.NoSuchDatabase(query.Database);
                 }
 
-                queries.Save(query);
+                state.Queries.Save(query);
                 return null;
             case DeleteQueryOperation { Database: var database, Name: var name }:
-                return queries.Delete(database, name);
+                return state.Queries.Delete(database, name);
             default:
                 throw new UnreachableException(operation.GetType().Name);
         }
     }
-
-    private bool Exists(string name) => registry.Contains(name) || name == DatabaseName.Main.Value;
 }

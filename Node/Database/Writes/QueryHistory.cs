@@ -73,13 +73,13 @@ internal sealed class QueryHistory(Connection connection) : IDisposable
     /// <summary>
     /// Adds the writes of one or more entries, and deletes expired rows. The result does not depend on how the entries are grouped.
     /// </summary>
-    public void Add(IReadOnlyList<(EntryContext Context, WriteBatch Batch)> entries)
+    public void Add(IReadOnlyList<(long Index, WriteBatch Batch)> entries)
     {
         var deletesOnce = entries.Count > 1 && MayDeleteOnce([.. entries.Select(e => e.Batch)]);
-        foreach (var (context, batch) in entries)
+        foreach (var (index, batch) in entries)
         {
-            Insert(context.Index, batch);
-            if (!deletesOnce || context == entries[^1].Context)
+            Insert(index, batch);
+            if (!deletesOnce || index == entries[^1].Index)
             {
                 DeleteExpired(batch);
             }

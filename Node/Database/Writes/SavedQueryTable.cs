@@ -2,7 +2,7 @@ using DistDb.Node.Commands;
 
 namespace DistDb.Node.Database.Writes;
 
-/// <summary>The saved queries of all databases, stored in <c>main</c>, so that they change with log entries.</summary>
+/// <summary>The saved queries of all databases, stored in the cluster's file, so that they change with log entries.</summary>
 internal sealed class SavedQueryTable(Connection connection) : IDisposable
 {
     /// <summary>Maximum number of queries, because each node keeps all of them in memory.</summary>

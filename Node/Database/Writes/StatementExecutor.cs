@@ -85,10 +85,12 @@ internal sealed class StatementExecutor(
     }
 
     /// <summary>Removes the limits, for statements that have succeeded before.</summary>
-    public void RemoveLimits()
+    /// <param name="interruption">Can still stop them.</param>
+    public void RemoveLimits(CancellationToken interruption = default)
     {
         _runner.ResultBytesLeft = _runner.KeptBytesLeft = long.MaxValue;
         connection.Limit.Clear();
+        connection.Limit.Set(Timeout.InfiniteTimeSpan, interruption);
     }
 
     /// <summary>Executes a statement.</summary>

@@ -19,6 +19,10 @@ internal sealed record StoredToken(
     /// <inheritdoc cref="SharedLimit.ShareOf"/>
     public string? Share => SharedLimit.ShareOf(Name, Role);
 
+    /// <summary>The token that an entry creates at a time, in milliseconds since 1970 UTC.</summary>
+    public static StoredToken Of(CreateTokenOperation create, long timeMs) =>
+        new(create.Name, create.Role, create.Databases, timeMs, timeMs + create.LifetimeMs, create.Hash);
+
     /// <summary>Whether it has expired.</summary>
     public bool HasExpired(DateTimeOffset now) => now.ToUnixTimeMilliseconds() >= ExpiresMs;
 

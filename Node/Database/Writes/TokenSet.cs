@@ -7,11 +7,13 @@ namespace DistDb.Node.Database.Writes;
 internal sealed class TokenSet
 {
     private readonly Dictionary<Guid, List<StoredToken>> _byHash;
+    private readonly HashSet<string> _names;
 
     /// <param name="tokens">Sorted by name.</param>
     public TokenSet(IReadOnlyList<StoredToken> tokens)
     {
         All = tokens;
+        _names = [.. tokens.Select(t => t.Name)];
         _byHash = tokens.GroupBy(t => KeyOf(t.Hash.Span)).ToDictionary(g => g.Key, g => g.ToList());
     }
 
@@ -20,6 +22,9 @@ internal sealed class TokenSet
 
     /// <summary>Sorted by name.</summary>
     public IReadOnlyList<StoredToken> All { get; }
+
+    /// <summary>Whether there is a token with a name, even if it has expired.</summary>
+    public bool Contains(string name) => _names.Contains(name);
 
     /// <summary>Finds a token by its hash, even if it has expired; null if there is none.</summary>
     /// <param name="hash">SHA-256 of the client's token. The lookup time depends on the hash, which reveals nothing about a token, because

@@ -3,9 +3,9 @@ using DistDb.Node.Commands;
 namespace DistDb.Node.Database.Writes;
 
 /// <summary>
-/// The tokens of clients, stored in <c>main</c>, so that they change with log entries. Without tokens, all clients have access. Therefore,
-/// the first token must be able to create others: it has the role <c>admin</c> and never expires, and the last such token cannot be
-/// revoked.
+/// The tokens of clients, stored in the cluster's file, so that they change with log entries. Without tokens, all clients have access.
+/// Therefore, the first token must be able to create others: it has the role <c>admin</c> and never expires, and the last such token cannot
+/// be revoked.
 /// </summary>
 internal sealed class TokenTable(Connection connection) : IDisposable
 {

@@ -8,6 +8,7 @@ namespace DistDb.Node.Database.Writes;
 /// stores the results of writes with an idempotency key. The caller ensures that an entry is open.
 /// </summary>
 /// <param name="savepoint">Contains the current write.</param>
+/// <param name="operations">Null unless this is the cluster's file, which alone gets operations.</param>
 /// <param name="interactive">Executes statements of interactive transactions.</param>
 /// <param name="resultBytesMax">Maximum result bytes of a client's write.</param>
 /// <param name="databaseBytesMax">Maximum size of the database; 0 for no limit.</param>
@@ -15,7 +16,7 @@ internal sealed class WriteExecutor(
     Connection connection,
     WriterTransaction transaction,
     WriteSavepoint savepoint,
-    OperationExecutor operations,
+    OperationExecutor? operations,
     StatementExecutor statements,
     InteractiveStatementExecutor interactive,
     long resultBytesMax,
@@ -30,7 +31,7 @@ internal sealed class WriteExecutor(
     {
         if (command.Operation is { } operation)
         {
-            return operations.CheckLimits(operation) is { } exceeded
+            return operations!.CheckLimits(operation) is { } exceeded
                 ? new WriteOutcome.Failed(exceeded)
                 : ExecuteOperation(entry, command, operation, ordinal, rights);
         }
@@ -68,7 +69,7 @@ internal sealed class WriteExecutor(
     }
 
     /// <inheritdoc cref="DatabaseWriter.Apply"/>
-    public WriteOutcome Replay(EntryContext entry, LoggedWrite write, int ordinal, bool collectRows)
+    public WriteOutcome Replay(EntryContext entry, LoggedWrite write, int ordinal, bool collectRows, CancellationToken interruption)
     {
         var command = write.Command;
         if (command.Operation is { } operation)
@@ -80,13 +81,16 @@ internal sealed class WriteExecutor(
 
         try
         {
-            return ReplayStatements(entry, command, ordinal, collectRows);
+            return ReplayStatements(entry, command, ordinal, collectRows, interruption);
         }
         catch (StorageFailedException e) when (e.IsInternalError)
         {
             return new WriteOutcome.Failed(transaction.Reject(e));
         }
     }
+
+    /// <inheritdoc cref="IdempotencyStore.Renumber"/>
+    public void Renumber(EntryContext entry, long index) => _requests.Renumber(entry, index);
 
     public void Dispose()
     {
@@ -135,7 +139,7 @@ internal sealed class WriteExecutor(
         }
 
         savepoint.Begin(entry, ordinal);
-        if (operations.Execute(operation, entry, rights) is { } failure)
+        if (operations!.Execute(operation, entry, rights) is { } failure)
         {
             savepoint.Rollback();
             return new WriteOutcome.Failed(failure);
@@ -182,10 +186,16 @@ internal sealed class WriteExecutor(
         return new WriteOutcome.Succeeded(results, effect) { Summary = statements.Summary };
     }
 
-    private WriteOutcome ReplayStatements(EntryContext entry, WriteCommand command, int ordinal, bool collectRows)
+    private WriteOutcome ReplayStatements(
+        EntryContext entry,
+        WriteCommand command,
+        int ordinal,
+        bool collectRows,
+        CancellationToken interruption
+    )
     {
         savepoint.Begin(entry, ordinal, command);
-        statements.RemoveLimits();
+        statements.RemoveLimits(interruption);
         var results = new StatementResult[command.Statements.Count];
 
         // The stored result for an idempotency key includes the rows.

@@ -8,8 +8,8 @@ internal interface IRaftEvents
     /// <summary>Leadership changed. Raised before all events that result from it.</summary>
     void LeadershipChanged(Leadership leadership);
 
-    /// <summary>This node is about to write a received entry as the last one of its log. It may never be committed.</summary>
-    void EntryReceived(Entry entry);
+    /// <summary>This node is about to write received entries to its log. They may never be committed.</summary>
+    void EntriesReceived(IReadOnlyList<Entry> entries);
 
     /// <summary>The log is committed up to this entry.</summary>
     void Committed(LogIndex index);

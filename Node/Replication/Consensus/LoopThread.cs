@@ -4,24 +4,21 @@ namespace DistDb.Node.Replication.Consensus;
 internal static class LoopThread
 {
     /// <summary>Starts the thread. The task completes or fails when the loop does.</summary>
-    public static Task Start(string name, Action run, int stackBytes = 0)
+    public static Task Start(string name, Action run)
     {
         var ended = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        new Thread(
-            () =>
+        new Thread(() =>
+        {
+            try
             {
-                try
-                {
-                    run();
-                    ended.SetResult();
-                }
-                catch (Exception e)
-                {
-                    ended.SetException(e);
-                }
-            },
-            stackBytes
-        )
+                run();
+                ended.SetResult();
+            }
+            catch (Exception e)
+            {
+                ended.SetException(e);
+            }
+        })
         {
             Name = name,
             IsBackground = true,

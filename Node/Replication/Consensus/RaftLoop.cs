@@ -16,7 +16,7 @@ namespace DistDb.Node.Replication.Consensus;
 /// <item>Send the leader's entries. They promise nothing, so they can travel while this node's disk writes.</item>
 /// <item>Write term, vote and entries, and sync the disk.</item>
 /// <item>Send the messages that depend on what was written.</item>
-/// <item>Report the write to the core, and the rest of the commit index to the write loop.</item>
+/// <item>Report the write to the core, and the rest of the commit index to the scheduler.</item>
 /// </list>
 /// <para>If the disk fails, the loop ends and the node stops. After a failed sync, the state of the file is unknown until it is read again,
 /// so a retry would not be safe.</para>
@@ -159,20 +159,22 @@ internal sealed class RaftLoop : IDisposable
     }
 
     /// <summary>
-    /// Proposes a command at an index in a term. If that is no longer possible, <paramref name="refused"/> is called within this loop.
-    /// The calling thread may have to write the entry to the disk, and must hold no lock.
+    /// Proposes a command in a term. The calling thread may have to write the entry to the disk, and must hold no lock.
     /// </summary>
-    public void Propose(Term term, LogIndex index, ReadOnlyMemory<byte> data, Action refused)
+    /// <param name="term">The term.</param>
+    /// <param name="data">The command.</param>
+    /// <param name="placed">Called within this loop: with the entry's index before it can be committed, or with null if it is
+    /// rejected.</param>
+    public void Propose(Term term, ReadOnlyMemory<byte> data, Action<LogIndex?> placed)
     {
-        _inbox.Post(new ProposeInput(term, index, data, null, null, refused));
-
+        _inbox.Post(new ProposeInput(term, data, null, null, placed));
         // The second round counts the acknowledgements that arrived during the sync.
         _executor.Execute(roundsMax: 2);
     }
 
     /// <summary>Proposes a configuration. It is rejected if <paramref name="basis"/> is no longer the newest one.</summary>
-    public void Propose(Term term, LogIndex index, Membership membership, Membership basis, Action refused) =>
-        Post(new ProposeInput(term, index, default, membership, basis, refused));
+    public void Propose(Term term, Membership membership, Membership basis, Action<LogIndex?> placed) =>
+        Post(new ProposeInput(term, default, membership, basis, placed));
 
     /// <summary>Allows a node with a new log to vote; see <see cref="RaftNode.AllowVoting"/>.</summary>
     public void AllowVoting() => Post(new AllowVotingInput());
@@ -385,17 +387,11 @@ internal sealed class RaftLoop : IDisposable
 
                 break;
             case ProposeInput p:
-                if (
-                    !(
-                        p.Membership is { } membership
-                            ? _core.Membership.Equals(p.Basis) && _core.TryProposeMembership(p.Term, p.Index, membership)
-                            : _core.TryPropose(p.Term, p.Index, p.Data)
-                    )
-                )
-                {
-                    p.Refused();
-                }
-
+                var index = _core.LastIndex.Next;
+                var isAppended = p.Membership is { } membership
+                    ? _core.Membership.Equals(p.Basis) && _core.TryProposeMembership(p.Term, index, membership)
+                    : _core.TryPropose(p.Term, index, p.Data);
+                p.Placed(isAppended ? index : null);
                 break;
             case AllowVotingInput when _storage.IsVotingSuspended:
                 _storage.AllowVoting();
@@ -473,9 +469,9 @@ internal sealed class RaftLoop : IDisposable
             Send(message);
         }
 
-        if (!_leadership.IsLeader && ready.Entries is [.., var received])
+        if (!_leadership.IsLeader && ready.Entries.Count > 0)
         {
-            _events.EntryReceived(received);
+            _events.EntriesReceived(ready.Entries);
         }
 
         if (ready.MustSync)
@@ -600,11 +596,10 @@ internal sealed class RaftLoop : IDisposable
 
     private sealed record ProposeInput(
         Term Term,
-        LogIndex Index,
         ReadOnlyMemory<byte> Data,
         Membership? Membership,
         Membership? Basis,
-        Action Refused
+        Action<LogIndex?> Placed
     ) : Input;
 
     private sealed record AllowVotingInput : Input;

@@ -5,7 +5,7 @@ namespace DistDb.Node.Replication.Consensus;
 
 /// <summary>
 /// Runs work on one thread at a time. If the executor is idle, a thread can run its work itself, which is cheaper than waking another one.
-/// The executor's own thread does the rest, and the work that becomes due over time (ADR 32). Thread safe.
+/// The executor's own thread does the rest, and the work that becomes due over time (ADR 10). Thread safe.
 /// </summary>
 /// <param name="work">Does all waiting work. Returns the timestamp at which it must be called again.</param>
 internal sealed class SerialExecutor(Func<long> work, TimeProvider time)

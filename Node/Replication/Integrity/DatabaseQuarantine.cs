@@ -33,10 +33,10 @@ internal static class DatabaseQuarantine
     /// <param name="now">The time.</param>
     /// <param name="reason">The problem, as a sentence.</param>
     /// <param name="minIndex">The last entry that the copy must include.</param>
-    /// <param name="database">The damaged database; null for all. With <c>main</c>, which lists the others, all are replaced.</param>
+    /// <param name="database">The damaged database; null for all. With the cluster's file, which lists them, all are replaced.</param>
     public static RepairTask Begin(NodeFolder folder, DateTimeOffset now, string reason, LogIndex minIndex, string? database = null)
     {
-        database = database == DatabaseName.Main.Value ? null : database;
+        database = database == DatabaseName.Cluster ? null : database;
         Directory.CreateDirectory(folder.QuarantinePath);
         var name = string.Create(CultureInfo.InvariantCulture, $"databases-{now:yyyyMMdd'T'HHmmss.fff'Z'}");
         var task = new RepairTask(reason.ReplaceLineEndings(" "), minIndex, now, Path.Combine(folder.QuarantinePath, name), database);

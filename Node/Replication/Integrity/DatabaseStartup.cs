@@ -26,12 +26,12 @@ internal sealed partial class DatabaseStartup(
     public RepairTask? Open()
     {
         var task = OpenOrSetAside();
-        return task is not null || databases.MainIndex <= storage.LastIndex.Value
+        var last = databases.FindLastIndex(DatabaseQuarantine.FindCopied(folder).Value);
+        return task is not null || last <= storage.LastIndex.Value
             ? task
             : throw new RaftStorageException(
-                $"The Raft log {folder.RaftLogPath} ends at entry {storage.LastIndex}, but the database "
-                    + $"{databases.MainPath} is already at entry "
-                    + $"{databases.MainIndex}: the log was lost or replaced by an older copy. Nothing was changed. "
+                $"The Raft log {folder.RaftLogPath} ends at entry {storage.LastIndex}, but the databases in {databases.Folder} "
+                    + $"are already at entry {last}: the log was lost or replaced by an older copy. Nothing was changed. "
                     + "Start this node once with --rebuild: its "
                     + "files are moved aside, and it copies all data from the other nodes."
             );
@@ -47,7 +47,7 @@ internal sealed partial class DatabaseStartup(
                 return null;
             }
 
-            var applied = databases.IsOpen || damaged is not null ? new LogIndex(databases.AppliedIndex) : LogIndex.Zero;
+            var applied = databases.IsOpen || damaged is not null ? new LogIndex(databases.FindLastIndex()) : LogIndex.Zero;
             repair = DatabaseQuarantine.Begin(folder, time.GetUtcNow(), reason, LogIndex.Max(applied, storage.BaseIndex), damaged);
         }
 
@@ -56,43 +56,53 @@ internal sealed partial class DatabaseStartup(
     }
 
     /// <summary>Returns null if the databases are open and usable, otherwise the problem.</summary>
-    /// <param name="damaged">The database with the problem, if <c>main</c> is usable; otherwise null.</param>
+    /// <param name="damaged">The database with the problem, if the cluster's file is usable; otherwise null.</param>
     private string? TryOpenDatabases(out string? damaged)
     {
         damaged = null;
         string reason;
         try
         {
-            if (File.Exists(databases.MainPath) || storage.BaseIndex == LogIndex.Zero)
+            if (File.Exists(databases.ClusterPath) || storage.BaseIndex == LogIndex.Zero)
             {
                 // The query history is not user data: a single node, which has no peer to copy from, starts a new one.
-                if (databases.Open(storage.BaseIndex.Value, mayRenewHistory: directory.Peers.Count == 0))
+                if (
+                    databases.Open(storage.BaseIndex.Value, mayRenewHistory: directory.Peers.Count == 0, after =>
+                        storage.FindChanged(new(after), storage.LastIndex)
+                    )
+                )
                 {
                     LogHistoryRenewed(databases.Folder);
                 }
 
-                if (databases.AppliedIndex >= storage.BaseIndex.Value)
+                if (databases.OpenedIndex >= storage.BaseIndex.Value)
                 {
                     return null;
                 }
 
                 reason =
-                    $"The databases in {databases.Folder} are at entry {databases.AppliedIndex}, but the Raft log "
+                    $"The databases in {databases.Folder} are at entry {databases.OpenedIndex}, but the Raft log "
                     + $"{folder.RaftLogPath} begins after entry {storage.BaseIndex}: one of them was lost or replaced "
                     + "by an older copy, and the entries in between were already removed from the log.";
             }
             else
             {
                 reason =
-                    $"The database {databases.MainPath} is missing and cannot be rebuilt from the Raft log "
+                    $"The database {databases.ClusterPath} is missing and cannot be rebuilt from the Raft log "
                     + $"{folder.RaftLogPath}, which begins after entry {storage.BaseIndex}.";
             }
         }
         catch (StorageFailedException e) when (e.IsDamage && directory.Peers.Count > 0)
         {
             var name = databases.NameOf(e.Path);
-            damaged = name != DatabaseName.Main.Value && databases.AppliedIndex <= storage.LastIndex.Value ? name : null;
+            damaged = name != DatabaseName.Cluster && databases.PositionOf(DatabaseName.Cluster) <= storage.LastIndex.Value ? name : null;
             return databases.DescribeDamage(e);
+        }
+        catch (StorageFailedException e) when (e.IsDamage && databases.NameOf(e.Path) is { } name && !File.Exists(databases.PathOf(name)))
+        {
+            reason =
+                $"The database {e.Path} is missing and cannot be rebuilt from the Raft log {folder.RaftLogPath}, which begins after "
+                + $"entry {storage.BaseIndex}.";
         }
 
         return directory.Peers.Count > 0

@@ -6,7 +6,7 @@ namespace DistDb.Node.Replication.Integrity;
 /// <summary>
 /// Finds out which effect of a log entry is right if nodes disagree. A node that sees a different effect than recorded, or learns that a
 /// voter does, asks all others; each node that has executed the entry answers all of them; the majority of the voters decides. Thread
-/// safe; never calls other components while holding its lock.
+/// safe.
 /// </summary>
 internal sealed class DivergenceResolver(
     NodeId self,

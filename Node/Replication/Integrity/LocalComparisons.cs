@@ -12,14 +12,14 @@ namespace DistDb.Node.Replication.Integrity;
 /// (<see cref="VerificationRun"/>), so old entries in the log cost nothing. Thread safe.
 /// </summary>
 /// <param name="databases">This node's databases.</param>
-/// <param name="applied">Returns the last applied entry.</param>
+/// <param name="position">How far they have applied the log.</param>
 /// <param name="findObstacle">Returns why this node will not reach a comparison soon, as a clause, or null. It gets the database if there
 /// is only one.</param>
 /// <param name="send">Sends a message to a node, which may be this one.</param>
 /// <param name="problem">Called with problems that an operator should know about.</param>
 internal sealed class LocalComparisons(
     DatabaseSet databases,
-    Func<LogIndex> applied,
+    ReplicaPosition position,
     Func<string?, string?> findObstacle,
     Action<NodeId, PeerMessage> send,
     TimeProvider time,
@@ -63,24 +63,37 @@ internal sealed class LocalComparisons(
         }
     }
 
-    /// <summary>Keeps the state at the entry that was just applied. Called by the write loop between two entries.</summary>
+    /// <summary>Keeps the state at an entry. It neither waits nor uses the disk; see <see cref="DatabaseSet.Pin"/>.</summary>
     public void Begin(LogIndex index, CompareOperation operation)
     {
-        List<KeyValuePair<NodeId, ComparisonRequest>> waiting;
-        if (MakeRoom() && databases.Pin(operation.Databases) is { } content)
+        Comparison? comparison = null;
+        Comparison? evicted = null;
+        lock (_lock)
         {
-            lock (_lock)
+            // Make room by ending one that no coordinator has requested.
+            if (_open.Count >= OpenMax && _open.FirstOrDefault(c => c.Value.Work is null) is { Value: not null } unused)
             {
-                _open[index] = new(operation, content) { UsedAtMs = time.GetTickMs() };
+                _open.Remove(unused.Key, out evicted);
+            }
+
+            if (_open.Count < OpenMax && databases.Pin(index.Value, operation.Databases.Contains) is { } content)
+            {
+                _open[index] = comparison = new(operation, content) { UsedAtMs = time.GetTickMs() };
             }
         }
 
-        lock (_lock)
+        _ = Task.Run(async () =>
         {
-            waiting = [.. _early.Where(early => early.Value.Index == index)];
-        }
-
-        waiting.ForEach(early => Answer(early.Key, early.Value));
+            try
+            {
+                evicted?.Dispose();
+                await CompleteAsync(index, comparison).ConfigureAwait(false);
+            }
+            catch (Exception e) when (e is not OperationCanceledException)
+            {
+                ReportBug(e);
+            }
+        });
     }
 
     /// <summary>Sends the reports if they are ready. Otherwise says so, and sends them when they are.</summary>
@@ -88,22 +101,23 @@ internal sealed class LocalComparisons(
     {
         var obstacle = findObstacle(request.Database);
 
-        // The write loop calls Begin before it reports the entry as applied.
-        var isPast = applied() >= request.Index;
+        // Begin precedes the entry.
+        var isPast = position.AppliedOf(DatabaseName.Cluster) >= request.Index;
         ComparisonReply reply;
         lock (_lock)
         {
             _early[from] = request;
-            if (_open.TryGetValue(request.Index, out var comparison))
+            _open.TryGetValue(request.Index, out var comparison);
+            comparison?.UsedAtMs = time.GetTickMs();
+            if (comparison is { IsComplete: true })
             {
-                comparison.UsedAtMs = time.GetTickMs();
                 _firstRead ??= request.Index;
                 comparison.Work ??= Start(() => Read(from, request.Index, comparison));
                 reply = comparison.Reply ?? new(request.Index, ComparisonStage.Reading);
             }
             else
             {
-                obstacle ??= isPast ? "it was restarted, was still catching up, or had too many comparisons" : null;
+                obstacle ??= isPast && comparison is null ? "it was restarted, was still catching up, or had too many comparisons" : null;
                 reply = obstacle is null ? new(request.Index, ComparisonStage.Behind) : Unable(request.Index, obstacle);
             }
         }
@@ -149,25 +163,34 @@ internal sealed class LocalComparisons(
 
     private static ComparisonReply Unable(LogIndex index, string reason) => new(index, ComparisonStage.Unable) { Problem = reason };
 
-    /// <summary>
-    /// Ends a comparison that no coordinator has requested, if there are too many. Returns whether there is room for another.
-    /// </summary>
-    private bool MakeRoom()
+    /// <summary>Waits until the lanes of a comparison have reached its entry, and answers the coordinators that have asked.</summary>
+    /// <param name="index">The entry.</param>
+    /// <param name="comparison">Null if this node cannot take part.</param>
+    /// <exception cref="OperationCanceledException">The comparison has ended.</exception>
+    private async Task CompleteAsync(LogIndex index, Comparison? comparison)
     {
-        LogIndex[] unused;
-        lock (_lock)
+        if (comparison is not null)
         {
-            if (_open.Count < OpenMax)
+            foreach (var name in comparison.Operation.Databases)
             {
-                return true;
+                await position.WaitForAsync(name, index, comparison.Ended).ConfigureAwait(false);
             }
 
-            unused = [.. _open.Where(c => c.Value.Work is null).Select(c => c.Key).Take(1)];
+            comparison.Content.Complete();
         }
 
-        Array.ForEach(unused, End);
-        return unused.Length > 0;
+        List<KeyValuePair<NodeId, ComparisonRequest>> waiting;
+        lock (_lock)
+        {
+            comparison?.IsComplete = true;
+            waiting = [.. _early.Where(early => early.Value.Index == index)];
+        }
+
+        waiting.ForEach(early => Answer(early.Key, early.Value));
     }
+
+    private void ReportBug(Exception e) =>
+        problem($"A comparison failed on this node; the node continues. This is a bug in DistDb; please report it. {e}");
 
     private void End(Func<LogIndex, Comparison, bool> isOver)
     {
@@ -178,7 +201,7 @@ internal sealed class LocalComparisons(
             ended.ForEach(c => _open.Remove(c.Key));
         }
 
-        ended.ForEach(c => c.Value.Content.Dispose());
+        ended.ForEach(c => c.Value.Dispose());
     }
 
     private Task Start(Action work) =>
@@ -191,7 +214,7 @@ internal sealed class LocalComparisons(
                 }
                 catch (Exception e)
                 {
-                    problem($"A comparison failed on this node; the node continues. This is a bug in DistDb; please report it. {e}");
+                    ReportBug(e);
                 }
             },
             CancellationToken.None,
@@ -282,8 +305,16 @@ internal sealed class LocalComparisons(
         }
     }
 
-    private sealed record Comparison(CompareOperation Operation, ContentSnapshot Content)
+    private sealed record Comparison(CompareOperation Operation, ContentSnapshot Content) : IDisposable
     {
+        // Never disposed: it has no timer.
+        private readonly CancellationTokenSource _ended = new();
+
+        public CancellationToken Ended => _ended.Token;
+
+        /// <summary>Whether its databases have reached its entry.</summary>
+        public bool IsComplete { get; set; }
+
         public long UsedAtMs { get; set; }
 
         /// <summary>The last work that a coordinator asked for, or null.</summary>
@@ -297,5 +328,11 @@ internal sealed class LocalComparisons(
 
         /// <summary>The digest of the only database, which then stays open for details; otherwise null.</summary>
         public DatabaseDigest? Digest { get; set; }
+
+        public void Dispose()
+        {
+            _ended.Cancel();
+            Content.Dispose();
+        }
     }
 }

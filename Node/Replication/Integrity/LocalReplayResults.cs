@@ -2,7 +2,7 @@ using DistDb.Node.Raft;
 
 namespace DistDb.Node.Replication.Integrity;
 
-/// <summary>The effects of log entries on this node, which it reports to nodes that ask. Written by the write loop; thread safe.</summary>
+/// <summary>The effects of log entries on this node, which it reports to nodes that ask. Written by the lanes; thread safe.</summary>
 internal sealed class LocalReplayResults(ReplicaPosition position)
 {
     /// <summary>The effect that the leader recorded.</summary>
@@ -14,16 +14,21 @@ internal sealed class LocalReplayResults(ReplicaPosition position)
     private readonly HashSet<LogIndex> _executed = [];
     private Dictionary<long, ulong> _overruled = [];
     private LogIndex? _since;
-    private Divergence? _disagreement;
 
-    /// <summary>Set while the write loop waits at an entry that has a different effect here than recorded.</summary>
+    // At most one for each lane.
+    private readonly SortedList<LogIndex, Divergence> _divergences = [];
+
+    /// <summary>
+    /// The first entry at which a lane waits, because it has a different effect here than recorded; or null. All nodes ask about their
+    /// first one, so the first of all gets the vote of every node.
+    /// </summary>
     public Divergence? Divergence
     {
         get
         {
             lock (_lock)
             {
-                return _disagreement;
+                return _divergences.Values.FirstOrDefault();
             }
         }
     }
@@ -38,7 +43,7 @@ internal sealed class LocalReplayResults(ReplicaPosition position)
             _since = since;
             _overruled = overruled;
             _executed.Clear();
-            _disagreement = null;
+            _divergences.Clear();
         }
     }
 
@@ -48,7 +53,7 @@ internal sealed class LocalReplayResults(ReplicaPosition position)
         lock (_lock)
         {
             _since = null;
-            _disagreement = null;
+            _divergences.Clear();
         }
     }
 
@@ -68,17 +73,26 @@ internal sealed class LocalReplayResults(ReplicaPosition position)
     {
         lock (_lock)
         {
-            _disagreement = divergence;
+            _divergences[divergence.Index] = divergence;
         }
     }
 
-    /// <summary>The disputed entry was applied with this node's effect.</summary>
-    public void Overruled()
+    /// <summary>The divergence at an entry, or null.</summary>
+    public Divergence? DivergenceAt(LogIndex index)
     {
         lock (_lock)
         {
-            _overruled[_disagreement!.Index.Value] = _disagreement.Effect;
-            _disagreement = null;
+            return _divergences.GetValueOrDefault(index);
+        }
+    }
+
+    /// <summary>A disputed entry was applied with this node's effect.</summary>
+    public void Overruled(Divergence divergence)
+    {
+        lock (_lock)
+        {
+            _overruled[divergence.Index.Value] = divergence.Effect;
+            _divergences.Remove(divergence.Index);
         }
     }
 
@@ -88,7 +102,7 @@ internal sealed class LocalReplayResults(ReplicaPosition position)
         lock (_lock)
         {
             // An entry that was applied just now may still be the disputed one.
-            return index == _disagreement?.Index ? _disagreement.Effect
+            return _divergences.TryGetValue(index, out var divergence) ? divergence.Effect
                 : _overruled.TryGetValue(index.Value, out var effect) ? effect
                 : null;
         }
@@ -102,7 +116,7 @@ internal sealed class LocalReplayResults(ReplicaPosition position)
     {
         lock (_lock)
         {
-            return index == _disagreement?.Index ? _disagreement.Effect
+            return _divergences.TryGetValue(index, out var divergence) ? divergence.Effect
                 : _since is not { } since || index > position.Applied ? null
                 : _overruled.TryGetValue(index.Value, out var effect) ? effect
                 : index > since || _executed.Contains(index) ? AsRecorded

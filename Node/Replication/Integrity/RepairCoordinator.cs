@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Globalization;
-using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
@@ -188,7 +187,7 @@ internal sealed partial class RepairCoordinator(
         writes.Scheduler.Repair(new(reason, database));
     }
 
-    /// <summary>Called on the write loop's thread before the databases are discarded.</summary>
+    /// <summary>Called by a worker before the databases are discarded.</summary>
     public void OnRepairBegins(string reason)
     {
         if (directory.Peers.Count == 0)
@@ -227,7 +226,7 @@ internal sealed partial class RepairCoordinator(
         }
     }
 
-    /// <summary>Called on the write loop's thread.</summary>
+    /// <summary>Called by a worker.</summary>
     public void OnDiffered(Divergence divergence)
     {
         if (directory.Membership.Voters.Any(v => v != self))
@@ -245,7 +244,7 @@ internal sealed partial class RepairCoordinator(
         }
     }
 
-    /// <summary>Called on the write loop's thread.</summary>
+    /// <summary>Called by a worker.</summary>
     public void OnOverruled(Divergence divergence)
     {
         LogOverruled(divergence.Index);
@@ -415,9 +414,7 @@ internal sealed partial class RepairCoordinator(
     {
         try
         {
-            return log.Read(index, index, bytesMax: 1) is [{ Kind: EntryKind.Command } entry]
-                && LogCommandCodec.Decode(entry.Data.Span) is WriteBatch batch
-                && (batch.HasOperation || batch.Writes.Any(write => write.Command.Database == database));
+            return log.Read(index, index, bytesMax: 0)[0].ReadScope()?.Includes(database) == true;
         }
         catch (ArgumentOutOfRangeException)
         {
@@ -435,12 +432,12 @@ internal sealed partial class RepairCoordinator(
 
         var majority = question.Majority!.Value;
         var what = majority == LocalReplayResults.AsRecorded ? "the result that the leader recorded" : "a different result";
-        var divergence = writes.ReplayResults.Divergence is { } own && own.Index == question.Index ? own : null;
+        var divergence = writes.ReplayResults.DivergenceAt(question.Index);
         var difference = divergence?.Reason
             ?? $"The data in {databases.Folder} is wrong: entry {question.Index} had a different result on this node than on other nodes.";
         _unfitDonors = question.Votes.Opponents(majority);
 
-        // If the majority overrules the leader, it records that in main.
+        // If the majority overrules the leader, it records that in the cluster's file.
         var database = majority == LocalReplayResults.AsRecorded ? divergence?.Database : null;
         Discard($"{difference} A majority of the voters observed {what}: {question.Votes.Describe()}.", database);
     }

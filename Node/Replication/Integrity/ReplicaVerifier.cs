@@ -17,7 +17,7 @@ internal sealed class ReplicaVerifier : IDisposable
     private readonly NodeId _self;
     private readonly DatabaseSet _databases;
     private readonly Func<Membership> _members;
-    private readonly Func<LogIndex> _applied;
+    private readonly ReplicaPosition _position;
     private readonly Func<CompareOperation, Task<WriteResult>> _submit;
     private readonly IPeerTransport _transport;
     private readonly TimeProvider _time;
@@ -42,7 +42,7 @@ internal sealed class ReplicaVerifier : IDisposable
     /// <param name="options">The intervals.</param>
     /// <param name="databases">This node's databases.</param>
     /// <param name="members">Returns the members.</param>
-    /// <param name="applied">Returns the last applied entry.</param>
+    /// <param name="position">How far they have applied the log.</param>
     /// <param name="findObstacle">See <see cref="LocalComparisons"/>.</param>
     /// <param name="submit">Appends a comparison to the log.</param>
     /// <param name="transport">Reaches the peers.</param>
@@ -54,7 +54,7 @@ internal sealed class ReplicaVerifier : IDisposable
         MaintenanceOptions options,
         DatabaseSet databases,
         Func<Membership> members,
-        Func<LogIndex> applied,
+        ReplicaPosition position,
         Func<string?, string?> findObstacle,
         Func<CompareOperation, Task<WriteResult>> submit,
         IPeerTransport transport,
@@ -63,18 +63,18 @@ internal sealed class ReplicaVerifier : IDisposable
         ILogger logger
     )
     {
-        (_self, _databases, _members, _applied, _submit, _transport, _logger) = (
+        (_self, _databases, _members, _position, _submit, _transport, _logger) = (
             self,
             databases,
             members,
-            applied,
+            position,
             submit,
             transport,
             logger
         );
         _time = time;
         _schedule = new(self, options, _time.GetTickMs(), _time.GetUtcNow());
-        _local = new(databases, applied, findObstacle, Send, time, problem);
+        _local = new(databases, position, findObstacle, Send, time, problem);
         _client = new(node => node == self || transport.StateOf(node).IsConnected, Send, time);
     }
 
@@ -245,7 +245,7 @@ internal sealed class ReplicaVerifier : IDisposable
         lock (_lock)
         {
             var now = _time.GetTickMs();
-            request = _schedule.TakeRequest(now, _applied());
+            request = _schedule.TakeRequest(now, _position.Applied);
             if (leader == _self && request is null && Scheduled is null && _schedule.TakeRegular(now))
             {
                 Schedule(PlanRegular());
@@ -319,7 +319,7 @@ internal sealed class ReplicaVerifier : IDisposable
         {
             if (result.Database is not { } name)
             {
-                isOfContent = _schedule.OnVerified(result, isOfContent, _databases.Names.Contains, _time.GetTickMs());
+                isOfContent = _schedule.OnVerified(result, isOfContent, _databases.Files.Contains, _time.GetTickMs());
                 if (result.Index == _lastOfAll?.Index)
                 {
                     // This node's request has crossed the result.
@@ -340,20 +340,20 @@ internal sealed class ReplicaVerifier : IDisposable
     }
 
     private VerificationPlan PlanOne(string name, bool checksIndexes) =>
-        new(VerificationScope.One, _databases.AppliedIndex, [name], _ => checksIndexes, Repairs: true);
+        new(VerificationScope.One, _position.Applied.Value, [name], _ => checksIndexes, Repairs: true);
 
     private VerificationPlan PlanAll(bool checksIndexes, bool repairs) =>
-        new(VerificationScope.All, _databases.AppliedIndex, _databases.Names, _ => checksIndexes, repairs);
+        new(VerificationScope.All, _position.Applied.Value, _databases.Files, _ => checksIndexes, repairs);
 
     /// <summary>The caller holds the lock.</summary>
     private VerificationPlan PlanRegular()
     {
-        var listedAt = _databases.AppliedIndex;
+        var listedAt = _position.Applied.Value;
         var isScrubbed = _schedule.FindScrubbed(_time.GetUtcNow());
         var names = _databases
             .FindChangedAfter(_schedule.ComparedUpTo)
-            .Union(_databases.Names.Where(name => isScrubbed(name) || _schedule.Differing.Contains(name)));
-        return new(VerificationScope.Changed, listedAt, [.. names.Order(_databases.Names.KeyComparer)], isScrubbed, Repairs: true);
+            .Union(_databases.Files.Where(name => isScrubbed(name) || _schedule.Differing.Contains(name)));
+        return new(VerificationScope.Changed, listedAt, [.. names.Order(_databases.Files.KeyComparer)], isScrubbed, Repairs: true);
     }
 
     /// <summary>The caller holds the lock.</summary>

@@ -60,7 +60,7 @@ internal sealed class VerificationRun(
         get
         {
             var position = _position;
-            return new(position.Databases, plan.Databases.Count, position.Rows + local.CountRows(position.Current));
+            return new(position.Databases, CountOf(plan.Databases), position.Rows + local.CountRows(position.Current));
         }
     }
 
@@ -94,7 +94,7 @@ internal sealed class VerificationRun(
             }
 
             pause = PauseFactor * time.GetElapsedTime(started);
-            _position = _position with { Databases = _position.Databases + operation.Databases.Count };
+            _position = _position with { Databases = _position.Databases + CountOf(operation.Databases) };
         }
 
         var result = _result! with
@@ -112,6 +112,9 @@ internal sealed class VerificationRun(
 
         return new VerifyAnswer.Done(result);
     }
+
+    /// <summary>Operators do not know the cluster's file as a database.</summary>
+    private static int CountOf(IReadOnlyList<string> files) => files.Count(name => name != DatabaseName.Cluster);
 
     /// <summary>Returns null when the databases were compared, or why no entry could be appended for that.</summary>
     private async Task<Failure?> CompareAsync(CompareOperation operation, CancellationToken cancellationToken)

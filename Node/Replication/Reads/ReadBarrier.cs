@@ -33,24 +33,33 @@ internal sealed class ReadBarrier(
     private const ConfigureAwaitOptions InContext = ConfigureAwaitOptions.ContinueOnCapturedContext;
 
     /// <summary>Waits until a read has the given consistency. It always sees the writes that this node has acknowledged.</summary>
+    /// <param name="database">The database that is read; null for all. Entries of other databases do not delay the read.</param>
     /// <returns>Null, or why the read is not possible.</returns>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
-    public async ValueTask<Failure?> WaitAsync(ReadConsistency consistency, Deadline deadline, CancellationToken cancellationToken)
+    public async ValueTask<Failure?> WaitAsync(
+        string? database,
+        ReadConsistency consistency,
+        Deadline deadline,
+        CancellationToken cancellationToken
+    )
     {
         if (availability.Refusal() is { } refusal)
         {
             return refusal;
         }
 
-        if (scheduler.EndDelay() is var (delayed, until))
+        if (scheduler.EndDelay(database) is var (delayed, until))
         {
             using var timeout = deadline.Earlier(until).CancelAfter(cancellationToken);
-            await position.WaitForAsync(delayed, timeout.Token).ConfigureAwait(InContext | ConfigureAwaitOptions.SuppressThrowing);
+            await position
+                .WaitForAsync(database, delayed, timeout.Token)
+                .ConfigureAwait(InContext | ConfigureAwaitOptions.SuppressThrowing);
         }
 
         var isTooOld = !consistency.IsStrong && consistency.StalenessMax is { } max && !(staleness() <= max);
-        var (isStrong, minIndex) = (consistency.IsStrong || isTooOld, LogIndex.Max(consistency.MinIndex, position.Acknowledged));
-        deadline = isStrong || minIndex > position.Acknowledged ? deadline.Earlier(time.DeadlineAfter(waitMax)) : deadline;
+        var (isStrong, acknowledged) = (consistency.IsStrong || isTooOld, position.AcknowledgedOf(database));
+        var minIndex = LogIndex.Max(consistency.MinIndex, acknowledged);
+        deadline = isStrong || minIndex > acknowledged ? deadline.Earlier(time.DeadlineAfter(waitMax)) : deadline;
         if (
             isStrong
             && !health.Current.IsTrusted
@@ -61,8 +70,8 @@ internal sealed class ReadBarrier(
         }
 
         var failure =
-            isStrong || minIndex > position.Applied
-                ? await ReachAsync(minIndex, isStrong, deadline, cancellationToken).ConfigureAwait(InContext)
+            isStrong || minIndex > position.AppliedOf(database)
+                ? await ReachAsync(database, minIndex, isStrong, deadline, cancellationToken).ConfigureAwait(InContext)
                 : null;
         return failure is not null && isTooOld
             ? failure with
@@ -73,13 +82,20 @@ internal sealed class ReadBarrier(
             : failure;
     }
 
-    /// <summary>Waits until this node knows the cluster's state, such as its master and tokens, even if it serves no clients.</summary>
+    /// <summary>Waits until this node has applied all committed entries, even if it serves no clients.</summary>
+    /// <param name="lane">Their lane; null for all.</param>
     /// <returns>Null, or why that is not possible.</returns>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
-    public Task<Failure?> CatchUpAsync(Deadline deadline, CancellationToken cancellationToken) =>
-        ReachAsync(LogIndex.Zero, isStrong: true, deadline, cancellationToken);
+    public Task<Failure?> CatchUpAsync(string? lane, Deadline deadline, CancellationToken cancellationToken) =>
+        ReachAsync(lane, LogIndex.Zero, isStrong: true, deadline, cancellationToken);
 
-    private async Task<Failure?> ReachAsync(LogIndex wanted, bool isStrong, Deadline deadline, CancellationToken cancellationToken)
+    private async Task<Failure?> ReachAsync(
+        string? lane,
+        LogIndex wanted,
+        bool isStrong,
+        Deadline deadline,
+        CancellationToken cancellationToken
+    )
     {
         using var timeout = deadline.CancelAfter(cancellationToken, availability.Stopped);
         var isConfirmed = !isStrong;
@@ -91,7 +107,7 @@ internal sealed class ReadBarrier(
                 isConfirmed = true;
             }
 
-            await position.WaitForAsync(wanted, timeout.Token).ConfigureAwait(InContext);
+            await position.WaitForAsync(lane, wanted, timeout.Token).ConfigureAwait(InContext);
             return null;
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
@@ -100,8 +116,8 @@ internal sealed class ReadBarrier(
                 : isConfirmed
                     ? new(
                         FailureCode.Timeout,
-                        $"This node has applied the log up to {position.Applied} and did not reach {wanted} in time. Try again, or use "
-                            + "another node."
+                        $"This node has applied the log up to {position.AppliedOf(lane)} and did not reach {wanted} in time; it may be "
+                            + "applying a long write. Try again, or use another node."
                     )
                 : new(
                     FailureCode.NoQuorum,

@@ -53,18 +53,17 @@ internal sealed class ReadService(
         using var span = NodeTracing.Start("query");
         var started = time.GetTimestamp();
         var deadline = time.DeadlineAfter(limits.Time);
-        if (await barrier.WaitAsync(consistency, deadline, cancellationToken).ConfigureAwait(false) is { } failure)
+        if (await barrier.WaitAsync(database, consistency, deadline, cancellationToken).ConfigureAwait(false) is { } failure)
         {
             return new QueryResult.NotDone(failure);
         }
 
-        var index = position.Applied;
+        var index = position.AppliedOf(database);
         var (outcome, lease) = await ReadAsync<ReadOutcome>(
                 database,
                 readers => readers.QueryAsync(statement, limits with { Time = deadline.Remaining }, cancellationToken),
                 refused => new ReadOutcome.Failed(refused),
                 goesOn: read => read is ReadOutcome.RowsBegun,
-                deadline,
                 cancellationToken
             )
             .ConfigureAwait(false);
@@ -141,7 +140,7 @@ internal sealed class ReadService(
     public async Task<ChangesResult> ReadChangesAsync(string database, ChangePosition after, CancellationToken cancellationToken)
     {
         var deadline = time.DeadlineAfter(requestTimeout);
-        if (await barrier.WaitAsync(default, deadline, cancellationToken).ConfigureAwait(false) is { } refusal)
+        if (await barrier.WaitAsync(database, default, deadline, cancellationToken).ConfigureAwait(false) is { } refusal)
         {
             return new ChangesResult.NotDone(refusal);
         }
@@ -157,7 +156,6 @@ internal sealed class ReadService(
                 },
                 failure => failure.Code == FailureCode.Timeout ? new ChangesResult.NotDone(failure) : new ChangesResult.NoDatabase(failure),
                 goesOn: _ => false,
-                deadline,
                 cancellationToken
             )
             .ConfigureAwait(false);
@@ -195,15 +193,15 @@ internal sealed class ReadService(
         DatabaseLease? lease = null;
         try
         {
-            if (await barrier.WaitAsync(default, deadline, cancellationToken).ConfigureAwait(false) is { } behind)
+            if (await barrier.WaitAsync(database, default, deadline, cancellationToken).ConfigureAwait(false) is { } behind)
             {
                 return (null, null, behind);
             }
 
-            (lease, var refusal) = await LeaseAsync(database, deadline, cancellationToken).ConfigureAwait(false);
+            lease = await databases.LeaseAsync(database, cancellationToken).ConfigureAwait(false);
             if (lease is null)
             {
-                return (null, null, refusal);
+                return (null, null, DatabaseSet.NoSuchDatabase(database));
             }
 
             if (lease.Readers.BeginSnapshot(out var failure) is { } snapshot)
@@ -275,27 +273,6 @@ internal sealed class ReadService(
         }
     }
 
-    /// <summary>Keeps a database open for reading. Returns null and the reason if that is not possible.</summary>
-    private async Task<(DatabaseLease? Lease, Failure? Failure)> LeaseAsync(
-        string database,
-        Deadline deadline,
-        CancellationToken cancellationToken
-    )
-    {
-        // The newest rows of the query history are committed between two writes, and a write can take long.
-        using var timeout = database == DatabaseName.HistoryQuery.Value ? deadline.CancelAfter(cancellationToken) : null;
-        try
-        {
-            var lease = await databases.LeaseAsync(database, timeout?.Token ?? cancellationToken).ConfigureAwait(false);
-            return (lease, lease is null ? DatabaseSet.NoSuchDatabase(database) : null);
-        }
-        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
-        {
-            var detail = "The query exceeded its time limit while it waited for the newest rows of the history. Try again in a moment.";
-            return (null, new(FailureCode.Timeout, detail));
-        }
-    }
-
     private static Failure ChangesOff() => new(FailureCode.Conflict, "The change feed is disabled: the nodes run with --changes-bytes 0.");
 
     private static Failure ChangesGone(string database, long oldest, bool isOff) =>
@@ -316,7 +293,6 @@ internal sealed class ReadService(
     /// </summary>
     /// <param name="refuse">Creates the result if the database cannot be read.</param>
     /// <param name="goesOn">Whether the result needs the database for longer.</param>
-    /// <param name="deadline">Limits the wait for the query history.</param>
     /// <param name="cancellationToken">Cancels the wait for the database.</param>
     /// <returns>The outcome is null if the file is damaged. The lease is set if the result still needs the database.</returns>
     private async Task<(T? Outcome, DatabaseLease? Lease)> ReadAsync<T>(
@@ -324,7 +300,6 @@ internal sealed class ReadService(
         Func<ReadPool, Task<T>> read,
         Func<Failure, T> refuse,
         Func<T, bool> goesOn,
-        Deadline deadline,
         CancellationToken cancellationToken
     )
         where T : class
@@ -335,10 +310,10 @@ internal sealed class ReadService(
             var isHandedOn = false;
             try
             {
-                (lease, var refusal) = await LeaseAsync(database, deadline, cancellationToken).ConfigureAwait(false);
+                lease = await databases.LeaseAsync(database, cancellationToken).ConfigureAwait(false);
                 if (lease is null)
                 {
-                    return (refuse(refusal!), null);
+                    return (refuse(DatabaseSet.NoSuchDatabase(database)), null);
                 }
 
                 var outcome = await read(lease.Readers).ConfigureAwait(false);

@@ -12,8 +12,8 @@ internal sealed record ReceivedSnapshot(string Folder, LogIndex Index, Term Term
     /// <summary>The only database in it; null if it has all.</summary>
     public string? Database { get; init; }
 
-    /// <summary>The file of <c>main</c>.</summary>
-    public string MainPath => DatabaseFile.PathIn(Folder, DatabaseName.Main.Value);
+    /// <summary>The cluster's file.</summary>
+    public string ClusterPath => DatabaseFile.PathIn(Folder, DatabaseName.Cluster);
 
     /// <summary>The newest configuration up to that entry, once it was read from the file; null if there was none.</summary>
     public Membership? Membership { get; init; }

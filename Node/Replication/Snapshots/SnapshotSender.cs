@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using DistDb.Node.Database;
+using DistDb.Node.Database.Comparison;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Raft;
 using DistDb.Node.Storage;
@@ -14,6 +15,8 @@ namespace DistDb.Node.Replication.Snapshots;
 /// without requests, or if it forces this node to keep too much of its log. Thread safe.
 /// </summary>
 /// <param name="folder">The folder for the copies.</param>
+/// <param name="position">How far the databases have applied the log.</param>
+/// <param name="pin">Takes a read snapshot of a database, or of all files for null; returns null if that is not possible now.</param>
 /// <param name="termAt">Returns the term of an entry.</param>
 /// <param name="currentTerm">Returns this node's term.</param>
 /// <param name="send">Sends a message to a peer.</param>
@@ -24,6 +27,8 @@ namespace DistDb.Node.Replication.Snapshots;
 internal sealed class SnapshotSender(
     string folder,
     DatabaseSet databases,
+    ReplicaPosition position,
+    Func<string?, Task<ContentSnapshot?>> pin,
     Func<LogIndex, Term> termAt,
     Func<Term> currentTerm,
     Action<NodeId, PeerMessage> send,
@@ -104,7 +109,7 @@ internal sealed class SnapshotSender(
 
         try
         {
-            snapshot ??= await Task.Run(() => Make(database)).ConfigureAwait(false);
+            snapshot ??= await Task.Run(() => MakeAsync(database)).ConfigureAwait(false);
             send(
                 to,
                 new SnapshotOffer(snapshot.Id, snapshot.Index, snapshot.Term, snapshot.CreatedIn, snapshot.Parts, snapshot.Sha256)
@@ -225,11 +230,11 @@ internal sealed class SnapshotSender(
         }
     }
 
-    private Snapshot Make(string? database)
+    private async Task<Snapshot> MakeAsync(string? database)
     {
         lock (_lock)
         {
-            _makingFrom = database is null ? new(databases.AppliedIndex) : _makingFrom;
+            _makingFrom = database is null ? position.Applied : _makingFrom;
         }
 
         var started = time.GetTimestamp();
@@ -238,7 +243,8 @@ internal sealed class SnapshotSender(
         try
         {
             var generation = Volatile.Read(ref _generation);
-            var snapshot = Copy(id, path, database);
+            using var content = await pin(database).ConfigureAwait(false);
+            var snapshot = Copy(content, id, path, database);
             lock (_lock)
             {
                 if (generation != _generation)
@@ -270,10 +276,9 @@ internal sealed class SnapshotSender(
         }
     }
 
-    private Snapshot Copy(ulong id, string path, string? database)
+    private Snapshot Copy(ContentSnapshot? content, ulong id, string path, string? database)
     {
         Directory.CreateDirectory(path);
-        using var content = databases.Pin(database is null ? null : [database]);
         if (content is not { Names.Count: > 0 })
         {
             throw new InvalidOperationException("This node cannot send a snapshot now: it is replaying its log, or dropped the database.");

@@ -4,7 +4,10 @@ using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Transactions;
 
-/// <summary>An interactive transaction at the leader. Used on the write loop's thread only.</summary>
+/// <summary>
+/// An interactive transaction at the leader. The lock of <see cref="TransactionManager"/> guards it, except while it
+/// <see cref="IsExecuting"/>.
+/// </summary>
 internal sealed class LeaderTransaction(Guid id, NodeId origin, TransactionStart start)
 {
     public Guid Id { get; } = id;
@@ -39,6 +42,9 @@ internal sealed class LeaderTransaction(Guid id, NodeId origin, TransactionStart
 
     /// <summary>When it is rolled back in any case.</summary>
     public Deadline End { get; set; }
+
+    /// <summary>Whether its lane is executing its request.</summary>
+    public bool IsExecuting { get; set; }
 
     /// <summary>Whether it is part of the open batch.</summary>
     public bool IsCommitting { get; set; }

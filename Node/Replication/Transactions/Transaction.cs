@@ -73,8 +73,10 @@ internal sealed class Transaction : IDisposable
         }
 
         if (
-            _options.MinIndex > _owner.AppliedIndex
-            && await _owner.Barrier.WaitAsync(new(MinIndex: _options.MinIndex), deadline, cancellationToken).ConfigureAwait(false)
+            _options.MinIndex > _owner.AppliedOf(_options.Database)
+            && await _owner
+                .Barrier.WaitAsync(_options.Database, new(MinIndex: _options.MinIndex), deadline, cancellationToken)
+                .ConfigureAwait(false)
                 is { } behind
         )
         {
@@ -192,7 +194,7 @@ internal sealed class Transaction : IDisposable
         if (_leader is null)
         {
             Dispose();
-            return new WriteResult.Done(_owner.AppliedIndex, []);
+            return new WriteResult.Done(_owner.AppliedOf(_options.Database), []);
         }
 
         var commit = new WriteCommand

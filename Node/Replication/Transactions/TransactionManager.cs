@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using System.Security.Cryptography;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
@@ -12,22 +11,22 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication.Transactions;
 
 /// <summary>
-/// The interactive transactions of all clients, at the leader (docs/adr/0018). It executes their statements between two batches, in the
-/// order of arrival and during the transaction's turn for its database (<see cref="WriteQueue"/>), and ends transactions that take too
-/// long. A commit is queued like any other write and receives the statements here. Transactions end with the leader's term. Used on the
-/// write loop's thread, except for <see cref="Receive"/>.
+/// The interactive transactions of all clients, at the leader (docs/adr/0018). It executes their statements in their database's lane,
+/// during the transaction's turn (<see cref="WriteQueue"/>), and ends transactions that take too long. A commit is queued like any other
+/// write and receives the statements here. Transactions end with the leader's term. Thread safe; its lock is not held during a statement.
 /// </summary>
 /// <param name="send">Sends a response to a node.</param>
 internal sealed class TransactionManager(
     DatabaseSet databases,
     WriteQueue queue,
+    WriteScheduler scheduler,
+    AppliedState applied,
     TransactionLimits limits,
     TimeProvider time,
     Action<NodeId, TransactionReply> send
 )
 {
-    /// <summary>How often a long transaction may be repeated, so that it survives an occasional entry such as a verification.</summary>
-    private const int LongRepeatsMax = 3;
+    private readonly Lock _lock = new();
 
     /// <summary>Transactions that this node ended, so that their clients receive the reason.</summary>
     private readonly RecentEnds _ended = new(limits.CountMax);
@@ -35,12 +34,13 @@ internal sealed class TransactionManager(
     /// <summary>Transactions that their clients ended, so that a late or repeated begin does not start them again.</summary>
     private readonly RecentEnds _endedByClient = new(limits.CountMax);
     private readonly Dictionary<Guid, LeaderTransaction> _all = [];
-    private readonly ConcurrentQueue<(NodeId From, ulong Incarnation, TransactionRequest Request)> _inbox = new();
-    private readonly List<LeaderTransaction> _ready = [];
-    private Term _term;
 
-    /// <summary>The tokens as of the last applied entry.</summary>
-    public required Func<TokenSet?> Tokens { get; init; }
+    // For each database, the transaction that has the turn.
+    private readonly Dictionary<string, LeaderTransaction> _turns = [];
+
+    // What the current event does once it has released the lock, because that wakes other threads.
+    private List<Action>? _afterwards;
+    private Term? _term;
 
     /// <summary>The state of a node.</summary>
     public required Func<NodeId, OriginState> OriginOf { get; init; }
@@ -51,57 +51,82 @@ internal sealed class TransactionManager(
     /// <inheritdoc cref="DamagePolicy.KeepsDamaged"/>
     public required Func<StorageFailedException, bool> KeepsDamaged { get; init; }
 
-    /// <summary>Whether there is something to do now.</summary>
-    public bool HasWork => !_inbox.IsEmpty || _ready.Count > 0 || _all.Values.Any(IsDue);
+    /// <summary>Accepts the transactions of a term from now on, and ends those of another.</summary>
+    /// <param name="term">The term; null if this node is not the leader.</param>
+    public void Lead(Term? term) =>
+        Change(() =>
+        {
+            foreach (var transaction in term == _term ? [] : _all.Values.ToList())
+            {
+                End(transaction, null);
+            }
 
-    /// <summary>Whether there are transactions, which may reach a deadline.</summary>
-    public bool HasTransactions => _all.Count > 0;
+            _term = term;
+        });
 
-    /// <summary>Queues a request. It is ignored if its term ends first.</summary>
-    public void Receive(NodeId from, TransactionRequest request) => _inbox.Enqueue((from, OriginOf(from).Incarnation, request));
-
-    /// <summary>Processes requests and deadlines between two batches.</summary>
-    /// <param name="term">The term in which this node leads.</param>
-    public void Run(Term term)
+    /// <summary>Processes a request, if this node leads its term. Thread safe.</summary>
+    public void Receive(NodeId from, TransactionRequest request)
     {
-        Begin(term);
-        while (_inbox.TryDequeue(out var next))
+        var incarnation = OriginOf(from).Incarnation;
+        Change(() =>
         {
-            if (next.Request.Term == term)
+            if (request.Term == _term)
             {
-                Take(next.From, next.Incarnation, next.Request);
+                Take(from, incarnation, request);
             }
-        }
-
-        foreach (var transaction in _ready)
-        {
-            if (!transaction.IsOver && transaction.Request is { } request)
-            {
-                Execute(transaction, request);
-            }
-        }
-
-        _ready.Clear();
-        foreach (var transaction in _all.Values.Where(IsDue).ToList())
-        {
-            Expire(transaction);
-        }
+        });
     }
 
-    /// <summary>The turns of these transactions begin as soon as there is no open batch.</summary>
-    public void TurnsBegin(IEnumerable<LeaderTransaction> transactions)
-    {
-        foreach (var transaction in transactions)
-        {
-            if (transaction.IsOver)
-            {
-                queue.EndTurn(transaction);
-                continue;
-            }
+    /// <summary>Ends the transactions that have reached a deadline. Called every few dozen milliseconds.</summary>
+    public void Sweep() => Change(() => _all.Values.Where(IsDue).ToList().ForEach(Expire));
 
-            transaction.End = time.DeadlineAfter(limits.Timeout);
-            transaction.Idle = transaction.End;
-            _ready.Add(transaction);
+    /// <summary>A transaction's turn begins.</summary>
+    public void BeginTurn(LeaderTransaction transaction) =>
+        Change(() =>
+        {
+            if (!transaction.IsOver)
+            {
+                transaction.Idle = transaction.End = time.DeadlineAfter(limits.Timeout);
+                _turns[transaction.Start.Database] = transaction;
+                Signal(transaction, hasWork: true);
+            }
+        });
+
+    /// <summary>Executes the request of a database's transaction, or undoes the statements of one that has ended. Needs its lane.</summary>
+    /// <param name="database">The database.</param>
+    /// <param name="interruption">Stops the statement, and ends its transaction.</param>
+    public void Run(string database, CancellationToken interruption)
+    {
+        LeaderTransaction? transaction;
+        TransactionRequest? request;
+        lock (_lock)
+        {
+            request = _turns.TryGetValue(database, out transaction) ? transaction.Request : null;
+            transaction?.IsExecuting = request is not null;
+        }
+
+        if (transaction is null)
+        {
+            databases.Suspend(database);
+        }
+        else if (request is not null)
+        {
+            var outcome = new StepOutcome(null, Interrupted, IsOver: true);
+            try
+            {
+                outcome = Execute(transaction, request, interruption);
+            }
+            finally
+            {
+                Change(() =>
+                {
+                    transaction.IsExecuting = false;
+                    if (!transaction.IsOver && transaction.Request == request)
+                    {
+                        Answer(transaction, outcome.Result, outcome.Failure, outcome.IsOver);
+                    }
+                });
+            }
         }
     }
 
@@ -110,6 +135,7 @@ internal sealed class TransactionManager(
     /// <returns>Why it cannot be committed, or null.</returns>
     public Failure? Find(WriteCommand commit, out InteractiveTransaction? content)
     {
+        using var turn = _lock.EnterScope();
         var id = commit.Interactive!.Transaction;
         content = _all.TryGetValue(id, out var transaction) ? transaction.Content : null;
         return content is null ? _ended.Find(id) ?? Unknown : null;
@@ -121,50 +147,70 @@ internal sealed class TransactionManager(
     /// <returns>False if the transaction has writes, or was not found.</returns>
     public bool TryCommitWithoutWrites(WriteCommand commit)
     {
-        var id = commit.Interactive!.Transaction;
-        if (_all.TryGetValue(id, out var transaction) && transaction.Content is { HasWritten: false })
+        var (id, isCommitted) = (commit.Interactive!.Transaction, false);
+        Change(() =>
         {
-            transaction.IsOver = true;
-            _all.Remove(id);
-            queue.EndTurn(transaction);
-            _endedByClient.Add(id, CommittedWithoutWrites);
-        }
+            if (_all.TryGetValue(id, out var transaction) && transaction.Content is { HasWritten: false })
+            {
+                End(transaction, null);
+                _endedByClient.Add(id, CommittedWithoutWrites);
+            }
 
-        return _endedByClient.Find(id) == CommittedWithoutWrites;
+            isCommitted = _endedByClient.Find(id) == CommittedWithoutWrites;
+        });
+        return isCommitted;
     }
 
-    /// <summary>The transaction is part of a proposed batch. Its turn ends.</summary>
+    /// <summary>The transaction is part of a proposed batch. Its turn ends. Needs its lane.</summary>
     public void Committing(WriteCommand commit)
     {
-        if (_all.TryGetValue(commit.Interactive!.Transaction, out var transaction))
+        lock (_lock)
         {
-            transaction.IsCommitting = true;
-            queue.EndTurn(transaction);
+            if (_all.TryGetValue(commit.Interactive!.Transaction, out var transaction))
+            {
+                transaction.IsCommitting = true;
+                EndTurn(transaction);
+            }
         }
     }
 
     /// <summary>The transaction's entry is committed.</summary>
     public void Committed(WriteCommand commit)
     {
-        var id = commit.Interactive!.Transaction;
-        _all.Remove(id);
-        _endedByClient.Add(id, EndedByClient);
+        lock (_lock)
+        {
+            _all.Remove(commit.Interactive!.Transaction);
+            _endedByClient.Add(commit.Interactive.Transaction, EndedByClient);
+        }
     }
 
     /// <summary>Ends the transactions of a database that is dropped or replaced.</summary>
-    public void DatabaseGone(string database)
-    {
-        foreach (var transaction in _all.Values.Where(t => t.Start.Database == database && !t.IsCommitting).ToList())
+    public void DatabaseGone(string database) =>
+        Change(() =>
         {
-            End(
-                transaction,
-                new(
+            foreach (var transaction in _all.Values.Where(t => t.Start.Database == database && !t.IsCommitting).ToList())
+            {
+                var reason = new Failure(
                     FailureCode.TransactionLost,
                     $"The database \"{database}\" was dropped or replaced in the meantime. The transaction was rolled back; begin it again."
-                )
-            );
-        }
-    }
+                );
+                if (transaction.Request is null)
+                {
+                    End(transaction, reason);
+                }
+                else
+                {
+                    Answer(transaction, null, reason, isOver: true);
+                }
+            }
+        });
+
+    private static Failure Interrupted { get; } =
+        new(
+            FailureCode.TransactionLost,
+            "The statement was interrupted, because its database is being dropped or replaced, or because the leader changes. The "
+                + "transaction was rolled back; run it again from the beginning."
+        );
 
     private static Failure Unknown { get; } =
         new(
@@ -177,29 +223,41 @@ internal sealed class TransactionManager(
 
     private static Failure CommittedWithoutWrites { get; } = new(FailureCode.NoSuchTransaction, "The transaction was already committed.");
 
-    private void Begin(Term term)
+    /// <summary>Runs an event under the lock, and then what it has left for afterwards.</summary>
+    private void Change(Action change)
     {
-        if (_term == term)
+        List<Action>? afterwards;
+        lock (_lock)
         {
-            return;
+            change();
+            (afterwards, _afterwards) = (_afterwards, null);
         }
 
-        _term = term;
-        foreach (var transaction in _all.Values)
+        afterwards?.ForEach(action => action());
+    }
+
+    private void Reply(NodeId to, TransactionReply reply) => (_afterwards ??= []).Add(() => send(to, reply));
+
+    private void Signal(LeaderTransaction transaction, bool hasWork) =>
+        (_afterwards ??= []).Add(() => scheduler.TransactionChanged(transaction.Start.Database, hasWork));
+
+    private bool HasTurn(LeaderTransaction transaction) => _turns.GetValueOrDefault(transaction.Start.Database) == transaction;
+
+    private void EndTurn(LeaderTransaction transaction)
+    {
+        if (HasTurn(transaction))
         {
-            transaction.IsOver = true;
-            databases.Suspend(transaction.Start.Database);
+            _turns.Remove(transaction.Start.Database);
         }
 
-        _all.Clear();
-        _ready.Clear();
+        queue.EndTurn(transaction);
     }
 
     private void Take(NodeId from, ulong incarnation, TransactionRequest request)
     {
         if ((_ended.Find(request.Transaction) ?? _endedByClient.Find(request.Transaction)) is { } reason)
         {
-            send(from, new(_term, request.Transaction, request.Number, IsOver: true, null, reason));
+            Reply(from, new(request.Term, request.Transaction, request.Number, IsOver: true, null, reason));
             return;
         }
 
@@ -213,25 +271,28 @@ internal sealed class TransactionManager(
                     _endedByClient.Add(request.Transaction, EndedByClient);
                 }
 
-                send(from, new(_term, request.Transaction, request.Number, IsOver: true, null, request.Statement is null ? null : Unknown));
+                Reply(
+                    from,
+                    new(request.Term, request.Transaction, request.Number, IsOver: true, null, request.Statement is null ? null : Unknown)
+                );
                 return;
             }
 
             if (Refusal(start) is { } refusal)
             {
-                send(from, new(_term, request.Transaction, request.Number, IsOver: true, null, refusal));
+                Reply(from, new(request.Term, request.Transaction, request.Number, IsOver: true, null, refusal));
                 return;
             }
 
             transaction = new(request.Transaction, from, start) { Incarnation = incarnation };
             _all.Add(transaction.Id, transaction);
-            queue.AddTurn(transaction, _term);
+            queue.AddTurn(transaction, request.Term);
         }
         else if (from != transaction.Origin || request.Number <= transaction.Number)
         {
             if (transaction.Reply is { } reply && reply.Number == request.Number)
             {
-                send(from, reply);
+                Reply(from, reply);
             }
 
             return;
@@ -240,7 +301,7 @@ internal sealed class TransactionManager(
         {
             End(transaction, null);
             _endedByClient.Add(transaction.Id, EndedByClient);
-            send(from, new(_term, request.Transaction, request.Number, IsOver: true, null, null));
+            Reply(from, new(request.Term, request.Transaction, request.Number, IsOver: true, null, null));
             return;
         }
 
@@ -248,15 +309,12 @@ internal sealed class TransactionManager(
         transaction.Request = request;
         transaction.RequestDeadline = time.DeadlineAfter(TimeSpan.FromMilliseconds(request.RemainingMs));
         transaction.Reply = null;
-        if (transaction.Content is not null)
-        {
-            _ready.Add(transaction);
-        }
+        Signal(transaction, hasWork: HasTurn(transaction));
     }
 
     private Failure? Refusal(TransactionStart start) =>
-        start.Token is null && ClientAddress.NeedsToken(start.Client) && Tokens() is { All.Count: > 0 }
-            ? new(FailureCode.Unauthorized, "This cluster now requires a token. Nothing was done.")
+        applied.Rules.RefusalOf(start.Client, start.Token) is { } refusal ? refusal
+        : start.Database == DatabaseName.Cluster ? DatabaseSet.NoSuchDatabase(start.Database)
         : !SharedLimit.Allows(limits.CountMax, _all.Count, CountOfShare(start), 1)
             ? new(
                 FailureCode.Overloaded,
@@ -268,105 +326,70 @@ internal sealed class TransactionManager(
     private int CountOfShare(TransactionStart start) =>
         SharedLimit.ShareOf(start.Token, start.Role) is { } share ? _all.Values.Count(t => t.Start.Token == share) : 0;
 
-    private void Execute(LeaderTransaction transaction, TransactionRequest request)
+    /// <summary>Executes a request without the lock.</summary>
+    private StepOutcome Execute(LeaderTransaction transaction, TransactionRequest request, CancellationToken interruption)
     {
         var start = transaction.Start;
         if (!databases.Names.Contains(start.Database))
         {
-            Answer(transaction, null, DatabaseSet.NoSuchDatabase(start.Database), isOver: true);
-            return;
+            return new(null, DatabaseSet.NoSuchDatabase(start.Database), IsOver: true);
         }
 
-        if (transaction.Content is null)
+        if (transaction.Content is null && databases.PositionOf(start.Database) > start.BasisIndex)
         {
-            if (start.BasisIndex is { } basis && databases.ContentIndexOf(start.Database) > basis)
-            {
-                Answer(
-                    transaction,
-                    null,
-                    new(
-                        FailureCode.Busy,
-                        "database is locked: another client has written since this transaction's first read. It "
-                            + "was rolled back; run it again, or begin it with BEGIN IMMEDIATE.",
-                        SqliteErrors.BusySnapshot
-                    ),
-                    isOver: true
-                );
-                return;
-            }
-
-            transaction.Content = new(
-                new(transaction.Id, NextTimeMs(), BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8))),
-                start.WithoutForeignKeys
-            );
+            var detail =
+                "database is locked: another client has written since this transaction's first read. It was rolled back; run it again, or "
+                + "begin it with BEGIN IMMEDIATE.";
+            return new(null, new(FailureCode.Busy, detail, SqliteErrors.BusySnapshot), IsOver: true);
         }
 
+        var content = transaction.Content ??= new(
+            new(transaction.Id, NextTimeMs(), BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8))),
+            start.WithoutForeignKeys
+        );
         if (request.Statement is not { } statement)
         {
-            Answer(transaction, null, null, isOver: false);
-            return;
+            return new(null, null);
         }
 
         if (request.Describes)
         {
-            var described = databases.Describe(start.Database, transaction.Content, statement);
-            Answer(transaction, described.Result, described.Failure, described.IsOver);
-            return;
+            return databases.Describe(start.Database, content, statement);
         }
 
         var bytes = WriteSize.Of([statement]);
-        if (transaction.Content.Statements.Count >= limits.StatementsMax || transaction.Bytes + bytes > limits.BytesMax)
+        if (content.Statements.Count >= limits.StatementsMax || transaction.Bytes + bytes > limits.BytesMax)
         {
-            Answer(
-                transaction,
-                null,
-                new(
-                    FailureCode.TooLarge,
-                    $"A transaction can have at most {limits.StatementsMax} writing statements and "
-                        + $"{limits.BytesMax} bytes of SQL and parameters. This statement was not executed; "
-                        + "commit or roll back the transaction."
-                ),
-                isOver: false
-            );
-            return;
+            var detail =
+                $"A transaction can have at most {limits.StatementsMax} writing statements and {limits.BytesMax} bytes of SQL and "
+                + "parameters. This statement was not executed; commit or roll back the transaction.";
+            return new(null, new(FailureCode.TooLarge, detail));
         }
 
-        var logged = transaction.Content.Statements.Count;
         var rights = new WriteRights(
-            MayChangeSchema: databases.MayChangeSchema(transaction.Origin.Value, start.Client),
+            applied.Rules.MayChangeSchema(transaction.Origin.Value, start.Client),
             start.Role,
             limits.ResultBytesMax
         )
         {
             KeepsDamaged = KeepsDamaged,
-            Interruption = queue.InterruptionOf(_term),
+            Interruption = interruption,
         };
-        var left = transaction.End.Remaining;
-        var outcome = databases.Step(start.Database, transaction.Content, statement, rights, transaction.RequestDeadline.Remaining);
-        transaction.Bytes += transaction.Content.Statements.Count > logged ? bytes : 0;
-        var repeatMax = limits.RepeatMax;
+        var (logged, left) = (content.Statements.Count, transaction.End.Remaining);
+        var outcome = databases.Step(start.Database, content, statement, rights, transaction.RequestDeadline.Remaining);
+        transaction.Bytes += content.Statements.Count > logged ? bytes : 0;
         if (start.Role.MayTakeLong())
         {
             // Its statements have their own limits, so only the time between them counts.
             transaction.End = time.DeadlineAfter(left);
-            repeatMax += LongRepeatsMax * transaction.Content.ExecutedFor;
         }
 
-        if (rights.Interruption.IsCancellationRequested)
-        {
-            outcome = new(null, Unknown, IsOver: true);
-        }
-        else if (!outcome.IsOver && transaction.Content.RepeatedFor > repeatMax)
-        {
-            outcome = new(null, TimedOut("it was interrupted by writes to other databases too often"), IsOver: true);
-        }
-
-        Answer(transaction, outcome.Result, outcome.Failure, outcome.IsOver);
+        return interruption.IsCancellationRequested ? new(null, Interrupted, IsOver: true) : outcome;
     }
 
     private void Answer(LeaderTransaction transaction, StatementResult? result, Failure? failure, bool isOver)
     {
-        var reply = new TransactionReply(_term, transaction.Id, transaction.Number, isOver, result, failure);
+        var reply = new TransactionReply(_term!.Value, transaction.Id, transaction.Number, isOver, result, failure);
         transaction.Request = null;
         transaction.Reply = reply;
         transaction.Idle = time.DeadlineAfter(limits.Idle);
@@ -375,11 +398,11 @@ internal sealed class TransactionManager(
             End(transaction, failure);
         }
 
-        send(transaction.Origin, reply);
+        Reply(transaction.Origin, reply);
     }
 
     private bool IsDue(LeaderTransaction transaction) =>
-        !transaction.IsCommitting
+        transaction is { IsCommitting: false, IsExecuting: false }
         && (
             HasLostOrigin(transaction)
             || (
@@ -454,12 +477,14 @@ internal sealed class TransactionManager(
     {
         transaction.IsOver = true;
         _all.Remove(transaction.Id);
-        if (transaction.Content is not null)
+        if (transaction.IsExecuting)
         {
-            databases.Suspend(transaction.Start.Database);
+            // Under the lock, so that it cannot hit the statement of the next transaction.
+            scheduler.InterruptTransaction(transaction.Start.Database);
         }
 
-        queue.EndTurn(transaction);
+        Signal(transaction, hasWork: HasTurn(transaction));
+        EndTurn(transaction);
         if (reason is not null)
         {
             _ended.Add(transaction.Id, reason);

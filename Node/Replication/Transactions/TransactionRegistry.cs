@@ -37,8 +37,8 @@ internal sealed class TransactionRegistry(
     /// <inheritdoc cref="ReadBarrier"/>
     public ReadBarrier Barrier => barrier;
 
-    /// <summary>The last entry that this node has applied.</summary>
-    public LogIndex AppliedIndex => position.Applied;
+    /// <inheritdoc cref="ReplicaPosition.AppliedOf"/>
+    public LogIndex AppliedOf(string database) => position.AppliedOf(database);
 
     /// <summary>
     /// Creates a transaction, which uses nothing until <see cref="Transaction.BeginAsync"/>. The caller must dispose it.

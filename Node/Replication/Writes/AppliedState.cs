@@ -2,21 +2,64 @@ using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication.Consensus;
 
 namespace DistDb.Node.Replication.Writes;
 
-/// <summary>The cluster's state as of the last applied entry. Changed on the write loop's thread; other threads may read it.</summary>
-internal sealed class AppliedState(DatabaseSet databases, RaftLoop raft, IWriteEvents events)
+/// <summary>The part of the cluster's state that decides what a write may do. Immutable.</summary>
+/// <param name="Phase">How far the start of the cluster has progressed.</param>
+/// <param name="Master">The master.</param>
+/// <param name="SchemaPolicy">Which nodes accept schema changes.</param>
+/// <param name="Tokens">The tokens. While the databases are being replaced, the previous ones. Null until this node has had any.</param>
+internal sealed record WriteRules(ClusterPhase Phase, NodeId Master, SchemaPolicy SchemaPolicy, TokenSet? Tokens)
+{
+    /// <summary>Whether a client may change the schema.</summary>
+    /// <param name="node">The node that it uses.</param>
+    /// <param name="client">Its address, or <see cref="ClientAddress.Application"/>.</param>
+    public bool MayChangeSchema(int node, string? client) => SchemaPolicy.Allows(client, isAtMaster: node == Master.Value);
+
+    /// <summary>The rules after a committed batch of the cluster's lane.</summary>
+    public WriteRules After(WriteBatch batch) =>
+        batch.Writes.Aggregate(this, (rules, write) => (write.Command.Operation, rules.Tokens?.All) switch
+            {
+                (PromoteOperation promote, _) => rules with { Master = new(promote.Node) },
+                (SetSchemaPolicyOperation set, _) => rules with { SchemaPolicy = set.Policy },
+                (RevokeTokenOperation revoke, { } all) => rules with { Tokens = new([.. all.Where(t => t.Name != revoke.Name)]) },
+
+                // Otherwise a revocation could leave none. A token for one database must wait: this node may still have an older one of
+                // that name.
+                (CreateTokenOperation { Databases.Count: 0 } create, { } all) => rules with
+                {
+                    Tokens = new([.. all.Append(StoredToken.Of(create, batch.TimeMs)).OrderBy(t => t.Name, StringComparer.Ordinal)]),
+                },
+                _ => rules,
+            });
+
+    /// <summary>Why a client is no longer accepted, although its node has accepted it; or null.</summary>
+    /// <param name="client">Its address; null for the node itself.</param>
+    /// <param name="token">The name of its token, or null.</param>
+    public Failure? RefusalOf(string? client, string? token) =>
+        Tokens is not { All.Count: > 0 } ? null
+        : token is not null
+            ? Tokens.Contains(token) ? null
+                : new(FailureCode.Unauthorized, $"The token \"{token}\" was revoked. Nothing was done.")
+        : ClientAddress.NeedsToken(client) ? new(FailureCode.Unauthorized, "This cluster now requires a token. Nothing was done.")
+        : null;
+}
+
+/// <summary>The cluster's state as of its last applied entry. The cluster's lane changes it; any thread may read it.</summary>
+internal sealed class AppliedState(DatabaseSet databases)
 {
     private readonly Lock _lock = new();
+
+    // The committed entries that the cluster's file lacks.
+    private readonly SortedList<long, WriteBatch> _ahead = [];
+    private volatile WriteRules _rules = new(default, default, default, null);
     private Guid _clusterId;
-    private TokenSet? _tokens;
     private long _writeCount;
     private long _batchCount;
 
-    /// <summary>The last applied entry.</summary>
-    public LogIndex Index { get; private set; } = databases.IsOpen ? new(databases.AppliedIndex) : LogIndex.Zero;
+    /// <summary>Raised when the cluster's id becomes known, or changes after a recovery.</summary>
+    public event Action<Guid>? ClusterIdChanged;
 
     /// <summary>The cluster's id; empty until it is known from the log.</summary>
     public Guid ClusterId
@@ -30,69 +73,65 @@ internal sealed class AppliedState(DatabaseSet databases, RaftLoop raft, IWriteE
         }
     }
 
-    /// <summary>How far the start of the cluster has progressed.</summary>
-    public ClusterPhase Phase { get; private set; }
+    /// <summary>Whether the cluster's file has an id.</summary>
+    public bool IsFormed { get; private set; }
 
-    /// <summary>The master.</summary>
-    public NodeId MasterNode { get; private set; }
-
-    /// <summary>Which nodes accept schema changes.</summary>
-    public SchemaPolicy SchemaPolicy { get; private set; }
+    /// <summary>
+    /// Includes committed entries that are not applied yet, because they may wait behind a drop, which waits for a long write.
+    /// </summary>
+    public WriteRules Rules => _rules;
 
     /// <summary>The saved queries of all databases, sorted by database and name.</summary>
     public IReadOnlyList<SavedQuery> SavedQueries { get; private set; } = [];
 
-    /// <summary>
-    /// The tokens. While the databases are being replaced, the previous ones. Null until this node has had a database.
-    /// </summary>
-    public TokenSet? Tokens => Volatile.Read(ref _tokens);
-
     /// <summary>Client writes applied since the start, and the log entries that contained them.</summary>
     public (long Writes, long Batches) Counts => (Interlocked.Read(ref _writeCount), Interlocked.Read(ref _batchCount));
 
-    /// <summary>Reads the state of databases that were just opened.</summary>
-    /// <param name="index">The last entry that they include.</param>
-    public void Load(LogIndex index, Guid? clusterId)
+    /// <summary>Counts the writes of an applied entry. Thread safe.</summary>
+    public void Count(int writeCount)
     {
-        SetClusterId(clusterId);
-        Advance(index, 0);
-    }
-
-    /// <summary>The databases include one more entry. Must be called before reads and clients learn that.</summary>
-    /// <param name="writeCount">The number of clients' writes in it.</param>
-    public void Advance(LogIndex index, int writeCount)
-    {
-        Index = index;
         if (writeCount > 0)
         {
             Interlocked.Add(ref _writeCount, writeCount);
             Interlocked.Increment(ref _batchCount);
         }
-
-        Phase =
-            databases.Names.Contains(DatabaseName.RestoreMarker) ? ClusterPhase.Restoring
-            : databases.ClusterId is null ? ClusterPhase.Unformed
-            : ClusterPhase.Running;
-        MasterNode = new(databases.MasterNode);
-        SchemaPolicy = databases.SchemaPolicy;
-        SavedQueries = databases.SavedQueries;
-        Volatile.Write(ref _tokens, databases.Tokens);
     }
 
-    /// <summary>Reports a comparison in the last entry, before the next one is applied.</summary>
-    /// <param name="last">The entry's last write, which is the only one that can have an operation; null if it has none.</param>
-    public void AnnounceComparison(WriteCommand? last)
+    /// <summary>Makes a committed entry of the cluster's lane count for the <see cref="Rules"/>. Thread safe.</summary>
+    public void Anticipate(LogIndex index, WriteBatch batch)
     {
-        if (last?.Operation is CompareOperation compare)
+        lock (_lock)
         {
-            events.ComparisonApplied(Index, compare);
+            if (index.Value > databases.PositionOf(DatabaseName.Cluster) && _ahead.TryAdd(index.Value, batch))
+            {
+                _rules = _rules.After(batch);
+            }
         }
     }
 
-    /// <summary>Stores the cluster's id, here and in the log, if it is new.</summary>
-    public void SetClusterId(Guid? known)
+    /// <summary>Reads the state after the cluster's file was opened or changed, before reads and clients learn of that.</summary>
+    /// <param name="clusterId">The cluster's id, if it may be new; otherwise null.</param>
+    public void Refresh(Guid? clusterId)
     {
-        if (known is not { } id || id == ClusterId)
+        var cluster = databases.Cluster;
+        IsFormed = cluster.Id is not null;
+        SavedQueries = cluster.Queries.Committed;
+        var phase =
+            databases.Names.Contains(DatabaseName.RestoreMarker) ? ClusterPhase.Restoring
+            : IsFormed ? ClusterPhase.Running
+            : ClusterPhase.Unformed;
+        var stored = new WriteRules(phase, new(cluster.MasterNode), cluster.SchemaPolicy, cluster.Tokens.Committed);
+        lock (_lock)
+        {
+            while (_ahead.Count > 0 && _ahead.Keys[0] <= databases.PositionOf(DatabaseName.Cluster))
+            {
+                _ahead.RemoveAt(0);
+            }
+
+            _rules = _ahead.Values.Aggregate(stored, (rules, batch) => rules.After(batch));
+        }
+
+        if (clusterId is not { } id || id == ClusterId)
         {
             return;
         }
@@ -102,6 +141,6 @@ internal sealed class AppliedState(DatabaseSet databases, RaftLoop raft, IWriteE
             _clusterId = id;
         }
 
-        raft.SetClusterId(id);
+        ClusterIdChanged?.Invoke(id);
     }
 }

@@ -3,7 +3,7 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>
-/// Lets a follower without active clients collect entries, so that they share one SQLite commit (ADR 34). The entries are already in its
+/// Lets a follower without active clients collect entries, so that they share one SQLite commit (ADR 10). The entries are already in its
 /// log. A client that needs them ends the delay. Part of the <see cref="WriteScheduler"/>; not thread safe.
 /// </summary>
 /// <param name="position">The last applied entry, and the requests that wait for a later one.</param>
@@ -37,9 +37,9 @@ internal sealed class ApplyPacer(ReplicaPosition position, Func<bool> hasOwnWrit
         return remaining;
     }
 
-    /// <summary>Notes that entries were applied from the log.</summary>
+    /// <summary>Notes that entries were handed to their lanes.</summary>
     /// <param name="isBehind">Whether more entries were due, but did not fit.</param>
-    public void Applied(long count, bool isBehind)
+    public void Dispatched(long count, bool isBehind)
     {
         var followsClosely = time.GetElapsedTime(_appliedAt) < 2 * Delay;
         _streak = isBehind ? 0 : count + (followsClosely ? _streak : 0);
@@ -47,12 +47,13 @@ internal sealed class ApplyPacer(ReplicaPosition position, Func<bool> hasOwnWrit
     }
 
     /// <summary>Ends a follower's delay before a read, so that the read sees what it would have seen without one.</summary>
+    /// <param name="lane">The database that is read; null for all.</param>
     /// <returns>The entry that the read should wait for, and until when: a local read must not wait for a long write. Null if there is
     /// none.</returns>
-    public (LogIndex Index, Deadline Deadline)? EndDelay()
+    public (LogIndex Index, Deadline Deadline)? EndDelay(string? lane)
     {
         _streak = 0;
-        if (_delayed <= position.Applied)
+        if (_delayed <= position.Applied || _delayed <= position.AppliedOf(lane))
         {
             return null;
         }

@@ -12,11 +12,10 @@ using DistDb.Node.Telemetry;
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>
-/// Executes clients' writes at the leader: the waiting ones in one open SQLite transaction per database.
-/// Proposes them as one log entry, and commits it when the scheduler says so. Used on the write loop's thread, unless stated otherwise.
+/// Executes clients' writes at the leader: the waiting ones of a database in one open SQLite transaction. Proposes them as one log entry,
+/// and commits it when the scheduler says so. An operation is only tried, and replayed once it is committed. All workers use it at once.
 /// </summary>
 /// <param name="applied">The state as of the last applied entry.</param>
-/// <param name="health">Decides which writes may be executed.</param>
 /// <param name="clock">The time of new entries.</param>
 /// <param name="damage">What happens to damaged databases.</param>
 /// <param name="logger">Logs failures of background work.</param>
@@ -30,7 +29,6 @@ internal sealed class BatchExecutor(
     TransactionManager transactions,
     AppliedState applied,
     WriteResponder responder,
-    HealthMonitor health,
     MemberDirectory directory,
     EntryClock clock,
     DamagePolicy damage,
@@ -48,236 +46,239 @@ internal sealed class BatchExecutor(
     /// </summary>
     private static readonly TimeSpan _overrunMax = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>A write that runs for longer than this is long. It is also the most time that is lost to find that out.</summary>
-    private static readonly TimeSpan _longWrite = TimeSpan.FromSeconds(1);
-
     private readonly TimeProvider _time = options.TimeProvider;
     private readonly EntrySeeds _seeds = new();
 
-    // The database of the write that is being executed, and when that began. Other threads read them to explain timeouts.
-    private volatile string? _executing;
-    private long _executingSince;
-
     /// <summary>Proposes a configuration.</summary>
+    /// <param name="worker">Has the cluster's lane.</param>
     /// <param name="term">The term in which this node leads.</param>
     /// <param name="proposal">The configuration. It is dropped if it lacks a node that has become the master in the meantime.</param>
-    public void Configure(Term term, ProposedMembership proposal)
+    public void Configure(Worker worker, Term term, ProposedMembership proposal)
     {
-        if (proposal.Membership.Find(new(databases.MasterNode)) is null)
+        if (proposal.Membership.Find(applied.Rules.Master) is not null)
         {
-            return;
+            raft.Propose(term, proposal.Membership, proposal.Basis, Open(worker, new(EntryScope.Cluster, term, _time.GetTimestamp())));
         }
-
-        var batch = new ExecutedBatch(applied.Index.Next, term, _time.GetTimestamp());
-        databases.Begin(new(batch.Index.Value, databases.AppliedTimeMs, 0));
-        databases.SetMembership(MembershipCodec.Encode(proposal.Membership));
-        raft.Propose(term, batch.Index, proposal.Membership, proposal.Basis, refused: Announce(batch));
     }
 
-    /// <summary>Proposes the next entry: the cluster's id, or the waiting writes that fit into one batch.</summary>
+    /// <summary>
+    /// Proposes the cluster's id. If it starts from a backup, the entry before marks it as restoring, so no client writes.
+    /// </summary>
+    /// <param name="worker">Has all lanes.</param>
     /// <param name="term">The term in which this node leads.</param>
-    public void Execute(Term term)
+    public void Form(Worker worker, Term term)
     {
-        var batch = new ExecutedBatch(applied.Index.Next, term, _time.GetTimestamp());
-        LogCommand? command;
-        if (options.StartsFromBackup && applied.Phase == ClusterPhase.Unformed)
+        LogCommand command = new BootstrapCommand(Guid.NewGuid(), databases.Library.Fingerprint) { SchemaPolicy = options.SchemaPolicy };
+        var scope = EntryScope.All;
+        if (options.StartsFromBackup && applied.Rules.Phase == ClusterPhase.Unformed)
         {
-            command = batch.Content = CreateRestoreMarker(batch.Index);
-        }
-        else if (databases.ClusterId is null)
-        {
-            var bootstrap = new BootstrapCommand(Guid.NewGuid(), databases.Library.Fingerprint) { SchemaPolicy = options.SchemaPolicy };
-            databases.Begin(new(batch.Index.Value, databases.AppliedTimeMs, 0));
-            databases.SetClusterId(bootstrap.ClusterId, bootstrap.Sqlite, bootstrap.SchemaPolicy);
-            command = bootstrap;
-        }
-        else
-        {
-            transactions.Run(term);
-            var started = _time.GetTimestamp();
-            command = batch.Content = ExecuteWrites(batch);
-            if (command is not null)
+            var create = new WriteCommand
             {
-                instruments.BatchExecuted(batch.Succeeded.Count, _time.GetElapsedTime(started));
-            }
+                Id = new(self.Value, 0, 0),
+                Operation = new CreateDatabaseOperation(DatabaseName.RestoreMarker, IfNotExists: true),
+            };
+            command = new WriteBatch(clock.Next(databases.LastTimeMs), 0, [new(create, default)])
+            {
+                Scope = scope = EntryScope.Of(create, databases.Names),
+                Previous = databases.PositionOf(DatabaseName.Cluster),
+                ChangesBytesMax = options.Writes.ChangesBytesMax,
+            };
         }
 
-        if (command is null)
+        raft.Propose(term, LogCommandCodec.Encode(command), Open(worker, new(scope, term, _time.GetTimestamp())));
+    }
+
+    /// <summary>Proposes the waiting writes of a lane that fit into one batch, or begins the turn of its next transaction.</summary>
+    public void Execute(Worker worker, WriteStep.Execute step)
+    {
+        var batch = new ExecutedBatch(step.Scope!, step.Term, _time.GetTimestamp());
+        var candidates = queue.Take(batch.Scope.Lane, step.Operation, step.Term, out var begun);
+        if (begun is not null)
         {
-            databases.Rollback();
-            AnswerOnceStillLeader(batch);
-            return;
+            transactions.BeginTurn(begun);
         }
 
-        raft.Propose(term, batch.Index, LogCommandCodec.Encode(command), refused: Announce(batch));
-    }
-
-    /// <summary>Commits this node's proposal to the databases.</summary>
-    /// <exception cref="ReplayMismatchException">A database rejected the commit. The entry must be applied like any other.</exception>
-    public void Commit(OpenEntry entry)
-    {
-        var batch = entry.Batch!;
-        instruments.EntryCommitted(_time.GetElapsedTime(batch.ProposedAt));
-        EndSpans("replicate", batch, batch.ProposedAt);
-        foreach (var (write, _) in batch.Succeeded.Where(s => s.Write.Command.Interactive is not null))
-        {
-            transactions.Committed(write.Command);
-        }
-
-        var started = _time.GetTimestamp();
-        options.Writes.DelayApplying();
-        databases.Commit(batch.Content);
-        if (applied.ClusterId == Guid.Empty)
-        {
-            applied.SetClusterId(databases.ClusterId);
-        }
-
-        applied.Advance(batch.Index, batch.Succeeded.Count);
-        applied.AnnounceComparison(batch.Succeeded is [.., var last] ? last.Write.Command : null);
-        instruments.EntryApplied(_time.GetElapsedTime(started));
-        EndSpans("apply", batch, started);
-        scheduler.Applied(entry);
-        AnswerUnlogged(batch);
-    }
-
-    /// <summary>Rejects the waiting writes that have timed out, even while a write is being executed. Thread safe.</summary>
-    public void RefuseExpired()
-    {
-        foreach (var (id, term, failure) in queue.RefuseExpired(TimedOut))
-        {
-            responder.Refuse(id, term, failure);
-        }
-    }
-
-    /// <summary>Reports an executed batch to the scheduler. Returns what the Raft loop calls if it rejects the proposal.</summary>
-    private Action Announce(ExecutedBatch batch)
-    {
-        var entry = batch.ToEntry(self, databases.MayRejectCommit);
-        scheduler.Opened(entry);
-        batch.ProposedAt = _time.GetTimestamp();
-        return () => scheduler.Refused(entry);
-    }
-
-    /// <summary>The error for a write that has timed out before its execution. Thread safe.</summary>
-    private Failure TimedOut(WriteCommand write, bool isBehindTransaction)
-    {
-        if (!health.Current.IsTrusted)
-        {
-            return new(
-                FailureCode.Timeout,
-                "The leader does not accept writes, because another node observed a different result and no majority has "
-                    + "confirmed its data. The write was not executed; send it again in a moment."
-            );
-        }
-
-        // Other databases are not named, because the client may not be allowed to know them.
-        var (database, elapsed) = (_executing, _time.GetElapsedTime(Volatile.Read(ref _executingSince)));
-        var cause =
-            database is not null && elapsed >= _longWrite
-                ? $"a write to {(database == write.Database ? "this" : "another")} database that has run for {(long)elapsed.TotalSeconds} s"
-            : isBehindTransaction ? "another client's transaction"
-            : "earlier writes";
-        return new(
-            FailureCode.Timeout,
-            $"The write exceeded its time limit while waiting for {cause}. It was not executed; send it again."
-        );
-    }
-
-    /// <summary>Marks the cluster as restoring. This entry precedes the cluster's id, and therefore all writes of clients.</summary>
-    private WriteBatch CreateRestoreMarker(LogIndex index)
-    {
-        var context = new EntryContext(index.Value, clock.Next(databases.AppliedTimeMs), 0, options.Writes.ChangesBytesMax);
-        var create = new WriteCommand
-        {
-            Id = new(self.Value, 0, 0),
-            Operation = new CreateDatabaseOperation(DatabaseName.RestoreMarker, IfNotExists: true),
-        };
-        databases.Begin(context);
-        var outcome = (WriteOutcome.Succeeded)databases.Execute(create, 0, new(MayChangeSchema: true), options.RequestTimeout);
-        return new(context.TimeMs, context.Seed, [new(create, outcome.Effect)]) { ChangesBytesMax = options.Writes.ChangesBytesMax };
-    }
-
-    /// <summary>Executes the batch. Returns the content for the log, or null if no write succeeded.</summary>
-    private WriteBatch? ExecuteWrites(ExecutedBatch batch)
-    {
-        var candidates = queue.TakeBatch(batch.Term, out var begun);
-        transactions.TurnsBegin(begun);
         if (candidates.Count == 0)
         {
-            return null;
+            return;
         }
 
+        // The entry's index is not known yet. This one is right unless other lanes write too.
         var context = new EntryContext(
-            batch.Index.Value,
-            clock.Next(databases.AppliedTimeMs),
+            raft.CommitIndex.Next.Value,
+            clock.Next(databases.LastTimeMs),
             _seeds.Next(),
             options.Writes.ChangesBytesMax
         );
+        var run = new Run(batch, applied.Rules, worker.Interruption);
         try
         {
-            ExecuteInOrder(candidates, batch, context);
+            ExecuteInOrder(candidates, run, context);
         }
         catch
         {
-            // The databases cannot be used, and nothing was proposed. The next leader can execute the writes at once.
+            // The database cannot be used, and nothing was proposed. The next leader can execute the writes at once.
             queue.PutBack(
-                [
-                    .. batch
-                        .Unlogged.Select(u => u.Write)
-                        .Concat(candidates)
-                        .DistinctBy(w => w.Command.Id)
-                        .OrderBy(w => w.Command.Id.Sequence),
-                ],
+                [.. batch.Writes.Concat(candidates).DistinctBy(w => w.Command.Id).OrderBy(w => w.Command.Id.Sequence)],
                 batch.Term
             );
             throw;
         }
 
+        var (isInterrupted, operation) = (
+            run.Interruption.IsCancellationRequested,
+            batch.Succeeded.FirstOrDefault().Write?.Command.Operation
+        );
+        if (isInterrupted && worker.IsAborted)
+        {
+            Abort(batch);
+        }
+        else if (isInterrupted || HasLostRights(run))
+        {
+            batch.Transaction?.Rollback();
+            queue.PutBack([.. batch.Writes], batch.Term);
+        }
+        else if (batch.Succeeded.Count == 0)
+        {
+            batch.Transaction?.Rollback();
+            AnswerOnceStillLeader(batch);
+        }
+        else if (step.IsTrial)
+        {
+            batch.Transaction!.Rollback();
+            queue.PutBack([.. batch.Writes], batch.Term);
+            scheduler.Approved(operation!);
+        }
+        else
+        {
+            if (((operation as DropDatabaseOperation)?.Name ?? (operation as LoadDatabaseOperation)?.Name) is { } gone)
+            {
+                transactions.DatabaseGone(gone);
+            }
+
+            Propose(worker, batch);
+        }
+    }
+
+    /// <summary>Commits this node's proposal to its database.</summary>
+    /// <exception cref="ReplayMismatchException">SQLite rejected the commit. The caller rolls back.</exception>
+    public void Commit(Worker worker, OpenEntry entry)
+    {
+        var (batch, transaction) = (entry.Batch!, entry.Transaction!);
+        instruments.EntryCommitted(_time.GetElapsedTime(batch.ProposedAt));
+        EndSpans("replicate", entry, batch.ProposedAt);
+        foreach (var (write, _) in batch.Succeeded.Where(s => s.Write.Command.Interactive is not null))
+        {
+            transactions.Committed(write.Command);
+        }
+
+        var (started, assumedIndex) = (_time.GetTimestamp(), transaction.Context.Index);
+        options.Writes.DelayApplying(TimeSpan.Zero);
+        transaction.Renumber(entry.Index.Value);
+        databases.Commit(transaction);
+        applied.Count(batch.Succeeded.Count);
+        instruments.EntryApplied(_time.GetElapsedTime(started));
+        EndSpans("apply", entry, started);
+        scheduler.Applied(worker, entry);
+        AnswerUnlogged(batch, index => index == assumedIndex ? entry.Index : new(index));
+    }
+
+    /// <summary>Fails all writes of an interrupted batch, which would otherwise be executed again on the new content.</summary>
+    private void Abort(ExecutedBatch batch)
+    {
+        var failed = new WriteOutcome.Failed(
+            new(
+                FailureCode.Conflict,
+                $"The write was stopped because the database \"{batch.Scope.Lane}\" is being dropped or restored. It has changed nothing."
+            )
+        );
+        QueuedWrite[] writes = [.. batch.Writes];
+        batch.Transaction?.Rollback();
+        batch.Succeeded.Clear();
+        batch.Unlogged.Clear();
+        batch.Unlogged.AddRange(writes.Select(write => (write, (WriteOutcome)failed)));
+        AnswerOnceStillLeader(batch);
+    }
+
+    private void Propose(Worker worker, ExecutedBatch batch)
+    {
+        var transaction = batch.Transaction!;
+        instruments.BatchExecuted(batch.Succeeded.Count, _time.GetElapsedTime(batch.BegunAt));
+        var content = new WriteBatch(
+            transaction.Context.TimeMs,
+            transaction.Context.Seed,
+            [.. batch.Succeeded.Select(s => new LoggedWrite(s.Write.Command, s.Outcome.Effect) { Summary = s.Outcome.Summary })]
+        )
+        {
+            Scope = batch.Scope,
+            Previous = transaction.Previous,
+            History = HistorySettingsOf(batch),
+            ChangesBytesMax = options.Writes.ChangesBytesMax,
+        };
         foreach (var (write, _) in batch.Succeeded.Where(s => s.Write.Command.Interactive is not null))
         {
             transactions.Committing(write.Command);
         }
 
-        return batch.Succeeded.Count == 0
-            ? null
-            : new WriteBatch(
-                context.TimeMs,
-                context.Seed,
-                [.. batch.Succeeded.Select(s => new LoggedWrite(s.Write.Command, s.Outcome.Effect) { Summary = s.Outcome.Summary })]
-            )
-            {
-                History = HistorySettingsOf(batch),
-                ChangesBytesMax = options.Writes.ChangesBytesMax,
-            };
+        if (batch.Scope.Lane == DatabaseName.Cluster)
+        {
+            transaction.Rollback();
+            batch.Transaction = null;
+        }
+
+        raft.Propose(batch.Term, LogCommandCodec.Encode(content), Open(worker, batch));
     }
 
-    /// <summary>Executes the writes that fit into the batch, and puts the others back.</summary>
-    private void ExecuteInOrder(List<QueuedWrite> candidates, ExecutedBatch batch, EntryContext context)
+    /// <summary>Reports an executed batch to the scheduler. Returns what the Raft loop calls with the result of the proposal.</summary>
+    private Action<LogIndex?> Open(Worker worker, ExecutedBatch batch)
     {
-        // An operation ends its batch, because later writes must see its effect. Loading a file and changing the SQLite library roll back
-        // earlier writes of the batch, so they need their own.
-        bool MustWait(QueuedWrite next) =>
-            batch.Succeeded.Count > 0
-            && (
-                batch.Succeeded[^1].Write.Command.Operation is not null
-                || next.Command.Operation is LoadDatabaseOperation or UseSqliteOperation
+        var entry = batch.ToEntry(self, batch.Transaction?.MayRejectCommit != false);
+        batch.ProposedAt = _time.GetTimestamp();
+        scheduler.Opened(worker, entry);
+        return index => scheduler.Proposed(entry, index);
+    }
+
+    /// <summary>
+    /// Whether a token was revoked, or the master has changed, while a write ran that depends on it. Executed again, it fails at once.
+    /// </summary>
+    private bool HasLostRights(Run run) =>
+        applied.Rules is var rules
+        && rules != run.Rules
+        && run.Batch.Succeeded.Select(s => s.Write.Command)
+            .Any(write =>
+                rules.RefusalOf(write.Client, write.Token) is not null
+                || (
+                    run.Batch.Transaction!.Writer.HasChangedSchema
+                    && run.Rules.MayChangeSchema(write.Id.Node, write.Client)
+                    && !rules.MayChangeSchema(write.Id.Node, write.Client)
+                )
             );
 
+    /// <summary>Executes the writes that fit into the batch, and puts the others back.</summary>
+    private void ExecuteInOrder(List<QueuedWrite> candidates, Run run, EntryContext context)
+    {
+        var (batch, lane) = (run.Batch, run.Batch.Scope.Lane);
+        var isWritable = candidates[0].Command.Operation is not null || databases.RefusalToWrite(lane) is null;
         var urgent = candidates.Select(write => write.Deadline).Aggregate((one, other) => one.Earlier(other));
-        var started = _time.GetTimestamp();
         while (true)
         {
-            databases.Begin(context);
+            var started = _time.GetTimestamp();
+            batch.Transaction = !isWritable
+                ? null
+                : databases.Begin(lane, context)
+                    ?? throw new DatabaseTamperedException(
+                        $"The database {databases.PathOf(lane)} has later entries than the log: it was replaced by another file.",
+                        databases.PathOf(lane)
+                    );
             var settledCount = batch.Unlogged.Count;
             var (executedCount, isPostponed) = (0, false);
             while (
                 executedCount < candidates.Count
-                && !databases.TransactionLost
+                && !IsLost()
                 && (executedCount == 0 || _time.GetElapsedTime(started) < options.Writes.BatchTimeMax)
-                && !MustWait(candidates[executedCount])
             )
             {
-                if (!TryExecute(candidates[executedCount], batch, urgent))
+                if (!TryExecute(candidates[executedCount], run, urgent))
                 {
                     (candidates[executedCount], isPostponed) = (candidates[executedCount] with { RunsAlone = true }, true);
                     break;
@@ -286,7 +287,7 @@ internal sealed class BatchExecutor(
                 executedCount++;
             }
 
-            if (!databases.TransactionLost)
+            if (!IsLost())
             {
                 PutBack(from: executedCount);
                 return;
@@ -294,7 +295,7 @@ internal sealed class BatchExecutor(
 
             // The last write has rolled back the whole transaction. All results in this batch are void; the other writes are executed
             // again without it.
-            databases.Rollback();
+            batch.Transaction!.Rollback();
             var culprit = batch.Unlogged.LastOrDefault();
             batch.Succeeded.Clear();
             batch.Unlogged.RemoveRange(settledCount, batch.Unlogged.Count - settledCount);
@@ -313,9 +314,9 @@ internal sealed class BatchExecutor(
                 // committed data affects it.
                 PutBack(from: executedCount - 1);
             }
-
-            started = _time.GetTimestamp();
         }
+
+        bool IsLost() => batch.Transaction is { Writer.TransactionLost: true };
 
         void PutBack(int from)
         {
@@ -335,48 +336,39 @@ internal sealed class BatchExecutor(
 
     /// <summary>Executes a write, and adds its outcome to the batch.</summary>
     /// <param name="write">The write.</param>
-    /// <param name="batch">Its batch.</param>
+    /// <param name="run">Its batch.</param>
     /// <param name="urgent">The first deadline in the batch. Its writes cannot be answered while another one runs.</param>
     /// <returns>False if the write was interrupted to keep that deadline, and must be executed alone.</returns>
-    private bool TryExecute(QueuedWrite write, ExecutedBatch batch, Deadline urgent)
+    private bool TryExecute(QueuedWrite write, Run run, Deadline urgent)
     {
-        var limit = write.Deadline.Remaining;
+        var (batch, limit) = (run.Batch, write.Deadline.Remaining);
         if (limit == TimeSpan.Zero)
         {
-            batch.Unlogged.Add((write, new WriteOutcome.Failed(TimedOut(write.Command, isBehindTransaction: false))));
+            batch.Unlogged.Add((write, new WriteOutcome.Failed(scheduler.TimedOut(write.Command, isBehindTransaction: false))));
             return true;
         }
 
-        if (RefusalOf(write.Command) is { } refusal)
+        if (RefusalOf(write.Command, run.Rules) is { } refusal)
         {
             batch.Unlogged.Add((write, new WriteOutcome.Failed(refusal)));
             return true;
         }
 
-        if (write.Command.Token is null && ClientAddress.NeedsToken(write.Command.Client) && applied.Tokens is { All.Count: > 0 })
-        {
-            // The client's node does not know the first token yet.
-            batch.Unlogged.Add(
-                (write, new WriteOutcome.Failed(new(FailureCode.Unauthorized, "This cluster now requires a token. Nothing was done.")))
-            );
-            return true;
-        }
-
         var rights = new WriteRights(
-            MayChangeSchema: databases.MayChangeSchema(write.Command.Id.Node, write.Command.Client),
+            MayChangeSchema: run.Rules.MayChangeSchema(write.Command.Id.Node, write.Command.Client),
             write.Command.Role,
             write.ResultBytesMax
         )
         {
             KeepsDamaged = damage.KeepsDamaged,
             DiscardsRows = write.IsQueued,
-            Interruption = queue.InterruptionOf(batch.Term),
+            Interruption = run.Interruption,
         };
         if (write.Command.Interactive is not null)
         {
             if (transactions.TryCommitWithoutWrites(write.Command))
             {
-                batch.Unlogged.Add((write, new WriteOutcome.Duplicate([], databases.AppliedIndex)));
+                batch.Unlogged.Add((write, new WriteOutcome.Duplicate([], batch.Transaction?.Previous ?? 0)));
                 return true;
             }
 
@@ -399,14 +391,14 @@ internal sealed class BatchExecutor(
         }
 
         var isShortened = write.Command.Operation is null && limit > urgent.Remaining + _overrunMax;
-        limit = isShortened ? new(Math.Clamp(urgent.Remaining.Ticks / 2, _overrunMax.Ticks / 2, _longWrite.Ticks)) : limit;
+        limit = isShortened ? new(Math.Clamp(urgent.Remaining.Ticks / 2, _overrunMax.Ticks / 2, WriteScheduler.LongWrite.Ticks)) : limit;
         var started = _time.GetTimestamp();
-        Volatile.Write(ref _executingSince, started);
-        _executing = write.Command.Database;
         WriteOutcome outcome;
         try
         {
-            outcome = databases.Execute(write.Command, batch.Succeeded.Count, rights, limit);
+            outcome = batch.Transaction is { } transaction
+                ? databases.Execute(transaction, write.Command, batch.Succeeded.Count, rights, limit)
+                : new WriteOutcome.Failed(databases.RefusalToWrite(write.Command.Database)!);
         }
         catch (Exception e) when (e is not (DatabaseTamperedException or StorageFailedException { IsOfFile: true }))
         {
@@ -422,28 +414,15 @@ internal sealed class BatchExecutor(
             );
             throw;
         }
-        finally
-        {
-            _executing = null;
-        }
 
         if (isShortened && outcome is WriteOutcome.Failed { Failure.Code: FailureCode.Timeout })
         {
             return false;
         }
 
-        NodeTracing.Ended("execute", write.Trace, _time.GetElapsedTime(started), batch.Index.Value);
+        NodeTracing.Ended("execute", write.Trace, _time.GetElapsedTime(started));
         if (outcome is WriteOutcome.Succeeded succeeded)
         {
-            if (write.Command.Operation is DropDatabaseOperation { Name: var dropped })
-            {
-                transactions.DatabaseGone(dropped);
-            }
-            else if (write.Command.Operation is LoadDatabaseOperation { Name: var loaded })
-            {
-                transactions.DatabaseGone(loaded);
-            }
-
             // Other nodes get the results for their clients when they execute the entry.
             batch.Succeeded.Add((write, write.Command.Id.Node == self.Value ? succeeded : succeeded with { Results = [] }));
         }
@@ -464,18 +443,18 @@ internal sealed class BatchExecutor(
     }
 
     /// <summary>Why the state of the cluster does not allow a write, or null.</summary>
-    private Failure? RefusalOf(WriteCommand command) =>
+    private Failure? RefusalOf(WriteCommand command, WriteRules rules) =>
         command switch
         {
             { Operation: PromoteOperation { Node: var candidate } } => RefusalToPromote(new(candidate)),
-            { Client: not null } when applied.Phase == ClusterPhase.Restoring => NodeAvailability.Restoring,
+            { Client: not null } when rules.Phase == ClusterPhase.Restoring => NodeAvailability.Restoring,
 
             // A late step of the first restore would overwrite the writes of clients.
-            _ when command.Database == DatabaseName.RestoreMarker && applied.Phase != ClusterPhase.Restoring => new(
+            _ when command.Database == DatabaseName.RestoreMarker && rules.Phase != ClusterPhase.Restoring => new(
                 FailureCode.Conflict,
                 "The cluster is no longer new. Nothing was changed."
             ),
-            _ => null,
+            _ => rules.RefusalOf(command.Client, command.Token),
         };
 
     private Failure? RefusalToPromote(NodeId candidate)
@@ -496,16 +475,16 @@ internal sealed class BatchExecutor(
             );
     }
 
-    private void EndSpans(string name, ExecutedBatch batch, long started)
+    private void EndSpans(string name, OpenEntry entry, long started)
     {
         if (!NodeTracing.IsOn)
         {
             return;
         }
 
-        foreach (var (write, _) in batch.Succeeded)
+        foreach (var (write, _) in entry.Batch!.Succeeded)
         {
-            NodeTracing.Ended(name, write.Trace, _time.GetElapsedTime(started), batch.Index.Value);
+            NodeTracing.Ended(name, write.Trace, _time.GetElapsedTime(started), entry.Index.Value);
         }
     }
 
@@ -526,7 +505,7 @@ internal sealed class BatchExecutor(
                 {
                     if (confirmed.IsCompletedSuccessfully && raft.Leadership.Leads(batch.Term))
                     {
-                        AnswerUnlogged(batch);
+                        AnswerUnlogged(batch, index => new(index));
                     }
                 },
                 CancellationToken.None,
@@ -536,7 +515,9 @@ internal sealed class BatchExecutor(
             .LogFailureAsync(logger, "Answering writes without a log entry");
     }
 
-    private void AnswerUnlogged(ExecutedBatch batch)
+    /// <param name="batch">The batch.</param>
+    /// <param name="indexOf">Returns the entry of a duplicate's first copy, which may be in this batch.</param>
+    private void AnswerUnlogged(ExecutedBatch batch, Func<long, LogIndex> indexOf)
     {
         foreach (var (write, outcome) in batch.Unlogged)
         {
@@ -549,11 +530,14 @@ internal sealed class BatchExecutor(
                     break;
                 case WriteOutcome.Duplicate { Index: var index, Results: var results }:
                     queue.Forget(id, batch.Term);
-                    responder.Remember(new(id, batch.Term, new(index), results));
+                    responder.Remember(new(id, batch.Term, indexOf(index), results));
                     break;
                 default:
                     throw new UnreachableException(outcome.GetType().Name);
             }
         }
     }
+
+    /// <summary>A batch while it is executed, with the rules that apply to all its writes.</summary>
+    private sealed record Run(ExecutedBatch Batch, WriteRules Rules, CancellationToken Interruption);
 }

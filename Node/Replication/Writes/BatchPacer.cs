@@ -2,7 +2,7 @@ namespace DistDb.Node.Replication.Writes;
 
 /// <summary>
 /// Lets the leader wait briefly for the clients that it has just answered. Otherwise the first of their next writes would get its own log
-/// entry, and all others would wait for that (ADR 34). This helps only if the clients write again at once, so the pacer pauses if they do
+/// entry, and all others would wait for that (ADR 10). This helps only if the clients write again at once, so the pacer pauses if they do
 /// not. It does not wait after a batch of a single client. Part of the <see cref="WriteScheduler"/>; not thread safe.
 /// </summary>
 internal sealed class BatchPacer(TimeProvider time)

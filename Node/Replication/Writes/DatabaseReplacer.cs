@@ -1,3 +1,4 @@
+using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Raft;
@@ -14,7 +15,7 @@ namespace DistDb.Node.Replication.Writes;
 internal sealed record RepairRequest(string Reason, string? Database = null);
 
 /// <summary>
-/// Moves bad databases to quarantine, and installs snapshots. Used on the write loop's thread, unless stated otherwise.
+/// Moves bad databases to quarantine, and installs snapshots. Its members need all lanes, unless stated otherwise.
 /// </summary>
 internal sealed class DatabaseReplacer(
     NodeFolder folder,
@@ -41,6 +42,37 @@ internal sealed class DatabaseReplacer(
     /// <summary>Set while the databases are being replaced. Nothing is applied until a snapshot is installed. Thread safe.</summary>
     public RepairTask? Repair => Volatile.Read(ref _repair);
 
+    /// <summary>Lets the lanes continue with files that were just opened.</summary>
+    /// <param name="known">The last entry that any of them has.</param>
+    public void Resume(LogIndex known)
+    {
+        replayed.Begin(LogIndex.Max(log.BaseIndex, DatabaseQuarantine.FindCopied(folder)), databases.Cluster.ReadOverruled());
+        // The log takes precedence: after a recovery, the file gets its new cluster id from it.
+        applied.Refresh(log.ClusterId ?? databases.Cluster.Id);
+        scheduler.Restart(new(databases.OpenedIndex), known);
+        Volatile.Write(ref _repair, null);
+    }
+
+    /// <summary>A step has found a bad file. It need not have all lanes.</summary>
+    public void OnDamage(WriteStep step, RepairRequest request)
+    {
+        if (step.Scope is { IsExclusive: true })
+        {
+            BeginRepair(request);
+        }
+        else
+        {
+            scheduler.Repair(request);
+        }
+    }
+
+    /// <summary>Deletes a snapshot that cannot be used. Needs no lane.</summary>
+    public void Reject(ReceivedSnapshot snapshot)
+    {
+        Directory.Delete(snapshot.Folder, recursive: true);
+        events.SnapshotDone(snapshot, isInstalled: false);
+    }
+
     /// <summary>Replaces one database with a snapshot; or all of them, and starts the log after it.</summary>
     public void Install(ReceivedSnapshot snapshot)
     {
@@ -53,7 +85,7 @@ internal sealed class DatabaseReplacer(
             return;
         }
 
-        var isAhead = snapshot.Index > applied.Index;
+        var isAhead = snapshot.Index > position.Applied;
         var isNeeded = repair is null ? isAhead : snapshot.Index >= repair.MinIndex;
         if (isNeeded && !TryReadMembership(ref snapshot))
         {
@@ -100,26 +132,20 @@ internal sealed class DatabaseReplacer(
             }
 
             SnapshotInstallation.End(folder);
-            scheduler.ContentReplaced();
-            Volatile.Write(ref _repair, null);
-            replayed.Begin(snapshot.Index, databases.ReadOverruled());
-            applied.Load(snapshot.Index, databases.ClusterId);
-            position.Advance(snapshot.Index);
             if (isAhead)
             {
                 // The skipped entries may contain writes of this node's clients.
                 pending.Skipped();
             }
 
-            pending.AppliedTerm(snapshot.Term);
+            Resume(known: snapshot.Index);
+            events.SnapshotDone(snapshot, isInstalled: true);
         }
         else
         {
-            // Entries arrived in the meantime, the snapshot is damaged, or it conflicts with this node's log.
-            Directory.Delete(snapshot.Folder, recursive: true);
+            // The snapshot is too old or damaged, or it conflicts with this node's log.
+            Reject(snapshot);
         }
-
-        events.SnapshotDone(snapshot, isNeeded);
     }
 
     /// <summary>
@@ -133,10 +159,7 @@ internal sealed class DatabaseReplacer(
         DatabaseFile.MoveTo(DatabaseFile.PathIn(snapshot.Folder, repair.Database!), databases.Folder);
         try
         {
-            if (File.Exists(databases.MainPath))
-            {
-                databases.Open(log.BaseIndex.Value);
-            }
+            databases.Open(log.BaseIndex.Value, findChanged: after => log.FindChanged(new(after), raft.CommitIndex));
         }
         catch (StorageFailedException e) when (e.IsDamage)
         {
@@ -144,22 +167,16 @@ internal sealed class DatabaseReplacer(
             return false;
         }
 
-        if (!databases.IsOpen || databases.MainIndex < repair.MinIndex.Value || databases.MainIndex > log.LastIndex.Value)
+        if (databases.OpenedIndex < log.BaseIndex.Value || databases.PositionOf(DatabaseName.Cluster) > log.LastIndex.Value)
         {
-            BeginRepair(new($"The database {databases.MainPath} is missing, or does not match the log."));
+            BeginRepair(new($"The databases in {databases.Folder} do not match the log."));
             return false;
         }
 
         DatabaseQuarantine.End(folder);
-        scheduler.ContentReplaced();
-        Volatile.Write(ref _repair, null);
-        replayed.Begin(DatabaseQuarantine.FindCopied(folder), databases.ReadOverruled());
-        applied.Load(new(databases.AppliedIndex), log.ClusterId ?? databases.ClusterId);
-        position.Advance(applied.Index);
-
-        // Reads must wait until the other databases have reached the copy.
-        position.Acknowledge(snapshot.Index);
         pending.Skipped();
+        // Reads must wait until the other databases have reached the copy.
+        Resume(known: snapshot.Index);
         return true;
     }
 
@@ -170,7 +187,7 @@ internal sealed class DatabaseReplacer(
         {
             snapshot = snapshot with
             {
-                Membership = DatabaseFile.ReadMembership(snapshot.MainPath) is { } bytes ? MembershipCodec.Decode(bytes) : null,
+                Membership = DatabaseFile.ReadMembership(snapshot.ClusterPath) is { } bytes ? MembershipCodec.Decode(bytes) : null,
             };
             return true;
         }
@@ -188,7 +205,7 @@ internal sealed class DatabaseReplacer(
     {
         var reason = request.Reason;
         var database = request.Database is { } name && _replacedAlone.Add(name) ? name : null;
-        scheduler.Discard();
+        scheduler.DiscardAll();
         replayed.End();
         events.ReplacementBegins(reason);
         health.Update(h => h.DivergenceEnded());
@@ -196,10 +213,8 @@ internal sealed class DatabaseReplacer(
         folder.Create();
 
         // Not the last applied entry: an entry that changes no data is not recorded in any file, so no copy might ever include it.
-        // Operations that main has are not executed again for a single database.
-        var reached = databases.IsOpen
-            ? new(database is null ? databases.AppliedIndex : databases.MainIndex)
-            : Repair?.MinIndex ?? LogIndex.Zero;
+        // Operations that the cluster's file has are not executed again for a single database.
+        var reached = Repair?.MinIndex ?? new(databases.FindLastIndex());
         var repair = DatabaseQuarantine.Begin(folder, time.GetUtcNow(), reason, LogIndex.Max(reached, log.BaseIndex), database);
         Volatile.Write(ref _repair, repair);
         databases.MoveAside(repair.QuarantineFolder, repair.Database);

@@ -30,10 +30,18 @@ internal sealed class DuplicateFilter
     /// <param name="id">The write.</param>
     /// <param name="oldestPending">The first write of its node that still needs an answer.</param>
     /// <param name="verdict">The error if it was rejected before.</param>
-    /// <param name="predecessor">The last queued write that its node still waits for; 0 for none, null if the order does not
-    /// matter.</param>
-    /// <param name="isQueued">Whether it must not follow later writes.</param>
-    public Arrival Arrive(WriteId id, long oldestPending, out Failure? verdict, long? predecessor = null, bool isQueued = false)
+    /// <param name="predecessor">The last queued write to its database that its node still waits for; 0 for none, null if the order does
+    /// not matter.</param>
+    /// <param name="isQueued">Whether it must not follow later writes to its database.</param>
+    /// <param name="database">Its database.</param>
+    public Arrival Arrive(
+        WriteId id,
+        long oldestPending,
+        out Failure? verdict,
+        long? predecessor = null,
+        bool isQueued = false,
+        string database = ""
+    )
     {
         verdict = null;
         var key = (id.Node, id.Incarnation);
@@ -59,7 +67,11 @@ internal sealed class DuplicateFilter
         }
 
         // A later write did not wait for this one, so their node has given up on it.
-        if (isQueued && id.Sequence < window.LastOrdered && window.Predecessors.Any(p => p.Key > id.Sequence && p.Value < id.Sequence))
+        if (
+            isQueued
+            && id.Sequence < window.LastOrdered
+            && window.Predecessors.Any(p => p.Key > id.Sequence && p.Value.Sequence < id.Sequence && p.Value.Database == database)
+        )
         {
             return Arrival.Known;
         }
@@ -67,7 +79,7 @@ internal sealed class DuplicateFilter
         window.Writes.Add(id.Sequence, null);
         if (predecessor is { } before)
         {
-            window.Predecessors[id.Sequence] = before;
+            window.Predecessors[id.Sequence] = (database, before);
             window.LastOrdered = Math.Max(window.LastOrdered, id.Sequence);
         }
 
@@ -101,7 +113,7 @@ internal sealed class DuplicateFilter
         public Dictionary<long, Failure?> Writes { get; } = [];
 
         /// <summary>Those of the accepted writes whose order matters.</summary>
-        public Dictionary<long, long> Predecessors { get; } = [];
+        public Dictionary<long, (string Database, long Sequence)> Predecessors { get; } = [];
 
         /// <summary>The last of these writes.</summary>
         public long LastOrdered { get; set; }

@@ -23,23 +23,34 @@ internal sealed class EarlyWrites(TimeProvider time)
         origin.Writes[id.Sequence] = (write, time.DeadlineAfter(TimeSpan.FromMilliseconds(write.RemainingMs)));
     }
 
-    /// <summary>Passes on a node's writes in order, until one is still early. Drops those whose deadline has passed.</summary>
+    /// <summary>Passes on a node's writes to a database in order, until one is still early. Drops all whose deadline has passed.</summary>
+    /// <param name="node">The node.</param>
+    /// <param name="database">The database.</param>
     /// <param name="tryAdd">Receives a write; returns false if it is still early.</param>
-    public void Release(int node, Func<ForwardedWrite, bool> tryAdd)
+    public void Release(int node, string database, Func<ForwardedWrite, bool> tryAdd)
     {
-        var writes = _origins.GetValueOrDefault(node)?.Writes;
-        while (writes is { Count: > 0 })
+        var writes = _origins.GetValueOrDefault(node)?.Writes ?? [];
+        List<long> done = [];
+        foreach (var (sequence, (write, deadline)) in writes)
         {
-            var (sequence, (write, deadline)) = writes.First();
-            if (!deadline.HasPassed && !tryAdd(write with { RemainingMs = (int)deadline.Remaining.TotalMilliseconds }))
+            if (!deadline.HasPassed && write.Command.Database != database)
             {
-                return;
+                continue;
             }
 
-            writes.Remove(sequence);
+            if (!deadline.HasPassed && !tryAdd(write with { RemainingMs = (int)deadline.Remaining.TotalMilliseconds }))
+            {
+                break;
+            }
+
+            done.Add(sequence);
         }
 
-        _origins.Remove(node);
+        done.ForEach(sequence => writes.Remove(sequence));
+        if (writes.Count == 0)
+        {
+            _origins.Remove(node);
+        }
     }
 
     /// <summary>Whether any write of a node is held.</summary>

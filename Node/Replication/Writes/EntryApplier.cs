@@ -9,8 +9,8 @@ using DistDb.Node.Telemetry;
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>
-/// Applies the entries of the log in order, on every node: with the effect that was recorded, or that a majority sees. Used on the write
-/// loop's thread. Consecutive entries share a SQLite commit if they can (ADR 34).
+/// Applies entries of the log to their lane, on every node: with the effect that was recorded, or that a majority sees. Consecutive entries
+/// of a database share a SQLite commit if they can. It has no state, so all workers use it at once.
 /// </summary>
 internal sealed class EntryApplier(
     DatabaseSet databases,
@@ -27,105 +27,106 @@ internal sealed class EntryApplier(
     WriteOptions options
 )
 {
-    private const int BytesAtOnce = 1 << 20;
-
     /// <summary>No further entry joins a commit after this time, because readers see none of its entries before it.</summary>
     private static readonly TimeSpan _sharedTimeMax = TimeSpan.FromMilliseconds(10);
 
-    // The entries in the open transactions, each with the timestamp of its start.
-    private readonly List<(Entry Entry, LogCommand? Command, long Started)> _open = [];
-    private bool _isPrepared;
-
-    // Committed entries that were read from the log, and not executed yet.
-    private Queue<Entry> _read = new();
-
-    // Entries up to this one share no commit, because it has an unexpected effect.
-    private LogIndex _aloneUpTo;
-
     /// <summary>Opens an entry that may not be committed yet, so that its clients can be answered sooner.</summary>
-    public void Prepare(Entry entry)
+    public void Prepare(Worker worker, Entry entry)
     {
-        if (CommandOf(entry) is not WriteBatch { HasOperation: false } batch)
+        var batch = (WriteBatch)entry.ReadCommand()!;
+        var run = new Run(batch.Scope, worker.Interruption);
+        if (!databases.Names.Contains(run.Scope.Lane) || databases.PositionOf(run.Scope.Lane) != batch.Previous)
         {
             return;
         }
 
         try
         {
-            _open.Clear();
-            _isPrepared = true;
-            Announce(Execute(entry, batch));
+            Execute(run, entry, batch);
+            Open(worker, run, entry, isFromLog: false);
+        }
+        catch (Exception e) when (e is ReplayMismatchException or OperationCanceledException)
+        {
+            // This matters only if the entry is committed. Then it is executed again.
+            run.Transaction?.Rollback();
+        }
+    }
+
+    /// <summary>Opens the first of a lane's next entries, and those that can share its commit. Opens none if it is interrupted.</summary>
+    /// <exception cref="ReplayMismatchException">An entry has a different effect here than recorded; see
+    /// <see cref="OnMismatch"/>.</exception>
+    public void Replay(Worker worker, IReadOnlyList<LaneEntry> entries)
+    {
+        options.DelayApplying(time.GetElapsedTime(entries[0].DispatchedAt));
+        var (run, started) = (new Run(entries[0].Scope, worker.Interruption), time.GetTimestamp());
+        try
+        {
+            Entry entry;
+            var count = 0;
+            do
+            {
+                entry = Read(entries[count++].Index);
+                Execute(run, entry, entry.ReadCommand());
+            } while (
+                count < entries.Count
+                && run.Own.Count == 0
+                && (run.Transaction is null || databases.MayShareCommit(run.Transaction, entries[count].Index.Value))
+                && !position.IsAwaited(entry.Index, run.Scope.Lane)
+                && time.GetElapsedTime(started) <= _sharedTimeMax
+            );
+
+            Open(worker, run, entry, isFromLog: true);
         }
         catch (ReplayMismatchException)
         {
-            // This matters only if the entry is committed. Then it is executed again.
-            databases.Rollback();
+            run.Transaction?.Rollback();
+            throw;
+        }
+        catch (OperationCanceledException)
+        {
+            run.Transaction?.Rollback();
         }
     }
 
-    /// <summary>Opens the next entry, and those that can share its commit.</summary>
-    /// <param name="committed">The last committed entry.</param>
-    /// <exception cref="ReplayMismatchException">An entry has a different effect here than recorded; see
-    /// <see cref="OnMismatch"/>.</exception>
-    public void Replay(LogIndex committed)
+    /// <summary>Commits open entries to the files.</summary>
+    /// <exception cref="ReplayMismatchException">SQLite rejected the commit. The caller rolls back.</exception>
+    public void Commit(Worker worker, OpenEntry entry)
     {
-        if (!_read.TryPeek(out var first) || first.Index != applied.Index.Next)
+        var started = time.GetTimestamp();
+        options.DelayApplying(entry.IsFromLog ? TimeSpan.MaxValue : TimeSpan.Zero);
+        if (entry.Transaction is { } transaction)
         {
-            options.DelayApplying();
-            _read = new(log.Read(applied.Index.Next, committed, BytesAtOnce));
+            Commit(transaction);
         }
 
-        _open.Clear();
-        _isPrepared = false;
-        var entry = _read.Dequeue();
-        var command = CommandOf(entry);
-        if (command is not WriteBatch batch)
+        foreach (var (i, (writeCount, duration)) in entry.Replayed.Index())
         {
-            ExecuteWithoutWrites(entry, command);
-            Announce([]);
-            return;
+            applied.Count(writeCount);
+            instruments.EntryApplied(i + 1 < entry.Replayed.Count ? duration : duration + time.GetElapsedTime(started));
         }
 
-        var own = Execute(entry, batch);
-        while (
-            own.Count == 0 && MayShareCommit() && _read.TryPeek(out entry) && CommandOf(entry) is WriteBatch { HasOperation: false } next
-        )
-        {
-            own = Execute(_read.Dequeue(), next);
-        }
-
-        Announce(own);
+        scheduler.Applied(worker, entry);
     }
 
-    /// <summary>Commits the open entries to the databases.</summary>
-    /// <inheritdoc cref="Replay" path="/exception"/>
-    public void Commit(OpenEntry entry)
+    /// <summary>Adds the first of some entries to the query history.</summary>
+    public void Record(Worker worker, LogIndex first, LogIndex last)
     {
-        if (_isPrepared)
-        {
-            // The wait for the log is not part of its duration.
-            options.DelayApplying();
-            _open[0] = _open[0] with { Started = time.GetTimestamp() };
-        }
-
-        var (last, command, _) = _open[^1];
-        if (last.Kind == EntryKind.Configuration || command is not null)
-        {
-            databases.Commit(command as WriteBatch);
-        }
-
-        applied.SetClusterId((command as BootstrapCommand)?.ClusterId);
-        Finish(entry);
+        var entries = log.Read(first, last, LogEntries.BytesAtOnce);
+        databases.Record(
+            from entry in entries
+            where entry.ReadScope() is { } scope && !DatabaseName.IsStaging(scope.Lane)
+            let batch = entry.ReadCommand() as WriteBatch
+            where batch is not null
+            select (entry.Index.Value, batch)
+        );
+        scheduler.Recorded(worker, entries[^1].Index);
     }
 
-    /// <summary>Either this node's file is bad or the leader's was. Nothing more is applied until the voters have decided.</summary>
-    public void OnMismatch(ReplayMismatchException e)
+    /// <summary>Either this node's file is bad or the leader's was. Its lane waits until the voters have decided.</summary>
+    public void OnMismatch(Worker worker, ReplayMismatchException e)
     {
-        databases.Rollback();
-        if (e.Entry > applied.Index.Next.Value)
+        if (!scheduler.Mismatched(worker, new(e.Entry)))
         {
-            // Earlier entries were rolled back too, but the voters must compare this one on top of them.
-            _aloneUpTo = new(e.Entry);
             return;
         }
 
@@ -133,21 +134,19 @@ internal sealed class EntryApplier(
         {
             Database = databases.NameOf(e.Path),
         };
-        health.Update(h => h.Diverged(divergence));
         replayed.OnDivergence(divergence);
+        UpdateHealth();
         events.Diverged(divergence);
     }
 
-    /// <summary>A majority sees the same effect as this node, so the entry is applied with it.</summary>
-    public void ApplyOverruling()
+    /// <summary>A majority sees the same effect as this node, so the entry is applied with it. This is never interrupted.</summary>
+    public void Overrule(Worker worker, LaneEntry next)
     {
-        var divergence = replayed.Divergence!;
-        var entry = log.Read(divergence.Index, divergence.Index, BytesAtOnce).Single();
-        var batch = (WriteBatch)CommandOf(entry)!;
-        _open.Clear();
-        _open.Add((entry, batch, time.GetTimestamp()));
+        var divergence = replayed.DivergenceAt(next.Index)!;
+        var batch = (WriteBatch)Read(next.Index).ReadCommand()!;
+        databases.RecordOverruled(next.Index.Value, divergence.Effect);
         List<(WriteId, IReadOnlyList<StatementResult>)> own = [];
-        foreach (var (id, outcome) in Apply(ContextOf(entry, batch), batch, divergence.Effect))
+        foreach (var (id, outcome) in Apply(ContextOf(next.Index, batch), batch))
         {
             if (outcome is WriteOutcome.Succeeded { Results: var results })
             {
@@ -155,174 +154,166 @@ internal sealed class EntryApplier(
             }
             else
             {
-                pending.Refused(id, entry.Term, ((WriteOutcome.Failed)outcome).Failure);
+                pending.Refused(id, next.Term, ((WriteOutcome.Failed)outcome).Failure);
             }
         }
 
-        var overruled = new OpenEntry(entry.Index, entry.Term, own);
-        scheduler.Opened(overruled);
-        Finish(overruled);
-        replayed.Overruled();
-        health.Update(h => h.DivergenceEnded());
+        var overruled = new OpenEntry(next.Scope, next.Index, next.Term, own) { IsFromLog = true };
+        applied.Count(batch.Writes.Count);
+        scheduler.Opened(worker, overruled);
+        scheduler.Applied(worker, overruled);
+        replayed.Overruled(divergence);
+        UpdateHealth();
         events.Overruled(divergence);
     }
 
-    private static LogCommand? CommandOf(Entry entry) => entry.Kind == EntryKind.Command ? LogCommandCodec.Decode(entry.Data.Span) : null;
+    private static EntryContext ContextOf(LogIndex index, WriteBatch batch) =>
+        new(index.Value, batch.TimeMs, batch.Seed, batch.ChangesBytesMax);
 
-    private static EntryContext ContextOf(Entry entry, WriteBatch batch) =>
-        new(entry.Index.Value, batch.TimeMs, batch.Seed, batch.ChangesBytesMax);
+    private Entry Read(LogIndex index) => log.Read(index, index, bytesMax: 0)[0];
 
-    /// <summary>Whether another entry may join the open ones.</summary>
-    private bool MayShareCommit() =>
-        _open[^1].Entry.Index is var last
-        && last > _aloneUpTo
-        && databases.MayShareCommit
-        && !position.IsAwaited(last)
-        && time.GetElapsedTime(_open[0].Started) <= _sharedTimeMax;
+    /// <summary>Several lanes may diverge at once, so the first divergence is read under the monitor's lock.</summary>
+    private void UpdateHealth() => health.Update(h => replayed.Divergence is { } first ? h.Diverged(first) : h.DivergenceEnded());
 
-    /// <summary>Reports the executed entries to the scheduler.</summary>
-    /// <param name="own">The results that clients of this node wait for, which are all in the last entry.</param>
-    private void Announce(List<(WriteId Id, IReadOnlyList<StatementResult> Results)> own)
+    private void Commit(EntryTransaction transaction)
     {
-        var (entry, command, started) = _open[^1];
-        foreach (var (id, _) in NodeTracing.IsOn ? own : [])
+        databases.Commit(transaction);
+        if (transaction.Name == DatabaseName.Cluster)
         {
-            NodeTracing.Ended("apply", pending.TraceOf(id), time.GetElapsedTime(started), entry.Index.Value);
-        }
-
-        var isFinal =
-            own.Count > 0 && !databases.MayRejectCommit && OpenEntry.ArePlain(((WriteBatch)command!).Writes.Select(w => w.Command));
-        scheduler.Opened(new(entry.Index, entry.Term, own) { IsFinal = isFinal });
-    }
-
-    /// <summary>Reports the open entries, which are in the databases now.</summary>
-    private void Finish(OpenEntry entry)
-    {
-        foreach (var (i, (done, command, started)) in _open.Index())
-        {
-            applied.Advance(done.Index, (command as WriteBatch)?.Writes.Count ?? 0);
-            instruments.EntryApplied(time.GetElapsedTime(started, i + 1 < _open.Count ? _open[i + 1].Started : time.GetTimestamp()));
-        }
-
-        applied.AnnounceComparison(_open[^1].Command is WriteBatch { Writes: [.., var last] } ? last.Command : null);
-        _open.Clear();
-        scheduler.Applied(entry);
-    }
-
-    private void ExecuteWithoutWrites(Entry entry, LogCommand? command)
-    {
-        _open.Add((entry, command, time.GetTimestamp()));
-        if (entry.Kind == EntryKind.Configuration)
-        {
-            databases.Begin(new(entry.Index.Value, databases.AppliedTimeMs, 0));
-            databases.SetMembership(entry.Data.Span);
-        }
-        else if (command is not null)
-        {
-            var bootstrap = (BootstrapCommand)command;
-            databases.Begin(new(entry.Index.Value, databases.AppliedTimeMs, 0));
-            databases.SetClusterId(bootstrap.ClusterId, bootstrap.Sqlite, bootstrap.SchemaPolicy);
+            applied.Refresh(transaction.IsBootstrap ? databases.Cluster.Id : null);
         }
     }
 
-    /// <summary>Executes an entry as recorded, after the open ones. Returns the results that clients of this node wait for.</summary>
-    private List<(WriteId Id, IReadOnlyList<StatementResult> Results)> Execute(Entry entry, WriteBatch batch)
+    /// <summary>Reports executed entries to the scheduler. Only the last one has results that clients of this node wait for.</summary>
+    private void Open(Worker worker, Run run, Entry last, bool isFromLog)
     {
-        _open.Add((entry, batch, time.GetTimestamp()));
-        if (_open is [.., (_, WriteBatch previous, _), _])
+        foreach (var (id, _) in NodeTracing.IsOn ? run.Own : [])
         {
-            databases.BeginNext(previous, ContextOf(entry, batch));
-        }
-        else
-        {
-            databases.Begin(ContextOf(entry, batch));
+            NodeTracing.Ended("apply", pending.TraceOf(id), run.Entries[^1].Duration, last.Index.Value);
         }
 
-        var writes = batch.Writes;
-        List<(WriteId, IReadOnlyList<StatementResult>)> own = [];
-        var isComplete = true;
-        pending.BeginReplay();
-        try
-        {
-            for (var i = 0; i < writes.Count; i++)
+        scheduler.Opened(
+            worker,
+            new(run.Scope, last.Index, last.Term, run.Own)
             {
-                var id = writes[i].Command.Id;
-                var isAwaited = pending.IsAwaited(id);
-                var results = databases.Replay(writes[i], i, isAwaited && pending.NeedsRows(id));
-                isComplete &= results is not null;
-                if (isAwaited && results is not null)
-                {
-                    own.Add((id, results));
-                }
+                Transaction = run.Transaction,
+                Replayed = run.Entries,
+                IsFromLog = isFromLog,
+                IsFinal = run.Own.Count > 0 && run.IsPlain && !run.Transaction!.MayRejectCommit,
+            }
+        );
+    }
+
+    /// <summary>Executes an entry as recorded, after the open ones. Does nothing if its file has it.</summary>
+    private void Execute(Run run, Entry entry, LogCommand? command)
+    {
+        var started = time.GetTimestamp();
+        var batch = command as WriteBatch;
+        // An entry without writes has no time, so it keeps that of its file.
+        var context = batch is null ? new(entry.Index.Value, databases.ClusterTimeMs, 0) : ContextOf(entry.Index, batch);
+        run.Transaction?.BeginNext(context);
+        if ((run.Transaction ??= databases.Begin(run.Scope.Lane, context)) is not { } transaction)
+        {
+            return;
+        }
+
+        switch (command)
+        {
+            case null:
+                databases.Cluster.SetMembership(entry.Data.Span);
+                break;
+            case BootstrapCommand bootstrap:
+                databases.Bootstrap(transaction, bootstrap);
+                break;
+            default:
+                transaction.RequirePrevious(batch!.Previous);
+                ReplayWrites(run, transaction, batch.Writes);
+                replayed.OnExecuted(entry.Index);
+                break;
+        }
+
+        run.Entries.Add((batch?.Writes.Count ?? 0, time.GetElapsedTime(started)));
+    }
+
+    private void ReplayWrites(Run run, EntryTransaction transaction, IReadOnlyList<LoggedWrite> writes)
+    {
+        run.IsPlain = true;
+        for (var i = 0; i < writes.Count; i++)
+        {
+            var command = writes[i].Command;
+            var isAwaited = pending.IsAwaited(command.Id);
+            var results = transaction.Replay(writes[i], i, isAwaited && pending.NeedsRows(command.Id), run.Interruption);
+            run.IsPlain &= command.IsPlain;
+            if (isAwaited)
+            {
+                run.Own.Add((command.Id, results));
             }
         }
-        finally
-        {
-            pending.EndReplay();
-        }
-
-        if (isComplete)
-        {
-            replayed.OnExecuted(entry.Index);
-        }
-
-        return own;
     }
 
-    /// <summary>Executes and commits an entry with the effect that it has on this node, and records that.</summary>
+    /// <summary>Executes and commits an entry with the effect that it has on this node.</summary>
     /// <returns>The outcomes of writes that clients of this node wait for.</returns>
-    private List<(WriteId Id, WriteOutcome Outcome)> Apply(EntryContext context, WriteBatch batch, ulong effect)
+    private List<(WriteId Id, WriteOutcome Outcome)> Apply(EntryContext context, WriteBatch batch)
     {
         var writes = batch.Writes;
-
         // Writes at which SQLite rolls back the whole entry. The entry is executed again without them.
-        Dictionary<int, WriteOutcome?> leftOut = [];
+        Dictionary<int, WriteOutcome> leftOut = [];
         while (true)
         {
             List<(WriteId, WriteOutcome)> own = [];
-            databases.Begin(context);
-            for (var i = 0; i < writes.Count && !databases.TransactionLost; i++)
+            var transaction = databases.Begin(batch.Scope.Lane, context)!;
+            for (var i = 0; i < writes.Count && !transaction.Writer.TransactionLost; i++)
             {
                 var id = writes[i].Command.Id;
                 var isAwaited = pending.IsAwaited(id);
                 if (!leftOut.TryGetValue(i, out var outcome))
                 {
-                    outcome = databases.Apply(writes[i], i, isAwaited && pending.NeedsRows(id));
-                    if (databases.TransactionLost)
+                    outcome = transaction.Apply(writes[i], i, isAwaited && pending.NeedsRows(id));
+                    if (transaction.Writer.TransactionLost)
                     {
                         leftOut.Add(i, outcome);
                     }
                 }
 
-                if (isAwaited && outcome is not null)
+                if (isAwaited)
                 {
                     own.Add((id, outcome));
                 }
             }
 
-            if (!databases.TransactionLost)
+            try
             {
-                databases.SetOverruled(effect);
-                try
+                if (!transaction.Writer.TransactionLost)
                 {
-                    databases.Commit(batch);
+                    Commit(transaction);
                     return own;
                 }
-                catch (ReplayMismatchException e) when (!leftOut.ContainsKey(e.Ordinal))
-                {
-                    var rejected = writes[e.Ordinal].Command.Database;
-                    foreach (
-                        var (i, _) in writes
-                            .Index()
-                            .Where(w => w.Item.Command is { Operation: null } command && command.Database == rejected)
-                    )
-                    {
-                        leftOut[i] = new WriteOutcome.Failed(e.CommitFailure!);
-                    }
-                }
+            }
+            catch (ReplayMismatchException e) when (leftOut.Count < writes.Count)
+            {
+                leftOut = writes.Index().ToDictionary(write => write.Index, WriteOutcome (_) => new WriteOutcome.Failed(e.CommitFailure!));
             }
 
-            databases.Rollback();
+            transaction.Rollback();
         }
+    }
+
+    /// <summary>The entries that a step has executed so far.</summary>
+    private sealed class Run(EntryScope scope, CancellationToken interruption)
+    {
+        public EntryScope Scope { get; } = scope;
+
+        public CancellationToken Interruption { get; } = interruption;
+
+        /// <summary>Null while the file had all of them.</summary>
+        public EntryTransaction? Transaction { get; set; }
+
+        public List<(int WriteCount, TimeSpan Duration)> Entries { get; } = [];
+
+        /// <summary>The results that clients of this node wait for.</summary>
+        public List<(WriteId Id, IReadOnlyList<StatementResult> Results)> Own { get; } = [];
+
+        /// <summary>Whether all writes of the last entry are <see cref="WriteCommand.IsPlain"/>.</summary>
+        public bool IsPlain { get; set; }
     }
 }

@@ -9,11 +9,12 @@ namespace DistDb.Node.Replication.Writes;
 internal sealed class EntryClock(NodeId self, MemberDirectory directory, IPeerTransport transport, TimeProvider time)
 {
     private readonly ClockSkewLimiter _clocks = new();
+    private readonly Lock _lock = new();
 
     /// <summary>Stores a peer's clock reading, in milliseconds since 1970 UTC.</summary>
     public void Receive(NodeId peer, long clockMs) => _clocks.Receive(peer, clockMs, time.GetTickMs());
 
-    /// <summary>The time for the next entry, in milliseconds since 1970 UTC. Must be called on one thread.</summary>
+    /// <summary>The time for the next entry, in milliseconds since 1970 UTC. Thread safe.</summary>
     /// <param name="lastMs">The last entry's time; the result is not earlier.</param>
     public long Next(long lastMs)
     {
@@ -27,6 +28,9 @@ internal sealed class EntryClock(NodeId self, MemberDirectory directory, IPeerTr
             }
         }
 
-        return _clocks.Next(lastMs, time.GetUtcNow().ToUnixTimeMilliseconds(), others, time.GetTickMs());
+        lock (_lock)
+        {
+            return _clocks.Next(lastMs, time.GetUtcNow().ToUnixTimeMilliseconds(), others, time.GetTickMs());
+        }
     }
 }

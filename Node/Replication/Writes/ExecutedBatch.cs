@@ -5,12 +5,12 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>The writes that the leader executes for one log entry, and their outcomes.</summary>
-/// <param name="index">The entry's position in the log.</param>
+/// <param name="scope">The entry's lanes.</param>
 /// <param name="term">The leader's term.</param>
 /// <param name="begunAt">When the execution began, as a timestamp.</param>
-internal sealed class ExecutedBatch(LogIndex index, Term term, long begunAt)
+internal sealed class ExecutedBatch(EntryScope scope, Term term, long begunAt)
 {
-    public LogIndex Index { get; } = index;
+    public EntryScope Scope { get; } = scope;
 
     public Term Term { get; } = term;
 
@@ -29,8 +29,8 @@ internal sealed class ExecutedBatch(LogIndex index, Term term, long begunAt)
     /// </summary>
     public List<(QueuedWrite Write, WriteOutcome Outcome)> Unlogged { get; } = [];
 
-    /// <summary>The proposed writes; null if the entry is a configuration or the cluster's id.</summary>
-    public WriteBatch? Content { get; set; }
+    /// <summary>Their effects; null if the database cannot be written, or once they were rolled back.</summary>
+    public EntryTransaction? Transaction { get; set; }
 
     /// <summary>All writes, those of each node in their order.</summary>
     public IEnumerable<QueuedWrite> Writes =>
@@ -41,12 +41,14 @@ internal sealed class ExecutedBatch(LogIndex index, Term term, long begunAt)
     /// <param name="mayRejectCommit">Whether SQLite may reject its commit because of the content.</param>
     public OpenEntry ToEntry(NodeId self, bool mayRejectCommit) =>
         new(
-            Index,
+            Scope,
+            LogIndex.Zero,
             Term,
             [.. Succeeded.Where(s => s.Write.Command.Id.Node == self.Value).Select(s => (s.Write.Command.Id, s.Outcome.Results))]
         )
         {
             Batch = this,
-            IsFinal = Succeeded.Count > 0 && !mayRejectCommit && OpenEntry.ArePlain(Succeeded.Select(s => s.Write.Command)),
+            Transaction = Transaction,
+            IsFinal = Succeeded.Count > 0 && !mayRejectCommit && Succeeded.TrueForAll(s => s.Write.Command.IsPlain),
         };
 }

@@ -6,7 +6,7 @@ using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Writes;
 
-/// <summary>Events of the <see cref="WriteLoop"/>. They are raised on its thread, which continues when the method returns.</summary>
+/// <summary>Events of the <see cref="WriteLoop"/>. They are raised by its workers, which continue when the method returns.</summary>
 internal interface IWriteEvents
 {
     /// <summary>
@@ -18,8 +18,10 @@ internal interface IWriteEvents
     /// <summary>The divergent entry was applied with the effect that it has here.</summary>
     void Overruled(Divergence divergence);
 
-    /// <summary>The entry of a comparison was applied, and no later one yet.</summary>
-    void ComparisonApplied(LogIndex index, CompareOperation operation);
+    /// <summary>
+    /// The entry of a comparison is committed, and no lane has applied a later one. Raised on any thread, under the scheduler's lock.
+    /// </summary>
+    void ComparisonCommitted(LogIndex index, CompareOperation operation);
 
     /// <summary>
     /// The databases are bad and are about to be moved. Returns when this node is no longer the leader, if another node can lead.

@@ -1,4 +1,5 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Database.Writes;
 using DistDb.Node.Raft;
 
 namespace DistDb.Node.Replication.Writes;
@@ -26,16 +27,25 @@ internal enum EntryStage
 /// An entry that was executed but is not in the files yet: the leader's proposal, or a follower's replay. Several replayed entries that
 /// share a SQLite commit count as the last of them. Only the <see cref="WriteScheduler"/> changes its stage.
 /// </summary>
-/// <param name="index">Its position in the log.</param>
+/// <param name="scope">Its lanes.</param>
+/// <param name="index">Its position in the log; zero for a proposal.</param>
 /// <param name="term">Its term. If the committed log has another one at that position, it is another entry.</param>
 /// <param name="own">The results of the writes in it that clients of this node wait for, in order.</param>
-internal sealed class OpenEntry(LogIndex index, Term term, IReadOnlyList<(WriteId Id, IReadOnlyList<StatementResult> Results)> own)
+internal sealed class OpenEntry(
+    EntryScope scope,
+    LogIndex index,
+    Term term,
+    IReadOnlyList<(WriteId Id, IReadOnlyList<StatementResult> Results)> own
+)
 {
-    // Held during the answers: the write loop must not report later entries to PendingWrites while another thread reports this one.
+    // Held during the answers: its lane must not report later entries to PendingWrites while another thread reports this one.
     private readonly Lock _answering = new();
     private bool _isAnswered;
 
-    public LogIndex Index { get; } = index;
+    public EntryScope Scope { get; } = scope;
+
+    /// <summary>Its position in the log; zero until a proposal is appended.</summary>
+    public LogIndex Index { get; private set; } = index;
 
     public Term Term { get; } = term;
 
@@ -44,7 +54,16 @@ internal sealed class OpenEntry(LogIndex index, Term term, IReadOnlyList<(WriteI
     /// <summary>The writes that this node has executed as the leader; null if the entry is from another node or from the log.</summary>
     public ExecutedBatch? Batch { get; init; }
 
-    /// <summary>Whether clients may be answered before the SQLite commit, because that cannot change their results (ADR 34).</summary>
+    /// <summary>Its effects; null if its file already has them, or if the leader has only tried it.</summary>
+    public EntryTransaction? Transaction { get; init; }
+
+    /// <summary>For metrics: the entries that were executed as recorded.</summary>
+    public IReadOnlyList<(int WriteCount, TimeSpan Duration)> Replayed { get; init; } = [];
+
+    /// <summary>Whether it was committed before its execution.</summary>
+    public bool IsFromLog { get; init; }
+
+    /// <summary>Whether clients may be answered before the SQLite commit, because that cannot change their results .</summary>
     public bool IsFinal { get; init; }
 
     /// <summary>Whether the proposal was rejected, so that no log contains it.</summary>
@@ -59,10 +78,8 @@ internal sealed class OpenEntry(LogIndex index, Term term, IReadOnlyList<(WriteI
         : IsRefused ? Batch.Writes
         : Batch.Unlogged.Select(u => u.Write).Where(write => !write.IsQueued);
 
-    /// <summary>Whether writes only change their databases. Clients of others must wait until the entry is applied.</summary>
-    public static bool ArePlain(IEnumerable<WriteCommand> writes) => writes.All(w => w is { Operation: null, Interactive: null });
-
-    public void Refuse() => IsRefused = true;
+    /// <summary>Notes where the log has appended the proposal; null if it has rejected it.</summary>
+    public void Place(LogIndex? position) => (Index, IsRefused) = (position ?? LogIndex.Zero, position is null);
 
     public void Commit() => Move(Stage == EntryStage.Executed && !IsRefused, EntryStage.Committed, "only a proposed entry is committed");
 

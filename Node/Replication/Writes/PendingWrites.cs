@@ -15,20 +15,20 @@ namespace DistDb.Node.Replication.Writes;
 /// <list type="number">
 /// <item>A copy is addressed to the leader of one term, and only that leader may append it, and only in that term.</item>
 /// <item>Within its term, the leader ignores repeated copies (<see cref="DuplicateFilter"/>).</item>
-/// <item>A copy for another term is sent only after this node has applied an entry of a later term than the last copy's. Terms never
-/// decrease along the log, so this node has seen every entry of the earlier term that will ever be committed: the write was in none of
-/// them.</item>
+/// <item>A copy for another term is sent only after an entry of a later term than the last copy's is committed, and the write's lane
+/// has applied its entries before that one. Terms never decrease along the log, so this node has seen every entry of the earlier term that
+/// could contain the write: it was in none of them.</item>
 /// </list>
-/// <para>No write overtakes a queued one, whose client has not waited: each copy names the last queued write before it, and the leader
-/// accepts the copy only after that write.</para>
+/// <para>No write overtakes a queued one, whose client has not waited: each copy names the last queued write to its database, and the
+/// leader accepts the copy only after that write.</para>
 /// </summary>
 internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions options, TimeProvider time)
 {
     // The leader enforces the client's time limit. This much later, no response will come.
     private static readonly TimeSpan _verdictGrace = TimeSpan.FromSeconds(1);
 
-    // An entry that takes this long to execute could use up that time.
-    private const long LongReplayMs = 500;
+    // Each database may always use this part of the bytes in transit, because the others may wait for a long write.
+    private const int ForwardedShareDivisor = 16;
 
     // For this many bytes of a write, the wait for the leader's response is one interval longer.
     private const long ResendBytes = 1 << 20;
@@ -39,20 +39,22 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     // In order, so that copies for a new leader are, too.
     private readonly SortedDictionary<long, Pending> _pending = [];
 
-    // The sequence numbers of the queued ones.
-    private readonly SortedSet<long> _queued = [];
+    // The lanes that have pending writes.
+    private readonly Dictionary<string, LaneWrites> _lanes = [];
     private Leadership? _leadership;
+
+    // The last committed term, and the lanes that may still apply entries of earlier ones.
     private Term _appliedTerm;
+    private HashSet<string> _behind = [];
     private long _nextSequence = 1;
     private long _oldest = 1;
     private long _leaderKnownAtMs;
 
-    // When this node began to execute the current entry from the log, and how long writes may wait after the last long one.
-    private long? _replayingSinceMs;
-    private long _catchUpUntilMs;
+    // As of the last sweep.
+    private IReadOnlyDictionary<string, LaneBacklog> _backlogs = new Dictionary<string, LaneBacklog>();
 
-    // Writes that have not been sent to the current leader yet, because too many bytes are in progress, or this node is busy.
-    private readonly SortedSet<long> _heldBack = [];
+    // The lanes that have held writes back, in the order in which they began to.
+    private readonly List<LaneWrites> _holding = [];
     private long _forwardedBytes;
 
     // Copies to send, in order.
@@ -97,9 +99,6 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         }
     }
 
-    /// <summary>The caller holds the lock.</summary>
-    private bool IsInLongReplay => _replayingSinceMs is { } since && time.GetTickMs() - since >= LongReplayMs;
-
     /// <summary>Adds a client's write. Completes with its result, or at its deadline.</summary>
     /// <param name="write">The write; its id is assigned here.</param>
     /// <param name="resultBytesMax">Bytes of memory reserved for result rows. A write that returns more is rolled back and fails with
@@ -134,7 +133,9 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
             }
 
             var command = write with { Id = new(self.Value, incarnation, _nextSequence++) };
-            pending = new(command, bytes, deadline, resultBytesMax, NodeTracing.Current)
+            var lane = _lanes.GetValueOrDefault(command.Lane) ?? (_lanes[command.Lane] = new());
+            lane.Count++;
+            pending = new(command, lane, bytes, deadline, resultBytesMax, NodeTracing.Current)
             {
                 AddedAtMs = time.GetTickMs(),
                 Abandoned = abandoned,
@@ -142,7 +143,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
             _pending.Add(command.Id.Sequence, pending);
             if (isQueued)
             {
-                _queued.Add(command.Id.Sequence);
+                lane.Queued.Add(command.Id.Sequence);
             }
 
             _waiting.Add(command, bytes);
@@ -167,7 +168,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     {
         lock (_lock)
         {
-            return Find(id) is not null && !_queued.Contains(id.Sequence);
+            return Find(id) is { IsQueued: false };
         }
     }
 
@@ -180,32 +181,12 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         }
     }
 
-    /// <summary>
-    /// This node begins to execute an entry from the log. If that takes long, it cannot learn the results of later entries. So until
-    /// <see cref="EndReplay"/>, it sends no new writes, which can then fail with a definite error, and those that it has sent do not
-    /// expire.
-    /// </summary>
-    public void BeginReplay()
+    /// <summary>Whether clients of this node wait for writes to a database.</summary>
+    public bool HasWritesTo(string database)
     {
         lock (_lock)
         {
-            _replayingSinceMs = time.GetTickMs();
-        }
-    }
-
-    /// <summary>
-    /// This node has executed the entry. After a long one, writes wait as long again, for its commit and for later entries.
-    /// </summary>
-    public void EndReplay()
-    {
-        lock (_lock)
-        {
-            if (IsInLongReplay)
-            {
-                _catchUpUntilMs = (2 * time.GetTickMs()) - _replayingSinceMs!.Value + (long)_verdictGrace.TotalMilliseconds;
-            }
-
-            _replayingSinceMs = null;
+            return _lanes.ContainsKey(database);
         }
     }
 
@@ -213,20 +194,23 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     public void Applied(WriteId id, LogIndex index, IReadOnlyList<StatementResult> results) =>
         Complete(id, null, new WriteResult.Done(index, results));
 
-    /// <summary>This node has applied an entry of a term. All earlier entries were reported by <see cref="Applied"/> before.</summary>
-    public void AppliedTerm(Term term)
+    /// <summary>An entry of a term is committed. Reports may arrive in any order.</summary>
+    /// <param name="term">The term.</param>
+    /// <param name="behind">The lanes that may still have entries of earlier terms. All others have reported theirs with
+    /// <see cref="Applied"/>.</param>
+    public void AppliedTerm(Term term, IReadOnlySet<string> behind)
     {
         lock (_lock)
         {
-            if (term <= _appliedTerm)
+            if (term < _appliedTerm)
             {
                 return;
             }
 
-            _appliedTerm = term;
+            (_appliedTerm, _behind) = (term, [.. term > _appliedTerm ? behind : behind.Intersect(_behind)]);
         }
 
-        SendAll(_ => true);
+        SendAll(pending => pending.SentTerm < term);
     }
 
     /// <summary>
@@ -252,7 +236,10 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         lock (_lock)
         {
             _leadership = leadership;
-            _forwardedBytes = _pending.Values.Where(IsForwarded).Sum(p => p.Bytes);
+            foreach (var pending in _pending.Values)
+            {
+                SetSentTerm(pending, pending.SentTerm);
+            }
         }
 
         SendAll(_ => true);
@@ -278,18 +265,21 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     }
 
     /// <summary>Repeats unanswered writes, and ends those past their deadline. Called every few dozen milliseconds.</summary>
-    public void Sweep()
+    /// <param name="backlogs">The lanes that are behind and make progress. Sent writes wait for them beyond their limits, because their
+    /// results may be in there. New writes to a slow one are not sent, so that they can fail with a definite error.</param>
+    public void Sweep(IReadOnlyDictionary<string, LaneBacklog> backlogs)
     {
+        lock (_lock)
+        {
+            _backlogs = backlogs;
+            _leaderKnownAtMs = _leadership?.Leader is null ? _leaderKnownAtMs : time.GetTickMs();
+        }
+
         var now = time.GetTickMs();
         var resendMs = (long)options.ResendInterval.TotalMilliseconds;
 
         // A large write takes longer to execute and replicate. While it is in transit, the transport drops its repetitions.
         SendAll(pending => now - pending.SentAtMs >= resendMs * (1 + (pending.Bytes / ResendBytes)));
-
-        lock (_lock)
-        {
-            _leaderKnownAtMs = _leadership?.Leader is null ? _leaderKnownAtMs : now;
-        }
 
         Expire(HasExpired, NoQuorum);
     }
@@ -319,10 +309,14 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
             end = end.Earlier(new Deadline(time, Math.Max(_leaderKnownAtMs, pending.AddedAtMs)).Plus(LeaderlessMax));
         }
 
-        return isSettled
-            ? end.HasPassed || pending.IsOvertaken
-            : end.Plus(_verdictGrace).HasPassed && !IsInLongReplay && time.GetTickMs() >= _catchUpUntilMs;
+        return isSettled ? end.HasPassed || pending.IsOvertaken : end.Plus(_verdictGrace).HasPassed && !MayBeInBacklog(pending);
     }
+
+    /// <summary>Whether a write's lane still has entries that were committed when its time was over. The caller holds the lock.</summary>
+    private bool MayBeInBacklog(Pending pending) =>
+        _backlogs.TryGetValue(pending.Command.Lane, out var backlog) && backlog.First <= (pending.DecidedBy ??= backlog.Last);
+
+    private bool IsSlow(Pending pending) => _backlogs.GetValueOrDefault(pending.Command.Lane).IsSlow;
 
     /// <summary>
     /// Ends the wait for some writes. They are removed under the same lock that creates copies, so no copy of a write reported as not done
@@ -330,17 +324,25 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     /// </summary>
     private void Expire(Func<Pending, bool, bool> isDue, Func<Failure> notDone)
     {
-        List<(Pending Pending, bool IsSettled, bool WasHeldBack)> left = [];
-        bool isInLongReplay;
+        List<(Pending Pending, bool IsSettled, Failure? HeldBack)> left = [];
         lock (_lock)
         {
-            isInLongReplay = IsInLongReplay;
             foreach (var pending in _pending.Values)
             {
                 var isSettled = IsSettled(pending);
                 if (isDue(pending, isSettled))
                 {
-                    left.Add((pending, isSettled, _heldBack.Contains(pending.Command.Id.Sequence)));
+                    // The cluster works, but is busy with other writes.
+                    var isBusy = !_stopped && pending.Lane.HeldBack.Contains(pending.Command.Id.Sequence);
+                    left.Add(
+                        (
+                            pending,
+                            isSettled,
+                            !isBusy ? null
+                            : IsSlow(pending) ? BehindLongWrite()
+                            : Overloaded()
+                        )
+                    );
                 }
             }
 
@@ -351,14 +353,12 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
             }
         }
 
-        foreach (var (pending, isSettled, wasHeldBack) in left)
+        foreach (var (pending, isSettled, heldBack) in left)
         {
-            // The cluster works, but is busy with other writes.
             var failure =
                 !isSettled ? Unknown(pending)
                 : pending.IsOvertaken ? Overtaken(pending)
-                : wasHeldBack && !_stopped ? (isInLongReplay ? BehindLongWrite() : Overloaded())
-                : notDone();
+                : heldBack ?? notDone();
             pending.Completion.SetResult(new WriteResult.NotDone(failure));
         }
     }
@@ -370,44 +370,59 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     private void Remove(Pending pending)
     {
         _pending.Remove(pending.Command.Id.Sequence);
-        _queued.Remove(pending.Command.Id.Sequence);
-        _heldBack.Remove(pending.Command.Id.Sequence);
+        pending.Lane.Queued.Remove(pending.Command.Id.Sequence);
+        pending.Lane.HeldBack.Remove(pending.Command.Id.Sequence);
         _waiting.Remove(pending.Command, pending.Bytes);
-        _forwardedBytes -= IsForwarded(pending) ? pending.Bytes : 0;
+        SetForwarded(pending, 0);
+        if (--pending.Lane.Count == 0)
+        {
+            _lanes.Remove(pending.Command.Lane);
+        }
     }
-
-    /// <summary>Whether a copy was sent to the current leader.</summary>
-    private bool IsForwarded(Pending pending) => pending.SentTerm != Term.Zero && pending.SentTerm == _leadership?.Term;
 
     private void SetSentTerm(Pending pending, Term term)
     {
-        _forwardedBytes -= IsForwarded(pending) ? pending.Bytes : 0;
         pending.SentTerm = term;
-        _forwardedBytes += IsForwarded(pending) ? pending.Bytes : 0;
+        SetForwarded(pending, term != Term.Zero && term == _leadership?.Term ? pending.Bytes : 0);
+    }
+
+    private void SetForwarded(Pending pending, long bytes)
+    {
+        _forwardedBytes += bytes - pending.ForwardedBytes;
+        pending.Lane.ForwardedBytes += bytes - pending.ForwardedBytes;
+        pending.ForwardedBytes = bytes;
     }
 
     /// <summary>
     /// Whether the first copy for the current term must wait. Many writes and their repetitions would fill the connections to the leader
-    /// and delay heartbeats; see also <see cref="BeginReplay"/>. Operations never wait, because they are small and all writes may depend on
-    /// one of them.
+    /// and delay heartbeats; see also <see cref="Sweep"/>. Operations never wait, because they are small and all writes may depend on one
+    /// of them.
     /// </summary>
     private bool MustWait(Pending pending) =>
-        pending.Command.Operation is null
+        pending is { Command.Operation: null, Lane: var lane }
         && (
-            IsInLongReplay
-            || (_heldBack.Count > 0 && _heldBack.Min < pending.Command.Id.Sequence)
-            || (_forwardedBytes > 0 && _forwardedBytes + pending.Bytes > options.ForwardedBytesMax)
+            IsSlow(pending)
+            || (lane.HeldBack.Count > 0 && lane.HeldBack.Min < pending.Command.Id.Sequence)
+            || (
+                lane.ForwardedBytes > 0
+                && lane.ForwardedBytes + pending.Bytes > options.ForwardedBytesMax / ForwardedShareDivisor
+                && _forwardedBytes + pending.Bytes > options.ForwardedBytesMax
+            )
         );
 
     /// <summary>Whether it is certain that none of the copies will be applied later.</summary>
-    private bool IsSettled(Pending pending) => pending.SentTerm == Term.Zero || (pending.SentTerm < _appliedTerm && !pending.MayBeSkipped);
+    private bool IsSettled(Pending pending) =>
+        pending.SentTerm == Term.Zero
+        || (pending.SentTerm < _appliedTerm && !pending.MayBeSkipped && !_behind.Contains(pending.Command.Lane));
 
     /// <summary>Whether a write can still be sent to the leader of a term, now or when it is settled.</summary>
     private static bool MayGoTo(Pending pending, Term term) => pending.SentTerm == term || !(pending.MayBeSkipped || pending.IsOvertaken);
 
-    /// <summary>The queued writes before a write, the last one first. The caller holds the lock.</summary>
+    /// <summary>The queued writes before a write in its lane, the last one first. The caller holds the lock.</summary>
     private IEnumerable<Pending> QueuedBefore(Pending pending) =>
-        _queued.Count == 0 ? [] : _queued.GetViewBetween(0, pending.Command.Id.Sequence - 1).Reverse().Select(number => _pending[number]);
+        pending.Lane.Queued.Count == 0
+            ? []
+            : pending.Lane.Queued.GetViewBetween(0, pending.Command.Id.Sequence - 1).Reverse().Select(number => _pending[number]);
 
     /// <summary>The copy to send now, if any. The caller holds the lock.</summary>
     private (NodeId Leader, ForwardedWrite Copy)? NextCopy(Pending pending)
@@ -418,17 +433,21 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
             || !(IsSettled(pending) || pending.SentTerm == term)
         )
         {
-            _heldBack.Remove(pending.Command.Id.Sequence);
+            pending.Lane.HeldBack.Remove(pending.Command.Id.Sequence);
             return null;
         }
 
         if (pending.SentTerm != term && MustWait(pending))
         {
-            _heldBack.Add(pending.Command.Id.Sequence);
+            if (pending.Lane.HeldBack.Add(pending.Command.Id.Sequence) && !_holding.Contains(pending.Lane))
+            {
+                _holding.Add(pending.Lane);
+            }
+
             return null;
         }
 
-        _heldBack.Remove(pending.Command.Id.Sequence);
+        pending.Lane.HeldBack.Remove(pending.Command.Id.Sequence);
         SetSentTerm(pending, term);
         pending.SentAtMs = time.GetTickMs();
         while (_oldest < _nextSequence && !_pending.ContainsKey(_oldest))
@@ -440,7 +459,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
             leader,
             new(term, _oldest, (int)pending.Deadline.Remaining.TotalMilliseconds, pending.ResultBytesMax, pending.Command, pending.Trace)
             {
-                IsQueued = _queued.Contains(pending.Command.Id.Sequence),
+                IsQueued = pending.IsQueued,
                 Predecessor = PredecessorOf(pending, term),
             }
         );
@@ -448,9 +467,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
 
     /// <summary>Operations and commits follow nothing, because earlier writes may wait for them.</summary>
     private long PredecessorOf(Pending pending, Term term) =>
-        pending.Command is { Operation: null, Interactive: null }
-            ? QueuedBefore(pending).FirstOrDefault(earlier => MayGoTo(earlier, term))?.Command.Id.Sequence ?? 0
-            : 0;
+        pending.Command.IsPlain ? QueuedBefore(pending).FirstOrDefault(earlier => MayGoTo(earlier, term))?.Command.Id.Sequence ?? 0 : 0;
 
     /// <summary>Sends a copy of each write that is due and of those that no longer need to wait, the oldest first.</summary>
     private void SendAll(Func<Pending, bool> isDue)
@@ -471,10 +488,15 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     /// <summary>Adds copies that no longer need to wait, the oldest first. The caller holds the lock.</summary>
     private void AddHeldBack()
     {
-        while (_heldBack.Count > 0 && _pending[_heldBack.Min] is var oldest && !MustWait(oldest))
+        foreach (var lane in _holding)
         {
-            AddCopy(oldest);
+            while (lane.HeldBack.Count > 0 && _pending[lane.HeldBack.Min] is var oldest && !MustWait(oldest))
+            {
+                AddCopy(oldest);
+            }
         }
+
+        _holding.RemoveAll(lane => lane.HeldBack.Count == 0);
     }
 
     private void AddCopy(Pending pending)
@@ -546,9 +568,9 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     /// </summary>
     private void Overtake(Pending pending)
     {
-        if (pending.Command is { Operation: null, Interactive: null })
+        if (pending.Command.IsPlain)
         {
-            foreach (var earlier in QueuedBefore(pending).Where(p => p.Command.Database == pending.Command.Database))
+            foreach (var earlier in QueuedBefore(pending))
             {
                 earlier.IsOvertaken = true;
             }
@@ -564,8 +586,8 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     private static Failure BehindLongWrite() =>
         new(
             FailureCode.Timeout,
-            "The write exceeded its time limit while waiting for a long write that this node is applying. It was not executed; send it "
-                + "again, to this or another node."
+            "The write exceeded its time limit while waiting for a long write to this database that this node is applying. "
+                + "It was not executed; send it again, to this or another node."
         );
 
     /// <summary>A write with a key may not have failed: it is not in the log either if an earlier attempt was executed.</summary>
@@ -601,11 +623,44 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
                 }
         );
 
-    private sealed class Pending(WriteCommand command, long bytes, Deadline deadline, long resultBytesMax, ActivityContext trace)
+    /// <summary>The pending writes of a lane.</summary>
+    private sealed class LaneWrites
+    {
+        public int Count { get; set; }
+
+        /// <summary>The sequence numbers of the queued ones.</summary>
+        public SortedSet<long> Queued { get; } = [];
+
+        /// <summary>
+        /// Those that were not sent to the current leader yet, because too many bytes are in transit, or the lane is slow.
+        /// </summary>
+        public SortedSet<long> HeldBack { get; } = [];
+
+        public long ForwardedBytes { get; set; }
+    }
+
+    private sealed class Pending(
+        WriteCommand command,
+        LaneWrites lane,
+        long bytes,
+        Deadline deadline,
+        long resultBytesMax,
+        ActivityContext trace
+    )
     {
         public WriteCommand Command { get; } = command;
 
+        public LaneWrites Lane { get; } = lane;
+
+        public bool IsQueued => Lane.Queued.Contains(Command.Id.Sequence);
+
         public long Bytes { get; } = bytes;
+
+        /// <summary>Its bytes if a copy was sent to the current leader; otherwise 0.</summary>
+        public long ForwardedBytes { get; set; }
+
+        /// <summary>The last entry of its lane that was committed when its time was over; null until then.</summary>
+        public LogIndex? DecidedBy { get; set; }
 
         public ActivityContext Trace { get; } = trace;
 

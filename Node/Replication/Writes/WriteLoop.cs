@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Platform;
@@ -13,16 +14,17 @@ using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Writes;
 
-/// <summary>The only thread that writes the databases. It performs the steps that its <see cref="WriteScheduler"/> chooses.</summary>
-internal sealed class WriteLoop : IDisposable
+/// <summary>The only threads that write the databases. Each performs the steps that the <see cref="WriteScheduler"/> gives it.</summary>
+internal sealed class WriteLoop : ILaneHost, IDisposable
 {
-    /// <summary>How long rows of the query history may wait: long enough for a hundred entries. A reader ends the wait.</summary>
-    public static readonly TimeSpan HistoryDelay = TimeSpan.FromMilliseconds(100);
+    /// <summary>Steps also wait for the disk, so even a small machine runs several at once.</summary>
+    private static readonly int _parallelMax = Math.Max(4, Environment.ProcessorCount);
 
     private readonly DatabaseSet _databases;
     private readonly RaftStorage _log;
     private readonly RaftLoop _raft;
     private readonly LogRetention _retention;
+    private readonly IWriteEvents _events;
     private readonly WriteQueue _queue;
     private readonly WriteResponder _responder;
     private readonly TransactionManager _transactions;
@@ -30,7 +32,9 @@ internal sealed class WriteLoop : IDisposable
     private readonly EntryApplier _entries;
     private readonly DatabaseReplacer _replacer;
     private readonly CancellationTokenSource _stopped = new();
-    private readonly WakeSignal _signal = new();
+    private readonly TaskCompletionSource _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private int _workerCount;
+    private Exception? _failure;
 
     public WriteLoop(
         DatabaseSet databases,
@@ -39,6 +43,7 @@ internal sealed class WriteLoop : IDisposable
         RaftLoop raft,
         PendingWrites pending,
         ReplicaPosition position,
+        AppliedState applied,
         LocalReplayResults replayed,
         HealthMonitor health,
         MemberDirectory directory,
@@ -53,18 +58,24 @@ internal sealed class WriteLoop : IDisposable
         ILogger logger
     )
     {
-        (_databases, _log, _raft, _retention, ReplayResults) = (databases, log, raft, retention, replayed);
+        (_databases, _log, _raft, _retention, _events, Applied, ReplayResults) = (
+            databases,
+            log,
+            raft,
+            retention,
+            events,
+            applied,
+            replayed
+        );
         var time = options.TimeProvider;
-        Applied = new(databases, raft, events);
         _queue = new(options.Writes, time, pending.Dropped);
-        var maintenance = new MaintenanceSchedule(options.Log, changedMax: 2 * databases.Options.OpenDatabasesMax, time);
-        Scheduler = new(_queue, pending, position, health, log.TermAt, maintenance, time, _signal.Set);
+        var checkpoints = new CheckpointSchedule(options.Log, changedMax: 2 * databases.Options.OpenDatabasesMax, time);
+        Scheduler = new(_queue, pending, position, health, log, checkpoints, this, _parallelMax, time);
         _responder = new(folder.Node, transport, pending, events);
-        _transactions = new(databases, _queue, options.Transactions, time, _responder.Reply)
+        _transactions = new(databases, _queue, Scheduler, applied, options.Transactions, time, _responder.Reply)
         {
-            Tokens = () => Applied.Tokens,
             OriginOf = node => node == folder.Node ? default : OriginState.Of(node, transport, raft, options.Transactions),
-            NextTimeMs = () => clock.Next(databases.AppliedTimeMs),
+            NextTimeMs = () => clock.Next(databases.LastTimeMs),
             KeepsDamaged = damage.KeepsDamaged,
         };
         _batches = new(
@@ -74,9 +85,8 @@ internal sealed class WriteLoop : IDisposable
             Scheduler,
             _queue,
             _transactions,
-            Applied,
+            applied,
             _responder,
-            health,
             directory,
             clock,
             damage,
@@ -85,7 +95,7 @@ internal sealed class WriteLoop : IDisposable
             logger,
             _stopped.Token
         );
-        _entries = new(databases, log, Scheduler, pending, position, Applied, replayed, health, instruments, events, time, options.Writes);
+        _entries = new(databases, log, Scheduler, pending, position, applied, replayed, health, instruments, events, time, options.Writes);
         _replacer = new(
             folder,
             databases,
@@ -94,7 +104,7 @@ internal sealed class WriteLoop : IDisposable
             Scheduler,
             pending,
             position,
-            Applied,
+            applied,
             replayed,
             health,
             events,
@@ -102,26 +112,16 @@ internal sealed class WriteLoop : IDisposable
             time,
             _stopped.Token
         );
-        _databases.HistoryRequested += _signal.Set;
         if (databases.IsOpen)
         {
-            replayed.Begin(LogIndex.Max(log.BaseIndex, DatabaseQuarantine.FindCopied(folder)), databases.ReadOverruled());
-
-            // The log takes precedence: after a recovery, the database gets its new cluster id from it.
-            Applied.Load(Applied.Index, log.ClusterId ?? databases.ClusterId);
-            position.Advance(Applied.Index);
-
-            // After a crash, clients may know entries that some files lack. Reads wait until these are applied again.
-            position.Acknowledge(new(databases.MainIndex));
+            _replacer.Resume(known: new(databases.FindLastIndex(DatabaseQuarantine.FindCopied(folder).Value)));
         }
-
-        Scheduler.Committed(raft.CommitIndex);
     }
 
-    /// <summary>Receives the events that this loop depends on.</summary>
+    /// <summary>Receives the events that the workers depend on.</summary>
     public WriteScheduler Scheduler { get; }
 
-    /// <summary>The state as of the last applied entry.</summary>
+    /// <summary>The cluster's state as of its last applied entry.</summary>
     public AppliedState Applied { get; }
 
     /// <summary>At the leader, the number and approximate bytes of writes that wait to be executed; zero at other nodes.</summary>
@@ -130,8 +130,12 @@ internal sealed class WriteLoop : IDisposable
     /// <inheritdoc cref="DatabaseReplacer.Repair"/>
     public RepairTask? Repair => _replacer.Repair;
 
-    /// <summary>The effects of entries on this node. While there is a divergence, nothing is applied and clients are not served.</summary>
+    /// <summary>The effects of entries on this node. While there is a divergence, its lane waits and clients are not served.</summary>
     public LocalReplayResults ReplayResults { get; }
+
+    bool ILaneHost.IsUnformed => !Applied.IsFormed;
+
+    IReadOnlySet<string> ILaneHost.Databases => _databases.Names;
 
     /// <summary>Queues a write if this node is the leader and has not received it before. Thread safe.</summary>
     public void Enqueue(ForwardedWrite write)
@@ -142,122 +146,158 @@ internal sealed class WriteLoop : IDisposable
         }
     }
 
-    /// <summary>Queues a request of an interactive transaction if this node is the leader. Thread safe.</summary>
-    public void Enqueue(NodeId from, TransactionRequest request)
+    /// <inheritdoc cref="TransactionManager.Receive"/>
+    public void Enqueue(NodeId from, TransactionRequest request) => _transactions.Receive(from, request);
+
+    /// <inheritdoc cref="WriteScheduler.LeadershipChanged"/>
+    public void LeadershipChanged(Leadership leadership)
     {
-        if (_queue.Leads(request.Term))
-        {
-            _transactions.Receive(from, request);
-            _signal.Set();
-        }
+        Scheduler.LeadershipChanged(leadership);
+        _transactions.Lead(leadership.IsLeader ? leadership.Term : null);
     }
 
-    /// <inheritdoc cref="BatchExecutor.RefuseExpired"/>
-    public void Sweep() => _batches.RefuseExpired();
+    /// <summary>Ends the writes and transactions that have timed out, even while their lanes are busy. Thread safe.</summary>
+    public void Sweep()
+    {
+        foreach (var (id, term, failure) in Scheduler.Sweep(_log.EntryBytes))
+        {
+            _responder.Refuse(id, term, failure);
+        }
 
-    /// <summary>Ends <see cref="Run"/> as soon as the files contain all writes that this node has acknowledged. Thread safe.</summary>
+        _transactions.Sweep();
+    }
+
+    /// <summary>Ends <see cref="RunAsync"/> as soon as the files contain all writes that this node has acknowledged. Thread safe.</summary>
     public void Stop()
     {
         Scheduler.Stop();
         _stopped.Cancel();
-        _queue.Interrupt();
     }
 
     public void Dispose() => _stopped.Dispose();
 
-    /// <summary>Runs until <see cref="Stop"/>. Closing the files afterwards rolls back an open entry.</summary>
+    /// <summary>Runs until <see cref="Stop"/>, or until a worker fails. Closing the files afterwards rolls back the open entries.</summary>
     /// <exception cref="DatabaseTamperedException">This replica does not see what the leader saw, and there is no node to repair it
     /// from.</exception>
     /// <exception cref="StorageFailedException">The database cannot be written.</exception>
     /// <exception cref="RaftStorageException">The log cannot be read.</exception>
-    public void Run()
+    public Task RunAsync()
+    {
+        ((ILaneHost)this).StartWorker();
+        return _ended.Task;
+    }
+
+    EntryScope? ILaneHost.ScopeOf(Entry entry) => entry.ReadScope();
+
+    void ILaneHost.Dispatching(Entry entry)
+    {
+        if (entry.ReadCommand() is not WriteBatch batch)
+        {
+            return;
+        }
+
+        Applied.Anticipate(entry.Index, batch);
+        if (batch.Writes is [{ Command.Operation: CompareOperation compare }])
+        {
+            _events.ComparisonCommitted(entry.Index, compare);
+        }
+    }
+
+    void ILaneHost.StartWorker()
+    {
+        Interlocked.Increment(ref _workerCount);
+        new Thread(Work, StatementLimits.WriterStackBytes) { Name = "distdb writes", IsBackground = true }.Start();
+    }
+
+    private void Work()
     {
         try
         {
-            while (Scheduler.Next(Describe()) is var step and not WriteStep.Stop)
+            var signal = new WakeSignal();
+            var worker = new Worker(signal.Set);
+            // Only now, so that an error while the log is read stops the node like any other.
+            Scheduler.Committed(_raft.CommitIndex);
+            while (Scheduler.Next(worker) is var step and not WriteStep.Stop)
             {
-                try
+                if (step is WriteStep.Sleep(var duration))
                 {
-                    PerformOrDiverge(step);
+                    signal.Wait(duration);
                 }
-                catch (DatabaseTamperedException e) when (step is not WriteStep.Repair)
+                else
                 {
-                    _replacer.BeginRepair(new(e.Message, _databases.NameOf(e.Path)));
-                }
-                catch (StorageFailedException e) when (e.IsDamage)
-                {
-                    _replacer.BeginRepair(new(_databases.DescribeDamage(e), _databases.NameOf(e.Path)));
+                    PerformOrRepair(worker, step);
                 }
             }
         }
-        finally
+        catch (Exception e)
         {
-            _databases.AbandonHistory();
+            // It keeps its lanes, so no other worker uses their files.
+            Interlocked.CompareExchange(ref _failure, e, null);
+            Stop();
+        }
+
+        if (Interlocked.Decrement(ref _workerCount) == 0)
+        {
+            _ = _failure is null ? _ended.TrySetResult() : _ended.TrySetException(_failure);
         }
     }
 
-    private WriterState Describe()
-    {
-        var hasContent = Repair is null && _databases.IsOpen;
-        var leads = hasContent && _raft.Leadership.IsLeader;
-        return new(Applied.Index)
-        {
-            LacksContent = !hasContent,
-            Divergence = ReplayResults.Divergence?.Index,
-            IsUnformed = leads && _databases.ClusterId is null,
-            HasTransactions = leads && _transactions.HasTransactions,
-            HasTransactionWork = leads && _transactions.HasWork,
-            HistoryDueIn = _databases.HistoryDueIn,
-            IsCheckpointing = _databases.IsCheckpointing,
-            ChangedCount = _databases.ChangedSinceCheckpointCount,
-            LogBytes = _log.EntryBytes,
-        };
-    }
-
-    private void PerformOrDiverge(WriteStep step)
+    private void PerformOrRepair(Worker worker, WriteStep step)
     {
         try
         {
-            Perform(step);
+            Perform(worker, step);
+            _databases.CloseExcess();
         }
         catch (ReplayMismatchException e) when (step is WriteStep.Replay or WriteStep.Commit)
         {
-            Scheduler.Discard();
-            _entries.OnMismatch(e);
+            (step as WriteStep.Commit)?.Entry.Transaction!.Rollback();
+            _entries.OnMismatch(worker, e);
+        }
+        catch (DatabaseTamperedException e) when (step is not WriteStep.Repair)
+        {
+            _replacer.OnDamage(step, new(e.Message, _databases.NameOf(e.Path)));
+        }
+        catch (StorageFailedException e) when (e.IsDamage)
+        {
+            _replacer.OnDamage(step, new(_databases.DescribeDamage(e), _databases.NameOf(e.Path)));
         }
     }
 
-    private void Perform(WriteStep step)
+    private void Perform(Worker worker, WriteStep step)
     {
         switch (step)
         {
-            case WriteStep.Sleep(var duration):
-                _signal.Wait(duration);
+            case WriteStep.Execute execute:
+                _batches.Execute(worker, execute);
                 break;
-            case WriteStep.Execute(var term):
-                _batches.Execute(term);
+            case WriteStep.Transact:
+                _transactions.Run(step.Scope!.Lane, worker.Interruption);
+                break;
+            case WriteStep.Form(var term):
+                _batches.Form(worker, term);
                 break;
             case WriteStep.Configure(var term, var proposal):
-                _batches.Configure(term, proposal);
+                _batches.Configure(worker, term, proposal);
                 break;
-            case WriteStep.Replay(var committed):
-                _entries.Replay(committed);
+            case WriteStep.Replay(var entries):
+                _entries.Replay(worker, entries);
                 break;
-            case WriteStep.Prepare(var entry):
-                _entries.Prepare(entry);
+            case WriteStep.Prepare(_, var entry):
+                _entries.Prepare(worker, entry);
                 break;
             case WriteStep.Commit({ Batch: not null } entry):
-                _batches.Commit(entry);
+                _batches.Commit(worker, entry);
                 break;
             case WriteStep.Commit(var entry):
-                _entries.Commit(entry);
+                _entries.Commit(worker, entry);
                 break;
             case WriteStep.RollBack(var entry):
                 Scheduler.PutBack(entry);
-                _databases.Rollback();
+                entry.Transaction?.Rollback();
                 break;
-            case WriteStep.Overrule:
-                _entries.ApplyOverruling();
+            case WriteStep.Overrule(_, var entry):
+                _entries.Overrule(worker, entry);
                 break;
             case WriteStep.Repair(var request):
                 _replacer.BeginRepair(request);
@@ -265,27 +305,29 @@ internal sealed class WriteLoop : IDisposable
             case WriteStep.Install(var snapshot):
                 _replacer.Install(snapshot);
                 break;
-            case WriteStep.FlushHistory:
-                _databases.FlushHistory();
+            case WriteStep.Reject(var snapshot):
+                _replacer.Reject(snapshot);
+                break;
+            case WriteStep.Record(var first, var last):
+                _entries.Record(worker, first, last);
                 break;
             case WriteStep.Compact:
-                Scheduler.Compacted(isBusy: _databases.Compact());
+                Scheduler.Compacted(worker, isBusy: _databases.Compact(step.Scope!.Lane));
                 break;
-            case WriteStep.Checkpoint:
-                Checkpoint();
+            case WriteStep.Sync(var name, var hasLane):
+                _databases.Sync(name, hasLane);
+                break;
+            case WriteStep.Checkpoint(var index):
+                Checkpoint(index);
                 break;
             default:
                 throw new UnreachableException(step.GetType().Name);
         }
     }
 
-    private void Checkpoint()
+    private void Checkpoint(LogIndex index)
     {
-        if (_databases.Checkpoint(MaintenanceSchedule.CheckpointStep) is { } durable)
-        {
-            _raft.AllowTrim(_retention.KeepAfter() is { } kept ? LogIndex.Min(kept, new(durable)) : new(durable));
-        }
-
-        Scheduler.Checkpointed();
+        _databases.WriteCheckpoint(index.Value);
+        _raft.AllowTrim(_retention.KeepAfter() is { } kept ? LogIndex.Min(kept, index) : index);
     }
 }

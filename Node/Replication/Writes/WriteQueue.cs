@@ -1,4 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
 using DistDb.Node.Commands;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Transactions;
@@ -9,25 +8,26 @@ namespace DistDb.Node.Replication.Writes;
 /// <summary>
 /// The writes that the leader has received and not executed yet, and the interactive transactions that wait for their turn. Empty at other
 /// nodes. Thread safe.
-/// <para>There is one queue, in order of arrival. A transaction's turn begins when all earlier writes to its database are done. Until the
-/// turn ends, writes to that database wait aside, in order. So neither transactions nor writes overtake each other, and other databases are
-/// not affected.</para>
+/// <para>Each lane has a queue, in order of arrival. A transaction's turn begins when all earlier writes to its database are done. Until
+/// the turn ends, only its commit leaves the queue. So neither transactions nor writes overtake each other. Operations have no
+/// order.</para>
 /// </summary>
 /// <param name="options">The limits.</param>
 /// <param name="time">The clock.</param>
 /// <param name="dropped">Called with each write that is dropped because its term has ended. It is not in the log.</param>
-[SuppressMessage("Design", "CA1001", Justification = "The token source has neither a timer nor a wait handle.")]
 internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action<WriteId, Term> dropped)
 {
+    /// <summary>Later operations are not considered while this many wait for their lanes.</summary>
+    private const int PeekedMax = 64;
+
     private readonly Lock _lock = new();
-    private readonly LinkedList<QueuedWrite> _writes = new();
+
+    // Only the lanes with a waiting write or a turn.
+    private readonly Dictionary<string, LaneQueue> _lanes = [];
     private readonly DuplicateFilter _duplicates = new();
     private readonly EarlyWrites _early = new(time);
-    private readonly Dictionary<string, Turn> _turns = [];
     private readonly WaitingWrites _waiting = new(2L * options.PendingWritesMax, 2 * options.PendingBytesMax);
     private Term? _term;
-    private CancellationTokenSource _interruption = new();
-    private int _asideCount;
 
     /// <summary>The number of waiting writes, and their approximate bytes.</summary>
     public (int Writes, long Bytes) Size
@@ -36,47 +36,29 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
         {
             lock (_lock)
             {
-                return (_writes.Count + _asideCount, _waiting.Bytes);
+                return (_lanes.Values.Sum(lane => lane.Writes.Count), _waiting.Bytes);
             }
         }
     }
 
-    /// <summary>Whether nothing waits, except for the end of a turn.</summary>
-    public bool IsEmpty
-    {
-        get
-        {
-            lock (_lock)
-            {
-                return _writes.Count == 0;
-            }
-        }
-    }
-
-    /// <summary>Whether this node is the leader of a term.</summary>
-    public bool Leads(Term term)
+    /// <summary>What waits in a lane.</summary>
+    /// <returns>The number of writes and turns; whether <see cref="Take"/> would take one; whether there are transactions.</returns>
+    public (int Count, bool IsReady, bool HasTransactions) LoadOf(string name)
     {
         lock (_lock)
         {
-            return term == _term;
+            return _lanes.TryGetValue(name, out var lane) ? (lane.Writes.Count, lane.Next is not null, lane.HasTransactions) : default;
         }
     }
 
-    /// <summary>A token that stops the running statement if this node no longer leads a term, because its result would be void.</summary>
-    public CancellationToken InterruptionOf(Term term)
+    /// <summary>The first operations, the oldest first.</summary>
+    public IReadOnlyList<WriteCommand> PeekOperations()
     {
         lock (_lock)
         {
-            return term == _term ? _interruption.Token : new(canceled: true);
-        }
-    }
-
-    /// <summary>Cancels the token of <see cref="InterruptionOf"/>, because the node stops.</summary>
-    public void Interrupt()
-    {
-        lock (_lock)
-        {
-            _interruption.Cancel();
+            return _lanes.TryGetValue(DatabaseName.Cluster, out var lane)
+                ? lane.Writes.Take(PeekedMax).Select(w => w.Command).ToArray()
+                : [];
         }
     }
 
@@ -93,11 +75,9 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
                 return;
             }
 
-            writes = [.. _writes.Concat(_turns.Values.SelectMany(t => t.Aside)).Where(w => w.Turn is null)];
-            _interruption.Cancel();
-            (ended, _term, _interruption, _asideCount) = (_term, term, new(), 0);
-            _writes.Clear();
-            _turns.Clear();
+            writes = [.. _lanes.Values.SelectMany(lane => lane.Writes).Where(w => w.Turn is null)];
+            (ended, _term) = (_term, term);
+            _lanes.Clear();
             _duplicates.Clear();
             _early.Clear();
             _waiting.Clear();
@@ -128,7 +108,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
             if (_early.Contains(write.Command.Id.Node))
             {
                 // If one of these is rejected, its repetition gets the error.
-                _early.Release(write.Command.Id.Node, early => TryAdd(early, out _));
+                _early.Release(write.Command.Id.Node, write.Command.Database, early => TryAdd(early, out _));
             }
 
             return verdict;
@@ -139,8 +119,8 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
     private bool TryAdd(ForwardedWrite write, out Failure? verdict)
     {
         var id = write.Command.Id;
-        long? predecessor = write.Command is { Operation: null, Interactive: null } ? write.Predecessor : null;
-        var arrival = _duplicates.Arrive(id, write.OldestPending, out verdict, predecessor, write.IsQueued);
+        long? predecessor = write.Command.IsPlain ? write.Predecessor : null;
+        var arrival = _duplicates.Arrive(id, write.OldestPending, out verdict, predecessor, write.IsQueued, write.Command.Lane);
         if (arrival != DuplicateFilter.Arrival.New)
         {
             return arrival != DuplicateFilter.Arrival.Early;
@@ -159,18 +139,19 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
             return true;
         }
 
-        _writes.AddLast(
-            new QueuedWrite(
-                write.Command,
-                bytes,
-                time.DeadlineAfter(TimeSpan.FromMilliseconds(write.RemainingMs)),
-                write.ResultBytesMax,
-                write.Trace
-            )
-            {
-                IsQueued = write.IsQueued,
-            }
-        );
+        LaneOf(write.Command.Lane)
+            .Add(
+                new QueuedWrite(
+                    write.Command,
+                    bytes,
+                    time.DeadlineAfter(TimeSpan.FromMilliseconds(write.RemainingMs)),
+                    write.ResultBytesMax,
+                    write.Trace
+                )
+                {
+                    IsQueued = write.IsQueued,
+                }
+            );
         _waiting.Add(write.Command, bytes);
         return true;
     }
@@ -185,67 +166,54 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
                 return;
             }
 
-            _writes.AddLast(
-                new QueuedWrite(new WriteCommand { Database = transaction.Start.Database }, 0, default, 0) { Turn = transaction }
-            );
+            LaneOf(transaction.Start.Database)
+                .Add(new QueuedWrite(new WriteCommand { Database = transaction.Start.Database }, 0, default, 0) { Turn = transaction });
         }
     }
 
-    /// <summary>Takes the next writes that fit into one batch, the oldest first. None if this node does not lead the term.</summary>
+    /// <summary>Takes a lane's next writes that fit into one batch, the oldest first. None if this node does not lead the term.</summary>
+    /// <param name="name">The lane.</param>
+    /// <param name="operation">The only write to take; null for the next ones.</param>
     /// <param name="term">The term of the batch.</param>
-    /// <param name="begun">Transactions whose turn begins after that batch.</param>
-    public List<QueuedWrite> TakeBatch(Term term, out List<LeaderTransaction> begun)
+    /// <param name="begun">The transaction whose turn begins instead of a batch, or null.</param>
+    public List<QueuedWrite> Take(string name, WriteId? operation, Term term, out LeaderTransaction? begun)
     {
-        begun = [];
         lock (_lock)
         {
-            return term == _term ? Take(begun) : [];
+            begun = null;
+            if (term != _term || !_lanes.TryGetValue(name, out var lane))
+            {
+                return [];
+            }
+
+            if (operation is null && lane.Next?.Turn is { } transaction)
+            {
+                lane.Remove(lane.Writes.First!);
+                begun = lane.Turn = transaction;
+                return [];
+            }
+
+            List<QueuedWrite> taken = [];
+            if (operation is { } id && lane.Find(write => write.Command.Id == id) is { } node)
+            {
+                taken.Add(Remove(lane, node));
+            }
+
+            long bytes = 0;
+            while (
+                operation is null
+                && lane.Next is { Turn: null } next
+                && taken.Count < options.BatchWritesMax
+                && (taken.Count == 0 || !(bytes + next.Bytes > options.BatchBytesMax || next.RunsAlone || taken[0].RunsAlone))
+            )
+            {
+                bytes += next.Bytes;
+                taken.Add(Remove(lane, lane.Writes.First!));
+            }
+
+            Retire(name, lane);
+            return taken;
         }
-    }
-
-    private List<QueuedWrite> Take(List<LeaderTransaction> begun)
-    {
-        List<QueuedWrite> taken = [];
-        HashSet<string> written = [];
-        long bytes = 0;
-        while (_writes.First is { Value: var next } && taken.Count < options.BatchWritesMax && taken is not [{ RunsAlone: true }])
-        {
-            var database = next.Command.Database;
-            if (next.Command.Operation is null && _turns.TryGetValue(database, out var turn) && !turn.IsOf(next))
-            {
-                _writes.RemoveFirst();
-                turn.Aside.AddLast(next);
-                _asideCount++;
-                continue;
-            }
-
-            if (next.Turn is { } transaction)
-            {
-                if (written.Contains(database))
-                {
-                    // It is the first write of the next batch, unless writes of this batch are repeated.
-                    break;
-                }
-
-                _writes.RemoveFirst();
-                _turns.Add(database, new(transaction.Id));
-                begun.Add(transaction);
-                continue;
-            }
-
-            bytes += next.Bytes;
-            if (taken.Count > 0 && (bytes > options.BatchBytesMax || next.RunsAlone))
-            {
-                break;
-            }
-
-            taken.Add(next);
-            written.Add(database);
-            _writes.RemoveFirst();
-            _waiting.Remove(next.Command, next.Bytes);
-        }
-
-        return taken;
     }
 
     /// <summary>Whether others wait for the end of a transaction's turn.</summary>
@@ -253,41 +221,30 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
     {
         lock (_lock)
         {
-            return _turns.TryGetValue(transaction.Start.Database, out var turn)
-                && turn.Transaction == transaction.Id
-                && turn.Aside.Count > 0;
+            return _lanes.GetValueOrDefault(transaction.Start.Database) is { Writes.Count: > 0 } lane && lane.Turn == transaction;
         }
     }
 
-    /// <summary>Ends a transaction's turn or its wait for one, and puts the waiting writes at the front of the queue.</summary>
+    /// <summary>Ends a transaction's turn or its wait for one.</summary>
     public void EndTurn(LeaderTransaction transaction)
     {
         lock (_lock)
         {
-            RemoveTurn(transaction);
-        }
-    }
-
-    private void RemoveTurn(LeaderTransaction transaction)
-    {
-        _turns.TryGetValue(transaction.Start.Database, out var turn);
-        if (turn?.Transaction == transaction.Id)
-        {
-            _turns.Remove(transaction.Start.Database);
-            _asideCount -= turn.Aside.Count;
-            foreach (var write in turn.Aside.Reverse())
+            if (!_lanes.TryGetValue(transaction.Start.Database, out var lane))
             {
-                _writes.AddFirst(write);
+                return;
             }
-        }
-        else if (turn?.Aside.FirstOrDefault(w => w.Turn == transaction) is { } aside)
-        {
-            turn.Aside.Remove(aside);
-            _asideCount--;
-        }
-        else if (_writes.FirstOrDefault(w => w.Turn == transaction) is { } waiting)
-        {
-            _writes.Remove(waiting);
+
+            if (lane.Turn == transaction)
+            {
+                lane.Turn = null;
+            }
+            else if (lane.Find(write => write.Turn == transaction) is { } node)
+            {
+                lane.Remove(node);
+            }
+
+            Retire(transaction.Start.Database, lane);
         }
     }
 
@@ -299,28 +256,23 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
         List<WriteRefused> refused = [];
         lock (_lock)
         {
-            Expire(_writes);
-            _asideCount -= _turns.Values.Sum(turn => Expire(turn.Aside));
+            foreach (var (name, lane) in _lanes)
+            {
+                for (var (node, next) = (lane.Writes.First, lane.Writes.First?.Next); node is not null; (node, next) = (next, next?.Next))
+                {
+                    if (node.Value is { Deadline.HasPassed: true, Command: var command })
+                    {
+                        Remove(lane, node);
+                        refused.Add(new(command.Id, _term!.Value, explain(command, lane.Turn is not null)));
+                        _duplicates.Refuse(command.Id, refused[^1].Failure);
+                    }
+                }
+
+                Retire(name, lane);
+            }
         }
 
         return refused;
-
-        int Expire(LinkedList<QueuedWrite> writes)
-        {
-            var before = writes.Count;
-            for (var (node, next) = (writes.First, writes.First?.Next); node is not null; (node, next) = (next, next?.Next))
-            {
-                if (node.Value is { Deadline.HasPassed: true, Command: var command })
-                {
-                    writes.Remove(node);
-                    _waiting.Remove(command, node.Value.Bytes);
-                    refused.Add(new(command.Id, _term!.Value, explain(command, _turns.ContainsKey(command.Database))));
-                    _duplicates.Refuse(command.Id, refused[^1].Failure);
-                }
-            }
-
-            return before - writes.Count;
-        }
     }
 
     /// <summary>
@@ -335,7 +287,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
             {
                 foreach (var write in writes.Reverse())
                 {
-                    _writes.AddFirst(write);
+                    LaneOf(write.Command.Lane).Writes.AddFirst(write);
                     _waiting.Add(write.Command, write.Bytes);
                 }
 
@@ -373,12 +325,61 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
         }
     }
 
-    /// <summary>A transaction's turn for a database, and the writes that wait for its end.</summary>
-    private sealed record Turn(Guid Transaction)
-    {
-        public LinkedList<QueuedWrite> Aside { get; } = new();
+    private LaneQueue LaneOf(string name) => _lanes.GetValueOrDefault(name) ?? (_lanes[name] = new());
 
-        /// <summary>Whether a write is the transaction's commit.</summary>
-        public bool IsOf(QueuedWrite write) => write.Turn is null && write.Command.Interactive?.Transaction == Transaction;
+    private QueuedWrite Remove(LaneQueue lane, LinkedListNode<QueuedWrite> node)
+    {
+        lane.Remove(node);
+        _waiting.Remove(node.Value.Command, node.Value.Bytes);
+        return node.Value;
+    }
+
+    private void Retire(string name, LaneQueue lane)
+    {
+        if (lane is { Writes.Count: 0, Turn: null })
+        {
+            _lanes.Remove(name);
+        }
+    }
+
+    private sealed class LaneQueue
+    {
+        private int _waitingTurnCount;
+
+        /// <summary>The writes, and the places of transactions that wait for their turn.</summary>
+        public LinkedList<QueuedWrite> Writes { get; } = new();
+
+        /// <summary>The transaction that has the turn, or null.</summary>
+        public LeaderTransaction? Turn { get; set; }
+
+        public bool HasTransactions => Turn is not null || _waitingTurnCount > 0;
+
+        /// <summary>The first write or turn, unless it must wait for the end of a turn.</summary>
+        public QueuedWrite? Next => Writes.First?.Value is { } first && (Turn is null || EndsTurn(first)) ? first : null;
+
+        public void Add(QueuedWrite write)
+        {
+            _waitingTurnCount += write.Turn is null ? 0 : 1;
+            _ = EndsTurn(write) ? Writes.AddFirst(write) : Writes.AddLast(write);
+        }
+
+        public void Remove(LinkedListNode<QueuedWrite> node)
+        {
+            _waitingTurnCount -= node.Value.Turn is null ? 0 : 1;
+            Writes.Remove(node);
+        }
+
+        public LinkedListNode<QueuedWrite>? Find(Func<QueuedWrite, bool> isIt)
+        {
+            var node = Writes.First;
+            while (node is not null && !isIt(node.Value))
+            {
+                node = node.Next;
+            }
+
+            return node;
+        }
+
+        private bool EndsTurn(QueuedWrite write) => Turn is not null && write.Command.Interactive?.Transaction == Turn.Id;
     }
 }

@@ -8,93 +8,136 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>
-/// Decides when an entry is executed, answered, committed or rolled back, and when the write loop does other work or sleeps. It has no
-/// thread, disk or network, so the simulator runs it. docs/architecture.md has the table of its priorities.
-/// <para>Any thread may report events. Only the write loop calls <see cref="Next"/> and reports what its steps did. At most one entry is
-/// open, and only the log decides whether it is applied (ADR 1).</para>
+/// Decides when the entries of each <see cref="Lane"/> are executed, answered, committed or rolled back, and when workers do other work or
+/// sleep. It has no thread, disk or network, so the simulator runs it. docs/architecture.md has the table of its priorities.
+/// <para>Any thread may report events. Only workers call <see cref="Next"/>, and report what their steps did. A lane has at most one
+/// worker and one open entry, and only the log decides whether that is applied (ADR 1).</para>
 /// </summary>
 internal sealed class WriteScheduler
 {
-    /// <summary>How often to look whether an interactive transaction has reached a deadline.</summary>
-    private static readonly TimeSpan _expiryInterval = TimeSpan.FromMilliseconds(50);
+    /// <summary>How long after a change a database is examined for free pages.</summary>
+    public static readonly TimeSpan CompactionDelay = TimeSpan.FromSeconds(2);
+
+    /// <summary>How long rows of the query history may wait: long enough for a hundred entries. A reader ends the wait.</summary>
+    public static readonly TimeSpan HistoryDelay = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>A write that runs for longer than this is long.</summary>
+    public static readonly TimeSpan LongWrite = TimeSpan.FromSeconds(1);
+
+    /// <summary>Bytes of entries to read from the log under the lock. Nearly always, they are in its cache.</summary>
+    private const int DispatchedBytesMax = 64 << 10;
+
+    /// <summary>Time between the steps of a compaction, so that they use at most a tenth of their lane's time.</summary>
+    private static readonly TimeSpan _compactionPause = TimeSpan.FromMilliseconds(50);
+
+    /// <summary>An entry that takes this long to replay could use up the time for which clients wait after their limit.</summary>
+    private static readonly TimeSpan _slowReplay = TimeSpan.FromMilliseconds(500);
 
     private readonly WriteQueue _queue;
     private readonly PendingWrites _pending;
     private readonly ReplicaPosition _position;
     private readonly HealthMonitor _health;
-    private readonly Func<LogIndex, Term> _termAt;
+    private readonly ILogStore _log;
+    private readonly ILaneHost _host;
     private readonly TimeProvider _time;
-    private readonly Action _wake;
 
     // Guards everything below. Never held while clients are answered.
     private readonly Lock _lock = new();
+    private readonly LaneSet _lanes;
+    private readonly WorkerPool _workers;
     private readonly ApplyPacer _applyPacer;
-    private readonly BatchPacer _batchPacer;
-    private readonly MaintenanceSchedule _maintenance;
+    private readonly CheckpointSchedule _checkpoints;
     private Leadership _leadership = new(Term.Zero, null, Role.Follower, LogIndex.Zero, IsTransferring: false);
     private LogIndex _committed;
-    private OpenEntry? _open;
-
-    // This leader's last proposal, if it was discarded. No other entry may be opened with the same index and term.
-    private OpenEntry? _discarded;
-    private Activity _activity;
+    private bool _hasContent;
     private bool _isStopping;
-    private int? _writerThread;
 
-    // What other threads want the loop to do.
-    private Entry? _received;
+    // The entry up to which the query history is due, and when that is raised next.
+    private LogIndex _historyDue;
+    private Deadline _historyAt;
+
+    // This leader's proposals that were discarded. Until the log has decided about them, it cannot know the content of their lanes.
+    private readonly List<OpenEntry> _discarded = [];
+
+    // The entries whose clients the current event answers, once it has released the lock.
+    private List<OpenEntry>? _acknowledged;
+
+    // What other threads want the workers to do.
     private ProposedMembership? _membership;
     private ReceivedSnapshot? _snapshot;
     private RepairRequest? _repair;
-    private LogIndex? _overrule;
 
-    // For the pacers: the positions when the open entry was begun, and the writes that waited when it was committed.
-    private (LogIndex Applied, LogIndex Committed) _begun;
-    private int _waitingCount;
+    // Found by the last Choose: the lanes that waiting operations need, and when the first delay ends.
+    private readonly List<EntryScope> _claims = [];
+    private TimeSpan? _dueIn;
 
+    /// <summary>Creates a scheduler that has no content until <see cref="Restart"/>.</summary>
     /// <param name="queue">The writes that wait at the leader.</param>
     /// <param name="pending">The writes of this node's clients.</param>
     /// <param name="position">Advanced here.</param>
     /// <param name="health">Decides whether writes may be executed and answered.</param>
-    /// <param name="termAt">Returns the term of a committed entry in the log.</param>
-    /// <param name="maintenance">From now on, only the scheduler may use it.</param>
+    /// <param name="log">Has the committed entries.</param>
+    /// <param name="checkpoints">From now on, only the scheduler may use it.</param>
+    /// <param name="host">Starts the workers after the first.</param>
+    /// <param name="parallelMax">The number of short steps that may run at once.</param>
     /// <param name="time">The clock.</param>
-    /// <param name="wake">Ends the loop's current or next sleep. Called on any thread.</param>
     public WriteScheduler(
         WriteQueue queue,
         PendingWrites pending,
         ReplicaPosition position,
         HealthMonitor health,
-        Func<LogIndex, Term> termAt,
-        MaintenanceSchedule maintenance,
-        TimeProvider time,
-        Action wake
+        ILogStore log,
+        CheckpointSchedule checkpoints,
+        ILaneHost host,
+        int parallelMax,
+        TimeProvider time
     )
     {
-        (_queue, _pending, _position, _health, _termAt) = (queue, pending, position, health, termAt);
-        (_maintenance, _time, _wake) = (maintenance, time, wake);
+        (_queue, _pending, _position, _health, _log) = (queue, pending, position, health, log);
+        (_checkpoints, _host, _time) = (checkpoints, host, time);
+        _lanes = new(position, time);
+        _workers = new(parallelMax, host.StartWorker, time);
         _applyPacer = new(position, () => pending.Count > 0, time);
-        _batchPacer = new(time);
-        position.Waiting += wake;
-        health.Changed += wake;
+        _historyAt = time.DeadlineAfter(TimeSpan.Zero);
+        position.Waiting += Reconsider;
+        health.Changed += Reconsider;
     }
 
-    private enum Activity
+    /// <summary>The number of committed entries that are not applied, without those that wait for a long write.</summary>
+    public long Lag
     {
-        /// <summary>The loop calls <see cref="Next"/> again without being woken.</summary>
-        Working,
-
-        Sleeping,
-
-        /// <summary>It sleeps at most until the end of a pacer's delay.</summary>
-        Collecting,
+        get
+        {
+            lock (_lock)
+            {
+                return _committed - _lanes.Dispatched + _lanes.All.Where(lane => !IsSlow(lane)).Sum(lane => lane.Backlog.Count);
+            }
+        }
     }
+
+    /// <summary>Whether all lanes must end their entries, and begin no others.</summary>
+    private bool IsClosing => _isStopping || _snapshot is not null;
+
+    /// <summary>Whether this node leads, and knows all entries that precede its next proposal and are not its own.</summary>
+    private bool MayPropose =>
+        _leadership is { IsLeader: true, IsTransferring: false }
+        && _lanes.Dispatched >= LogIndex.Max(_leadership.TermStart, _committed)
+        && _discarded.Count == 0;
 
     /// <summary>Another node leads, or this one does. Writes that were sent to it in an earlier term are dropped.</summary>
     public void LeadershipChanged(Leadership leadership)
     {
         _queue.Lead(leadership.IsLeader ? leadership.Term : null);
-        Post(() => (_membership, _leadership) = (leadership.Leads(_leadership.Term) ? _membership : null, leadership));
+        using var turn = Enter();
+        if (!leadership.Leads(_leadership.Term))
+        {
+            _membership = null;
+            _discarded.Clear();
+            Interrupt(step => step is WriteStep.Execute or WriteStep.Transact);
+        }
+
+        _leadership = leadership;
+        _lanes.TouchAll();
     }
 
     /// <inheritdoc cref="WriteQueue.Enqueue"/>
@@ -102,331 +145,811 @@ internal sealed class WriteScheduler
     {
         // Even a rejected write may have released others that waited for it.
         var refusal = _queue.Enqueue(write);
-        bool wakes;
-        lock (_lock)
-        {
-            wakes = _open is null && MustWake();
-        }
-
-        WakeIf(wakes);
+        using var turn = Enter();
+        _lanes.Touch(_lanes[write.Command.Lane]);
         return refusal;
+    }
+
+    /// <summary>An interactive transaction has begun to wait for its turn, has a request, or has ended.</summary>
+    /// <param name="database">Its database.</param>
+    /// <param name="hasWork">Whether it needs <see cref="WriteStep.Transact"/>.</param>
+    public void TransactionChanged(string database, bool hasWork)
+    {
+        using var turn = Enter();
+        var lane = _lanes[database];
+        lane.HasTransactionWork |= hasWork;
+        _lanes.Touch(lane);
+    }
+
+    /// <summary>Stops the running statement of a database's interactive transaction.</summary>
+    public void InterruptTransaction(string database)
+    {
+        using var turn = Enter();
+        Interrupt(step => step is WriteStep.Transact && step.Scope!.Lane == database);
+    }
+
+    /// <summary>The trial of an operation has succeeded, so the long write that it waits for is aborted.</summary>
+    public void Approved(Operation operation)
+    {
+        using var turn = Enter();
+        FindDoomed(operation)?.Abort();
     }
 
     /// <summary>The log is committed up to an entry. May answer clients on the calling thread, which saves them a thread switch.</summary>
     public void Committed(LogIndex index)
     {
-        OpenEntry? acknowledged;
-        bool wakes;
-        lock (_lock)
-        {
-            _committed = index;
-            acknowledged = Settle();
-            wakes = MustWake();
-        }
-
-        acknowledged?.Answer(_pending);
-        WakeIf(wakes);
+        using var turn = Enter();
+        _committed = LogIndex.Max(_committed, index);
     }
 
-    /// <summary>A follower has received an entry. If its clients wait for writes, it executes it while the cluster commits it.</summary>
-    public void Received(Entry entry)
+    /// <summary>A follower has received entries. It executes those that its clients may wait for while the cluster commits them.</summary>
+    public void Received(IReadOnlyList<Entry> entries)
     {
-        if (_pending.Count > 0)
+        if (_pending.Count == 0)
         {
-            Post(() => _received = entry);
+            return;
+        }
+
+        using var turn = Enter();
+        foreach (var entry in entries)
+        {
+            if (_host.ScopeOf(entry) is { Lane: var name and not DatabaseName.Cluster } && _pending.HasWritesTo(name))
+            {
+                _lanes[name].Received = entry;
+                _lanes.Touch(_lanes[name]);
+            }
         }
     }
 
-    /// <summary>The Raft core has rejected the proposal of an entry.</summary>
-    public void Refused(OpenEntry entry) => Post(entry.Refuse);
+    /// <summary>The Raft core has appended the proposal of an entry, and has not committed it yet.</summary>
+    /// <param name="entry">The entry.</param>
+    /// <param name="index">Its position in the log; null if it was rejected.</param>
+    public void Proposed(OpenEntry entry, LogIndex? index)
+    {
+        using var turn = Enter();
+        entry.Place(index);
+        if (index is null)
+        {
+            _lanes.Touch(_lanes[entry.Scope.Lane]);
+        }
+    }
 
     /// <summary>
     /// Proposes a configuration between two batches, if this node is the leader. It may be lost without notice, so the caller must check
     /// the log and propose again.
     /// </summary>
     /// <inheritdoc cref="ProposedMembership" path="/param"/>
-    public void Propose(Membership membership, Membership basis) => Post(() => _membership = new(membership, basis));
+    public void Propose(Membership membership, Membership basis)
+    {
+        using var turn = Enter();
+        _membership = new(membership, basis);
+    }
 
     /// <summary>A snapshot has arrived.</summary>
-    public void Install(ReceivedSnapshot snapshot) => Post(() => _snapshot = snapshot);
+    public void Install(ReceivedSnapshot snapshot)
+    {
+        using var turn = Enter();
+        _snapshot = snapshot;
+        _lanes.TouchAll();
+        Interrupt(_ => IsNeeded(snapshot));
+    }
 
     /// <summary>Discards bad content as soon as possible, and waits for a snapshot. Ignored during another repair.</summary>
-    public void Repair(RepairRequest request) => Post(() => _repair ??= request);
+    public void Repair(RepairRequest request)
+    {
+        using var turn = Enter();
+        _repair ??= request;
+        Interrupt(_ => true);
+    }
 
-    /// <summary>Applies a divergent entry with the effect that it has on this node. Ignored if the loop is not waiting at it.</summary>
-    public void Overrule(LogIndex index) => Post(() => _overrule = index);
+    /// <summary>Applies a divergent entry with the effect that it has on this node. Ignored if no lane is waiting at it.</summary>
+    public void Overrule(LogIndex index)
+    {
+        using var turn = Enter();
+        foreach (var lane in _lanes.All.Where(lane => lane.HasDiverged && lane.Backlog.Peek().Index == index))
+        {
+            lane.MayOverrule = true;
+            _lanes.Touch(lane);
+        }
+    }
 
-    /// <summary>Acknowledges no more entries early, and ends the loop as soon as the acknowledged ones are in the files.</summary>
-    public void Stop() => Post(() => _isStopping = true);
+    /// <summary>Acknowledges no more entries, and ends the workers as soon as the acknowledged ones are in the files.</summary>
+    public void Stop()
+    {
+        using var turn = Enter();
+        _isStopping = true;
+        Interrupt(_ => true);
+        _workers.WakeAll();
+    }
 
     /// <inheritdoc cref="ApplyPacer.EndDelay"/>
-    public (LogIndex Index, Deadline Deadline)? EndDelay()
+    public (LogIndex Index, Deadline Deadline)? EndDelay(string? lane)
     {
         lock (_lock)
         {
-            return _applyPacer.EndDelay();
+            return _applyPacer.EndDelay(lane);
         }
     }
 
-    /// <summary>The write loop's next step. It must be complete before the next call.</summary>
-    public WriteStep Next(in WriterState writer)
+    /// <summary>Calls a quick function with the last entry that any lane may have applied, and keeps all lanes from a later one.</summary>
+    /// <returns>Its result; null if the files are missing or being replaced.</returns>
+    public T? AtDispatched<T>(Func<LogIndex, T?> function)
+        where T : class
     {
-        using var turn = EnterAsWriter();
-        _activity = Activity.Working;
-        if (writer.HistoryDueIn is { } dueIn && (_isStopping || dueIn <= TimeSpan.Zero))
+        lock (_lock)
         {
-            return new WriteStep.FlushHistory();
+            return _hasContent && !_workers.IsExclusive ? function(_lanes.Dispatched) : null;
         }
-
-        if (_isStopping)
-        {
-            return _open is { Stage: not EntryStage.Executed } last && _repair is null ? new WriteStep.Commit(last) : new WriteStep.Stop();
-        }
-
-        if (_repair is { } request && !writer.LacksContent)
-        {
-            return new WriteStep.Repair(request);
-        }
-
-        if (_open is { } open)
-        {
-            return Close(open) ?? Sleep(writer);
-        }
-
-        if (Take(ref _snapshot) is { } snapshot)
-        {
-            return new WriteStep.Install(snapshot);
-        }
-
-        if (writer.LacksContent || writer.Divergence is not null)
-        {
-            return !writer.LacksContent && _overrule == writer.Divergence ? new WriteStep.Overrule() : Sleep(writer);
-        }
-
-        _begun = (writer.Applied, _committed);
-        return _maintenance.Take(writer) ?? ChooseEntry(writer);
     }
 
-    /// <summary>The current step has executed an entry. It must not be proposed before this call. May answer its clients.</summary>
-    public void Opened(OpenEntry entry)
+    /// <summary>Begins the work that is due, and ends the writes that have timed out. Called every few dozen milliseconds.</summary>
+    /// <param name="logBytes">The size of the entries in the log.</param>
+    /// <returns>The answers to send.</returns>
+    public List<WriteRefused> Sweep(long logBytes)
     {
-        OpenEntry? acknowledged;
-        using (EnterAsWriter())
+        List<WriteRefused> refused;
+        Dictionary<string, LaneBacklog> backlogs = [];
+        using (Enter())
         {
-            Invariant.Check(_open is null, "at most one entry is open");
-            _open = entry;
-            acknowledged = Settle();
+            refused = _queue.RefuseExpired(TimedOut);
+            _lanes.Retire();
+            foreach (var lane in _lanes.All)
+            {
+                if (lane.CompactAt is { HasPassed: true })
+                {
+                    _lanes.Touch(lane);
+                }
+
+                if (BacklogOf(lane) is { } backlog)
+                {
+                    backlogs.Add(lane.Name, backlog);
+                }
+            }
+
+            if (_historyAt.HasPassed)
+            {
+                (_historyDue, _historyAt) = (_lanes.Dispatched, _time.DeadlineAfter(HistoryDelay));
+            }
+
+            _checkpoints.Sweep(_lanes.Applied, logBytes);
         }
 
-        acknowledged?.Answer(_pending);
+        _pending.Sweep(backlogs);
+        return refused;
     }
 
-    /// <summary>The open entry is in the files. Reads that wait for it continue, and its clients are answered.</summary>
-    public void Applied(OpenEntry entry)
+    /// <summary>The error for a write that has timed out before its execution.</summary>
+    /// <param name="write">The write.</param>
+    /// <param name="isBehindTransaction">Whether a transaction has the turn for its database.</param>
+    public Failure TimedOut(WriteCommand write, bool isBehindTransaction)
     {
-        using (EnterAsWriter())
+        if (!_health.Current.IsTrusted)
         {
-            Invariant.Check(entry == _open, "only the open entry is applied");
+            return new(
+                FailureCode.Timeout,
+                "The leader does not accept writes, because another node observed a different result and no majority has "
+                    + "confirmed its data. The write was not executed; send it again in a moment."
+            );
+        }
+
+        TimeSpan longest;
+        lock (_lock)
+        {
+            var scope = EntryScope.Of(write, _host.Databases);
+            longest = _workers
+                .Running.Where(w => w.Step!.Scope is { } held && scope.Includes(held.Lane))
+                .Max(w => (TimeSpan?)_workers.DurationOf(w))
+                ?? default;
+        }
+
+        var cause =
+            longest >= LongWrite ? $"a write to this database that has run for {(long)longest.TotalSeconds} s"
+            : isBehindTransaction ? "another client's transaction"
+            : "earlier writes";
+        return new(
+            FailureCode.Timeout,
+            $"The write exceeded its time limit while waiting for {cause}. It was not executed; send it again."
+        );
+    }
+
+    /// <summary>A worker's next step. Its last one must be complete.</summary>
+    public WriteStep Next(Worker worker)
+    {
+        using var turn = Enter();
+        var own = End(worker);
+        Dispatch();
+        // Its own entry comes first, because another worker would have to be woken for it.
+        if ((own is { Open: { } open } && _repair is null && !_workers.IsExclusive ? Close(own, open) ?? Choose() : Choose()) is { } step)
+        {
+            Begin(worker, step);
+            return step;
+        }
+
+        var rest = _workers.Rest(worker, _dueIn, _isStopping);
+        Invariant.Check(
+            _workers.Count > 0 || _repair is not null || !_lanes.All.Any(lane => lane.Open is { Stage: EntryStage.Acknowledged }),
+            "at an orderly stop, all acknowledged entries are applied"
+        );
+        return rest;
+    }
+
+    /// <summary>A step has executed an entry. It must not be proposed before this call. May answer its clients.</summary>
+    public void Opened(Worker worker, OpenEntry entry)
+    {
+        using var turn = Enter();
+        var lane = Held(worker, entry.Scope.Lane);
+        Invariant.Check(lane.Open is null, "at most one entry of a lane is open");
+        lane.Open = entry;
+        Settle(lane);
+    }
+
+    /// <summary>A lane's open entry is in the files. Reads that wait for it continue, and its clients are answered.</summary>
+    public void Applied(Worker worker, OpenEntry entry)
+    {
+        using (Enter())
+        {
+            var lane = Held(worker, entry.Scope.Lane);
+            Invariant.Check(entry == lane.Open, "only the open entry is applied");
             entry.Apply();
-            _open = null;
+            (lane.Open, lane.HasDiverged, lane.MayOverrule) = (null, false, false);
             if (entry.Batch is { } batch)
             {
-                _batchPacer.Committed(batch.Succeeded.Count, _waitingCount, _time.GetElapsedTime(batch.BegunAt));
+                lane.Pacer.Committed(batch.Succeeded.Count, lane.WaitingCount, _time.GetElapsedTime(batch.BegunAt));
             }
-            else
+
+            foreach (var changed in _lanes.Of(entry.Scope))
             {
-                _applyPacer.Applied(entry.Index - _begun.Applied, isBehind: entry.Index < _begun.Committed);
+                NoteChanged(changed);
             }
+
+            _position.Acknowledge(lane.Name, entry.Index);
+            _lanes.Advance(entry.Scope, entry.Index);
         }
 
-        // PendingWrites explains why the term must be last.
-        _position.Advance(entry.Index);
         entry.Answer(_pending);
-        _pending.AppliedTerm(entry.Term);
     }
 
-    /// <summary>The files are bad, or have rejected an entry. The caller rolls back the open entry, if there is one.</summary>
-    public void Discard()
+    /// <summary>An entry of a step has another effect than recorded, or its file has rejected it. The worker has rolled back.</summary>
+    /// <returns>Whether the lane now waits for <see cref="Overrule"/> or <see cref="Repair"/>. Otherwise, it first applies the entries
+    /// before that one, because the voters must compare it on top of them.</returns>
+    public bool Mismatched(Worker worker, LogIndex index)
     {
-        OpenEntry? entry;
-        bool isAcknowledged;
-        using (EnterAsWriter())
+        using var turn = Enter();
+        var lane = Held(worker, worker.Step!.Scope!.Lane);
+        Discard(lane);
+        lane.AloneUpTo = index;
+        return lane.HasDiverged = lane.Backlog.Peek().Index == index;
+    }
+
+    /// <summary>
+    /// The files are bad. Nothing is executed until <see cref="Restart"/>. The caller has all lanes, and closes the files.
+    /// </summary>
+    public void DiscardAll()
+    {
+        List<OpenEntry> entries;
+        using (Enter())
         {
-            (entry, _overrule) = (Take(ref _open), null);
-            isAcknowledged = entry?.Stage == EntryStage.Acknowledged;
-            _discarded = entry?.Batch is null ? _discarded : entry;
-            entry?.Discard();
+            Invariant.Check(_workers.IsExclusive, "files are closed only while no lane runs");
+            entries = [.. _lanes.All.Select(Discard).OfType<OpenEntry>()];
+            _hasContent = false;
         }
 
-        if (isAcknowledged)
-        {
-            entry!.Answer(_pending);
-        }
-
-        PutBack(entry);
+        entries.ForEach(PutBack);
     }
 
     /// <summary>Returns the <see cref="OpenEntry.Unsent"/> writes of an entry that was rolled back to the queue.</summary>
-    public void PutBack(OpenEntry? entry)
+    public void PutBack(OpenEntry entry) => _queue.PutBack([.. entry.Unsent], entry.Term);
+
+    /// <summary>
+    /// The files were opened, at the start or with a snapshot. Earlier requests for a repair were about the old content. If entries were
+    /// skipped, <see cref="PendingWrites.Skipped"/> must precede this.
+    /// </summary>
+    /// <param name="index">The last entry that all of them have on disk.</param>
+    /// <param name="known">The last entry that any of them has. Reads wait until all have it, because clients may know it.</param>
+    public void Restart(LogIndex index, LogIndex known)
     {
-        if (entry?.Batch is not null)
-        {
-            _queue.PutBack([.. entry.Unsent], entry.Term);
-        }
+        using var turn = Enter();
+        (_hasContent, _repair, _historyDue, _committed) = (true, null, index, LogIndex.Max(_committed, index));
+        _position.Acknowledge(null, known);
+        _lanes.Restart(index, _log.TermAt(index));
+        _checkpoints.Restart(index);
     }
 
-    /// <summary>A snapshot was installed. Earlier requests for a repair were about the old content.</summary>
-    public void ContentReplaced()
+    /// <summary>The query history has all entries up to this one.</summary>
+    public void Recorded(Worker worker, LogIndex index)
     {
-        using var turn = EnterAsWriter();
-        _repair = null;
-        _maintenance.Reset();
+        using var turn = Enter();
+        NoteChanged(Held(worker, _lanes.History.Name));
+        _lanes.Recorded = index;
     }
 
-    /// <inheritdoc cref="MaintenanceSchedule.Compacted"/>
-    public void Compacted(bool isBusy)
+    /// <summary>A step of a compaction has ended.</summary>
+    /// <param name="worker">Its worker.</param>
+    /// <param name="isBusy">Whether it found something to do.</param>
+    public void Compacted(Worker worker, bool isBusy)
     {
-        using var turn = EnterAsWriter();
-        _maintenance.Compacted(isBusy);
+        using var turn = Enter();
+        Held(worker, worker.Step!.Scope!.Lane).CompactAt = isBusy ? _time.DeadlineAfter(_compactionPause) : null;
     }
 
-    /// <inheritdoc cref="MaintenanceSchedule.Checkpointed"/>
-    public void Checkpointed()
+    /// <summary>The first step that can begin now, or null. Sets <see cref="_dueIn"/> if there is none, and changes no lane.</summary>
+    private WriteStep? Choose()
     {
-        using var turn = EnterAsWriter();
-        _maintenance.Checkpointed();
-    }
-
-    private static T? Take<T>(ref T? wish)
-        where T : class
-    {
-        var taken = wish;
-        wish = null;
-        return taken;
-    }
-
-    private static TimeSpan Min(TimeSpan one, TimeSpan? other) => other < one ? other.Value : one;
-
-    /// <summary>Notes whether the log has committed the open entry. Returns it if its clients must be answered now.</summary>
-    private OpenEntry? Settle()
-    {
-        if (_open is not { Stage: EntryStage.Executed } open || open.Index > _committed || _termAt(open.Index) != open.Term)
+        _dueIn = null;
+        if (_workers.IsExclusive)
         {
             return null;
         }
 
-        open.Commit();
+        if (_repair is { } request && _hasContent)
+        {
+            return _workers.Running.Count == 0 && !_isStopping ? new WriteStep.Repair(request) : null;
+        }
 
-        // Counted before the answers, because their clients send the next writes at once.
-        _waitingCount = _queue.Size.Writes;
-        if (!open.IsFinal || _isStopping || !_health.Current.CanServe)
+        if (_snapshot is { } snapshot && !_isStopping)
+        {
+            if (!IsNeeded(snapshot))
+            {
+                return new WriteStep.Reject(snapshot);
+            }
+
+            if (_workers.Running.Count == 0 && _lanes.All.All(lane => lane.IsFree))
+            {
+                return new WriteStep.Install(snapshot);
+            }
+        }
+
+        if (!_hasContent)
         {
             return null;
         }
 
-        open.Acknowledge();
-        _position.Acknowledge(open.Index);
-        return open;
+        _dueIn = MayDispatch ? DispatchDelay() : null;
+        _discarded.RemoveAll(entry => entry.IsRefused || (entry.Index != LogIndex.Zero && entry.Index <= _lanes.Dispatched));
+        var operation = ChooseOperation();
+        return StepOf(_lanes.Cluster, mayExecute: false, out _) ?? operation ?? ChooseMaintenance() ?? ChooseLane();
     }
 
-    /// <summary>The step that ends the open entry; null while the log has not decided.</summary>
-    private WriteStep? Close(OpenEntry open)
+    /// <summary>The leader's next step in the cluster's lane, or null. Claims the lanes that its waiting operations need.</summary>
+    private WriteStep? ChooseOperation()
+    {
+        _claims.Clear();
+        if (!MayPropose || IsClosing)
+        {
+            return null;
+        }
+
+        var cluster = _lanes.Cluster;
+        if (cluster.Open is { } proposed)
+        {
+            _claims.Add(proposed.Scope);
+        }
+
+        if (_membership is { } proposal && cluster.Backlog.Count == 0)
+        {
+            // Raft adds a voter only while all entries are committed, which never happens by itself while several lanes write.
+            _claims.Add(EntryScope.All);
+            return cluster.IsFree && !_lanes.All.Any(IsProposing) ? new WriteStep.Configure(_leadership.Term, proposal) : null;
+        }
+
+        if (_host.IsUnformed)
+        {
+            _claims.Add(EntryScope.All);
+            return IsDrained(EntryScope.All) ? new WriteStep.Form(_leadership.Term) : null;
+        }
+
+        foreach (var write in _health.Current.IsTrusted ? _queue.PeekOperations() : [])
+        {
+            var scope = EntryScope.Of(write, _host.Databases);
+            if (IsDrained(scope))
+            {
+                return new WriteStep.Execute(scope, _leadership.Term, write.Id);
+            }
+
+            // Only an operation that will succeed may end a long write, so it is tried first, without that write's lane.
+            if (FindDoomed(write.Operation) is { Step.Scope.Lane: var doomed })
+            {
+                var others = scope with { Others = [.. scope.Others.Where(name => name != doomed)] };
+                if (IsDrained(others))
+                {
+                    return new WriteStep.Execute(others, _leadership.Term, write.Id) { IsTrial = true };
+                }
+            }
+
+            // A change of the SQLite library must not make all lanes wait for a long write.
+            if (!scope.IsExclusive || _workers.Running.All(worker => _workers.DurationOf(worker) < LongWrite))
+            {
+                _claims.Add(scope);
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>The worker with a long write to the database that an operation drops or replaces, unless it is ending; or null.</summary>
+    private Worker? FindDoomed(Operation? operation) =>
+        ((operation as DropDatabaseOperation)?.Name ?? (operation is LoadDatabaseOperation { Replaces: true } load ? load.Name : null))
+            is { } name
+        && _lanes.Find(name)?.Worker is { Step: WriteStep.Execute { Operation: null } or WriteStep.Transact, IsAborted: false } worker
+        && _workers.DurationOf(worker) >= LongWrite
+            ? worker
+            : null;
+
+    /// <summary>A step for the query history or for a checkpoint, or null.</summary>
+    private WriteStep? ChooseMaintenance()
+    {
+        var (recorded, dispatched) = (_lanes.Recorded, _lanes.Dispatched);
+        if (
+            recorded < dispatched
+            && _lanes.History.IsFree
+            && (_snapshot is null || _isStopping)
+            && (recorded < _historyDue || _isStopping || _position.IsAwaited(dispatched, _lanes.History.Name))
+        )
+        {
+            return new WriteStep.Record(recorded.Next, dispatched);
+        }
+
+        return IsClosing ? null : _checkpoints.Peek(IsFree);
+    }
+
+    /// <summary>The step of the database that has waited longest for one, or null.</summary>
+    private WriteStep? ChooseLane()
+    {
+        // A write must see the cluster's state. But an operation with databases can take long, and the rules anticipate later entries.
+        var mayExecute =
+            MayPropose && _health.Current.IsTrusted && !(_lanes.Cluster.Backlog.TryPeek(out var first) && first.Scope.Others.Count == 0);
+        for (
+            var (node, next) = (_lanes.Candidates.First, _lanes.Candidates.First?.Next);
+            node is not null;
+            (node, next) = (next, next?.Next)
+        )
+        {
+            var lane = node.Value;
+            if (StepOf(lane, mayExecute && (_claims.Count == 0 || !IsClaimed(lane)), out var isWaiting) is { } step)
+            {
+                return step;
+            }
+
+            if (!isWaiting)
+            {
+                _lanes.Skip(lane);
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>A lane's next step, or null.</summary>
+    /// <param name="lane">The lane.</param>
+    /// <param name="mayExecute">Whether this node may execute new writes in it.</param>
+    /// <param name="isWaiting">Whether it has work that waits for something outside of the lane.</param>
+    private WriteStep? StepOf(Lane lane, bool mayExecute, out bool isWaiting)
+    {
+        isWaiting = false;
+        if (lane.Worker is not null)
+        {
+            return null;
+        }
+
+        if (lane.Open is { } open)
+        {
+            return Close(lane, open);
+        }
+
+        isWaiting = true;
+        if (IsClosing)
+        {
+            return null;
+        }
+
+        if (lane.CompactAt is { HasPassed: true })
+        {
+            return new WriteStep.Compact(lane.Scope);
+        }
+
+        if (lane.Backlog.TryPeek(out var next))
+        {
+            isWaiting = lane.MayOverrule;
+            return next.Scope.Lane != lane.Name || !IsNext(next) ? null
+                : !lane.HasDiverged ? new WriteStep.Replay(lane.NextEntries())
+                : lane.MayOverrule && _lanes.Cluster.IsFree
+                    ? new WriteStep.Overrule(lane == _lanes.Cluster ? next.Scope : EntryScope.Cluster with { Others = [lane.Name] }, next)
+                : null;
+        }
+
+        if (lane.HasTransactionWork && (mayExecute || !_leadership.IsLeader))
+        {
+            return new WriteStep.Transact(lane.Scope);
+        }
+
+        if (!_leadership.IsLeader)
+        {
+            isWaiting = false;
+            return lane.Received?.Index > _lanes.Dispatched && !_lanes.HasBarrier
+                ? new WriteStep.Prepare(lane.Scope, lane.Received!)
+                : null;
+        }
+
+        var load = lane == _lanes.Cluster ? default : _queue.LoadOf(lane.Name);
+        isWaiting = load.IsReady || lane.HasTransactionWork;
+        if (!load.IsReady || !mayExecute)
+        {
+            return null;
+        }
+
+        if (!load.HasTransactions && lane.Pacer.DelayOf(load.Count) is { Ticks: > 0 } delay)
+        {
+            _dueIn = _dueIn < delay ? _dueIn : delay;
+            return null;
+        }
+
+        return new WriteStep.Execute(lane.Scope, _leadership.Term);
+    }
+
+    /// <summary>The step that ends a lane's open entry; null while the log has not decided.</summary>
+    private WriteStep? Close(Lane lane, OpenEntry open)
     {
         if (open.Stage != EntryStage.Executed)
         {
-            return new WriteStep.Commit(open);
+            return IsUnheld(open.Scope) ? new WriteStep.Commit(open) : null;
         }
 
-        var isReplaced = open.Index <= _committed || (_received?.Index == open.Index && _received.Term > open.Term);
-        var isAbandoned = open.Batch is null ? _snapshot is not null : open.IsRefused || !_leadership.Leads(open.Term);
-        if (!isReplaced && !isAbandoned)
+        var isReplaced = lane.Backlog.Count > 0 || open.Term < _lanes.Term || lane.Received?.Term > open.Term;
+        var isAbandoned = open.Batch is null ? _snapshot is not null || _lanes.HasBarrier : open.IsRefused || !_leadership.Leads(open.Term);
+        return (isReplaced || isAbandoned) && !_isStopping ? new WriteStep.RollBack(open) : null;
+    }
+
+    /// <summary>Gives a step its worker and its lanes.</summary>
+    private void Begin(Worker worker, WriteStep step)
+    {
+        Invariant.Check(step.Scope is null || IsUnheld(step.Scope), "a lane has at most one worker");
+        _workers.Run(worker, step);
+        foreach (var held in step.Scope is null ? [] : _lanes.Of(step.Scope))
+        {
+            Invariant.Check(
+                held.Open is null || step is WriteStep.Commit or WriteStep.RollBack or WriteStep.Repair,
+                "an open entry has its file to itself"
+            );
+            held.Worker = worker;
+            _lanes.Skip(held);
+        }
+
+        var lane = step.Scope is null ? null : _lanes[step.Scope.Lane];
+        switch (step)
+        {
+            case WriteStep.RollBack(var entry):
+                // Under the lock, so that no other thread can acknowledge it from now on.
+                entry.RollBack();
+                lane!.Open = null;
+                break;
+            case WriteStep.Transact:
+                lane!.HasTransactionWork = false;
+                lane.CompactAt ??= _time.DeadlineAfter(CompactionDelay);
+                break;
+            case WriteStep.Prepare or WriteStep.Replay:
+                lane!.Received = step is WriteStep.Replay && lane.Received?.Index > _lanes.Dispatched ? lane.Received : null;
+                break;
+            case WriteStep.Configure:
+                _membership = null;
+                break;
+            case WriteStep.Install or WriteStep.Reject:
+                _snapshot = null;
+                break;
+            case WriteStep.Sync or WriteStep.Checkpoint:
+                _checkpoints.BeginStep();
+                break;
+        }
+    }
+
+    /// <summary>Takes the lanes of a worker's last step back. Returns its first lane, or null.</summary>
+    private Lane? End(Worker worker)
+    {
+        var step = worker.Step;
+        _workers.Return(worker);
+        if (step is WriteStep.Sync or WriteStep.Checkpoint)
+        {
+            _checkpoints.EndStep();
+        }
+
+        if (step?.Scope is not { } scope)
         {
             return null;
         }
 
-        // Under the lock, so that no other thread can acknowledge it from now on.
-        open.RollBack();
-        _open = null;
-        return new WriteStep.RollBack(open);
+        foreach (var lane in _lanes.Of(scope))
+        {
+            _lanes.Release(lane);
+        }
+
+        return _lanes[scope.Lane];
     }
 
-    /// <summary>The step that opens the next entry, or a sleep.</summary>
-    private WriteStep ChooseEntry(in WriterState writer)
+    private bool MayDispatch =>
+        _lanes.Dispatched < _committed && _hasContent && _repair is null && !_isStopping && !_lanes.HasBarrier && !_workers.IsExclusive;
+
+    /// <summary>How much longer a follower collects entries for a shared commit.</summary>
+    private TimeSpan DispatchDelay() => _leadership.IsLeader ? TimeSpan.Zero : _applyPacer.DelayOf(_committed);
+
+    /// <summary>Hands the next committed entries to their lanes, unless they should wait.</summary>
+    private void Dispatch()
     {
-        _discarded = _discarded is { IsRefused: false } last && last.Index > _committed && _leadership.Leads(last.Term) ? last : null;
-        var isBehind = _committed > writer.Applied;
-        var mayExecute =
-            !isBehind
-            && _discarded is null
-            && _leadership is { IsLeader: true, IsTransferring: false }
-            && writer.Applied >= _leadership.TermStart;
-        var mayDelay = !_leadership.IsLeader || (mayExecute && !writer.HasTransactions && !writer.HasTransactionWork);
-        if (mayDelay && Delay() is { Ticks: > 0 } delay)
+        if (!MayDispatch || DispatchDelay() > TimeSpan.Zero)
         {
-            return Sleep(writer, Min(delay, _maintenance.DueIn(writer)), Activity.Collecting);
+            return;
         }
 
-        if (isBehind)
+        var first = _lanes.Dispatched;
+        foreach (var entry in _log.Read(first.Next, _committed, DispatchedBytesMax).TakeWhile(_ => !_lanes.HasBarrier))
         {
-            return new WriteStep.Replay(_committed);
+            var scope = _host.ScopeOf(entry);
+            if (scope?.Lane == DatabaseName.Cluster)
+            {
+                _host.Dispatching(entry);
+            }
+
+            _lanes.Dispatch(entry, scope);
+            if (scope is not null)
+            {
+                Settle(_lanes[scope.Lane]);
+            }
         }
 
-        if (Take(ref _received) is { } received && received.Index == writer.Applied.Next && !_leadership.IsLeader)
-        {
-            return new WriteStep.Prepare(received);
-        }
-
-        if (mayExecute && Take(ref _membership) is { } proposal)
-        {
-            return new WriteStep.Configure(_leadership.Term, proposal);
-        }
-
-        if (mayExecute && (writer.IsUnformed || (_health.Current.IsTrusted && (writer.HasTransactionWork || !_queue.IsEmpty))))
-        {
-            return new WriteStep.Execute(_leadership.Term);
-        }
-
-        return Sleep(writer, Min(_maintenance.DueIn(writer), mayExecute && writer.HasTransactions ? _expiryInterval : null));
+        _applyPacer.Dispatched(_lanes.Dispatched - first, isBehind: _lanes.Dispatched < _committed);
     }
 
-    /// <summary>How much longer a follower collects entries for a commit, or the leader collects writes for its next batch.</summary>
-    private TimeSpan Delay() => _leadership.IsLeader ? _batchPacer.DelayOf(_queue.Size.Writes) : _applyPacer.DelayOf(_committed);
-
-    private WriteStep.Sleep Sleep(in WriterState writer, TimeSpan? limit = null, Activity activity = Activity.Sleeping)
+    /// <summary>Notes whether the log has committed a lane's open entry, and whether its clients can be answered now.</summary>
+    private void Settle(Lane lane)
     {
-        _activity = activity;
-        return new(limit is { } duration ? Min(duration, writer.HistoryDueIn) : writer.HistoryDueIn ?? Timeout.InfiniteTimeSpan);
-    }
-
-    /// <summary>Whether a new write or commit must wake the loop. These are so frequent that needless wake-ups would be slow.</summary>
-    private bool MustWake()
-    {
-        var wakes = _activity == Activity.Sleeping || (_activity == Activity.Collecting && Delay() == TimeSpan.Zero);
-        _activity = wakes ? Activity.Working : _activity;
-        return wakes;
-    }
-
-    private void WakeIf(bool wakes)
-    {
-        if (wakes)
+        if (
+            lane.Open is not { Stage: EntryStage.Executed } open
+            || !lane.Backlog.TryPeek(out var next)
+            || !(open.IsFromLog || (next.Index, next.Term) == (open.Index, open.Term))
+        )
         {
-            _wake();
+            return;
+        }
+
+        if (lane == _lanes.Cluster && open.Batch is not null)
+        {
+            // The leader has only tried it, because its effect depends on its index. Now it is replayed as on all other nodes.
+            open.RollBack();
+            lane.Open = null;
+            return;
+        }
+
+        open.Commit();
+        // Counted before the answers, because their clients send the next writes at once.
+        lane.WaitingCount = open.Batch is null ? 0 : _queue.LoadOf(lane.Name).Count;
+        if (open.IsFinal && !_isStopping && _health.Current.CanServe)
+        {
+            open.Acknowledge();
+            _position.Acknowledge(lane.Name, open.Index);
+            (_acknowledged ??= []).Add(open);
         }
     }
 
-    private void Post(Action change)
+    /// <summary>Ends a lane's open entry in any stage, and returns it; null if there is none.</summary>
+    private OpenEntry? Discard(Lane lane)
     {
-        lock (_lock)
+        if (lane.Open is not { } entry)
         {
-            change();
+            return null;
         }
 
-        _wake();
+        if (entry.Stage == EntryStage.Acknowledged)
+        {
+            // The thread that has acknowledged it may not have answered yet, and later entries must not overtake it.
+            (_acknowledged ??= []).Add(entry);
+        }
+
+        if (entry.Batch is not null && _leadership.Leads(entry.Term))
+        {
+            _discarded.Add(entry);
+        }
+
+        entry.Discard();
+        lane.Open = null;
+        return entry;
     }
 
-    private Lock.Scope EnterAsWriter()
+    private void NoteChanged(Lane lane)
     {
-        Invariant.Check((_writerThread ??= Environment.CurrentManagedThreadId) == Environment.CurrentManagedThreadId, "one thread writes");
-        return _lock.EnterScope();
+        lane.CompactAt ??= _time.DeadlineAfter(CompactionDelay);
+        _checkpoints.NoteChanged(lane.Name);
+    }
+
+    private LaneBacklog? BacklogOf(Lane lane)
+    {
+        var first = lane.Backlog.TryPeek(out var next) ? next.Index : (LogIndex?)null;
+        first = lane.Worker?.Step is WriteStep.Commit(var entry) && !(first < entry.Index) ? entry.Index : first;
+        return first is { } index && _hasContent && !lane.HasDiverged ? new(index, lane.Last, IsSlow(lane) && !_leadership.IsLeader) : null;
+    }
+
+    private bool IsSlow(Lane lane) => lane.Worker is { } worker && _workers.DurationOf(worker) >= _slowReplay;
+
+    /// <summary>Whether a snapshot has anything that this node cannot get from its log.</summary>
+    private bool IsNeeded(ReceivedSnapshot snapshot) =>
+        !_hasContent || _repair is not null || (snapshot.Database is null && snapshot.Index > _committed);
+
+    private bool IsFree(string lane) => _lanes.Find(lane)?.IsFree != false;
+
+    private bool IsClaimed(Lane lane) => _claims.Exists(claim => claim.Includes(lane.Name));
+
+    /// <summary>Whether no worker has any of these lanes.</summary>
+    private bool IsUnheld(EntryScope scope) =>
+        scope.IsExclusive ? _workers.Running.Count == 0 : _lanes.Of(scope).All(lane => lane.Worker is null);
+
+    /// <summary>Whether these lanes have applied all their entries, and are doing nothing.</summary>
+    private bool IsDrained(EntryScope scope) =>
+        IsUnheld(scope) && (scope.IsExclusive ? _lanes.All : _lanes.Of(scope)).All(lane => lane.IsDrained);
+
+    /// <summary>Whether a committed entry is the next one of all its lanes, and they are doing nothing.</summary>
+    private bool IsNext(LaneEntry entry) =>
+        IsUnheld(entry.Scope)
+        && (entry.Scope.IsExclusive ? _lanes.All : _lanes.Of(entry.Scope)).All(lane =>
+            lane.IsFree && !(lane.Backlog.TryPeek(out var next) && next.Index != entry.Index)
+        );
+
+    /// <summary>Whether a lane has an entry that is not committed, or will have one in a moment.</summary>
+    private bool IsProposing(Lane lane) =>
+        lane.Open is { Stage: EntryStage.Executed }
+        || (lane.Worker is { Step: WriteStep.Execute } worker && _workers.DurationOf(worker) < WorkerPool.ShortStep);
+
+    private void Interrupt(Func<WriteStep, bool> isVoid)
+    {
+        foreach (var worker in _workers.Running.Where(worker => isVoid(worker.Step!)))
+        {
+            worker.Interrupt();
+        }
+    }
+
+    private Lane Held(Worker worker, string name)
+    {
+        var lane = _lanes[name];
+        Invariant.Check(lane.Worker == worker, "only a lane's worker changes its file");
+        return lane;
+    }
+
+    private void Reconsider() => Enter().Dispose();
+
+    private Turn Enter()
+    {
+        _lock.Enter();
+        return new(this);
+    }
+
+    /// <summary>Ends an event: draws its consequences, releases the lock, answers clients, and wakes a worker if one is needed.</summary>
+    private void Exit()
+    {
+        Worker? woken = null;
+        List<OpenEntry>? acknowledged;
+        (Term Term, IReadOnlySet<string> Behind)? term;
+        try
+        {
+            Dispatch();
+            if (!_workers.IsWaking && !_isStopping)
+            {
+                woken = _workers.Summon(hasStep: Choose() is not null, _dueIn);
+            }
+
+            (acknowledged, _acknowledged, term) = (_acknowledged, null, _lanes.TakeTerm());
+        }
+        finally
+        {
+            _lock.Exit();
+        }
+
+        acknowledged?.ForEach(entry => entry.Answer(_pending));
+        woken?.Wake();
+        if (term is var (applied, behind))
+        {
+            _pending.AppliedTerm(applied, behind);
+        }
+    }
+
+    /// <summary>Holds the lock during an event.</summary>
+    private readonly ref struct Turn(WriteScheduler scheduler) : IDisposable
+    {
+        public void Dispose() => scheduler.Exit();
     }
 }

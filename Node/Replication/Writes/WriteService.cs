@@ -76,13 +76,13 @@ internal sealed class WriteService(
                 ? pending.SubmitAsync(write, deadline, resultBytesMax, isQueued, abandoned).WaitAsync(cancellationToken)
                 : SubmitAsync(write, deadline, memory, abandoned, cancellationToken)
         ).ConfigureAwait(false);
-        if (result is WriteResult.Done { Index: var index } && index > position.Acknowledged)
+        if (result is WriteResult.Done { Index: var index } && index > position.AcknowledgedOf(write.Lane))
         {
             // The write was done earlier, under the same idempotency key, but this node is behind: the client must be able to read it here.
             using var timeoutSource = deadline.CancelAfter(cancellationToken);
             try
             {
-                await position.WaitForAsync(index, timeoutSource.Token).ConfigureAwait(false);
+                await position.WaitForAsync(write.Lane, index, timeoutSource.Token).ConfigureAwait(false);
             }
             catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
             {
@@ -96,10 +96,10 @@ internal sealed class WriteService(
             }
         }
 
-        if (result is WriteResult.NotDone { Failure.Code: FailureCode.NotMaster } && writes.Applied.MasterNode == self)
+        if (result is WriteResult.NotDone { Failure.Code: FailureCode.NotMaster } && writes.Applied.Rules.Master == self)
         {
             // This node may have missed a change of the master. It must catch up before it names the master.
-            await barrier.CatchUpAsync(deadline, cancellationToken).ConfigureAwait(false);
+            await barrier.CatchUpAsync(DatabaseName.Cluster, deadline, cancellationToken).ConfigureAwait(false);
         }
 
         if (result is WriteResult.Done)

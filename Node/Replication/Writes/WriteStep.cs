@@ -1,50 +1,70 @@
+using DistDb.Node.Commands;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Snapshots;
 
 namespace DistDb.Node.Replication.Writes;
 
-/// <summary>What the write loop does next. <see cref="WriteScheduler"/> decides.</summary>
-internal abstract record WriteStep
+/// <summary>What a <see cref="Worker"/> does next. <see cref="WriteScheduler"/> decides.</summary>
+/// <param name="Scope">The lanes that the worker has to itself during the step; null for none.</param>
+internal abstract record WriteStep(EntryScope? Scope)
 {
-    /// <summary>As the leader, execute waiting writes and transactions. This may open and propose an entry.</summary>
-    public sealed record Execute(Term Term) : WriteStep;
+    /// <summary>As the leader, execute a lane's waiting writes, or one operation. This may open and propose an entry.</summary>
+    public sealed record Execute(EntryScope Scope, Term Term, WriteId? Operation = null) : WriteStep(Scope)
+    {
+        /// <summary>Whether to propose nothing: a successful operation is put back, and <see cref="WriteScheduler.Approved"/>.</summary>
+        public bool IsTrial { get; init; }
+    }
+
+    /// <summary>Execute the next statement of a database's interactive transaction, or undo one that has ended.</summary>
+    public sealed record Transact(EntryScope Scope) : WriteStep(Scope);
+
+    /// <summary>As the leader, open and propose one of the first entries of a new cluster.</summary>
+    public sealed record Form(Term Term) : WriteStep(EntryScope.All);
 
     /// <summary>As the leader, open and propose an entry with a configuration.</summary>
-    public sealed record Configure(Term Term, ProposedMembership Proposal) : WriteStep;
+    public sealed record Configure(Term Term, ProposedMembership Proposal) : WriteStep(EntryScope.Cluster);
 
-    /// <summary>Open the next entries of the log, at most up to a committed one.</summary>
-    public sealed record Replay(LogIndex Committed) : WriteStep;
+    /// <summary>Open a lane's next committed entry, and as many of the following ones as can share its commit.</summary>
+    public sealed record Replay(IReadOnlyList<LaneEntry> Entries) : WriteStep(Entries[0].Scope);
 
-    /// <summary>Open the next entry, which is not committed yet, if that is possible.</summary>
-    public sealed record Prepare(Entry Entry) : WriteStep;
+    /// <summary>Open an entry that is not committed yet, if it is the next one of its lane.</summary>
+    public sealed record Prepare(EntryScope Scope, Entry Entry) : WriteStep(Scope);
 
-    /// <summary>Commit the open entry to the files, and call <see cref="WriteScheduler.Applied"/>.</summary>
-    public sealed record Commit(OpenEntry Entry) : WriteStep;
+    /// <summary>Commit an open entry to the files, and call <see cref="WriteScheduler.Applied"/>.</summary>
+    public sealed record Commit(OpenEntry Entry) : WriteStep(Entry.Scope);
 
-    /// <summary>Roll back the transactions of an entry that is no longer open.</summary>
-    public sealed record RollBack(OpenEntry Entry) : WriteStep;
+    /// <summary>Roll back the transaction of an entry that is no longer open.</summary>
+    public sealed record RollBack(OpenEntry Entry) : WriteStep(new EntryScope(Entry.Scope.Lane));
 
-    /// <summary>Apply the divergent entry with the effect that it has on this node.</summary>
-    public sealed record Overrule : WriteStep;
+    /// <summary>Apply a divergent entry with the effect that it has on this node, and record that in the cluster's file.</summary>
+    public sealed record Overrule(EntryScope Scope, LaneEntry Entry) : WriteStep(Scope);
 
-    /// <summary>Call <see cref="WriteScheduler.Discard"/>, and move bad databases away.</summary>
-    public sealed record Repair(RepairRequest Request) : WriteStep;
+    /// <summary>Call <see cref="WriteScheduler.DiscardAll"/>, and move bad databases away.</summary>
+    public sealed record Repair(RepairRequest Request) : WriteStep(EntryScope.All);
 
-    /// <summary>Install a snapshot, if it is still needed.</summary>
-    public sealed record Install(ReceivedSnapshot Snapshot) : WriteStep;
+    /// <summary>Install a snapshot if it fits, and call <see cref="WriteScheduler.Restart"/>.</summary>
+    public sealed record Install(ReceivedSnapshot Snapshot) : WriteStep(EntryScope.All);
 
-    /// <summary>Commit the waiting rows of the query history.</summary>
-    public sealed record FlushHistory : WriteStep;
+    /// <summary>Delete a snapshot that is no longer needed.</summary>
+    public sealed record Reject(ReceivedSnapshot Snapshot) : WriteStep(Scope: null);
 
-    /// <summary>Return free pages for a moment, and call <see cref="WriteScheduler.Compacted"/>.</summary>
-    public sealed record Compact : WriteStep;
+    /// <summary>Add some of these entries to the query history, and call <see cref="WriteScheduler.Recorded"/>.</summary>
+    public sealed record Record(LogIndex First, LogIndex Last) : WriteStep(new EntryScope(DatabaseName.HistoryQuery.Value));
 
-    /// <summary>Begin or continue to sync the databases, and call <see cref="WriteScheduler.Checkpointed"/>.</summary>
-    public sealed record Checkpoint : WriteStep;
+    /// <summary>Return free pages of a database for a moment, and call <see cref="WriteScheduler.Compacted"/>.</summary>
+    public sealed record Compact(EntryScope Scope) : WriteStep(Scope);
 
-    /// <summary>Wait until the scheduler wakes the loop, or for a time, which may be infinite.</summary>
-    public sealed record Sleep(TimeSpan Duration) : WriteStep;
+    /// <summary>Sync a file for a checkpoint. If its lane is busy, the step does not have it.</summary>
+    public sealed record Sync(string Name, bool HasLane) : WriteStep(HasLane ? new EntryScope(Name) : null);
 
-    /// <summary>End the loop. The files contain all writes that this node has acknowledged, unless they are bad.</summary>
-    public sealed record Stop : WriteStep;
+    /// <summary>Record that all files have an entry on disk, and let the log be truncated.</summary>
+    public sealed record Checkpoint(LogIndex Index) : WriteStep(Scope: null);
+
+    /// <summary>Wait until the scheduler wakes the worker, or for a time, which may be infinite.</summary>
+    public sealed record Sleep(TimeSpan Duration) : WriteStep(Scope: null);
+
+    /// <summary>
+    /// End the worker. After the last one, the files contain all writes that this node has acknowledged, unless they are bad.
+    /// </summary>
+    public sealed record Stop() : WriteStep(Scope: null);
 }

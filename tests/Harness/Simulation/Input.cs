@@ -26,7 +26,7 @@ internal abstract record Input
     public sealed record Refused(WriteRefused Refusal) : Input;
 
     /// <summary>An entry from this node's write loop.</summary>
-    public sealed record Proposal(Entry Entry, Action OnRefused) : Input;
+    public sealed record Proposal(Term Term, byte[] Data, Action<LogIndex?> Placed) : Input;
 
     /// <summary>A strong read on this node needs an index.</summary>
     public sealed record ReadIndex(TaskCompletionSource<LogIndex> Waiter) : Input;

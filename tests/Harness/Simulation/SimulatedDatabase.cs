@@ -37,10 +37,13 @@ internal sealed class SimulatedDatabase
         }
     }
 
-    public void MarkDurable()
+    public void MarkDurable() => MarkDurable(Applied);
+
+    /// <summary>A crash cannot undo the entries up to this one, which is applied.</summary>
+    public void MarkDurable(LogIndex index)
     {
-        _states.RemoveRange(0, _states.Count - 1);
-        Durable = Applied;
+        _states.RemoveRange(0, _states.Count - 1 - (int)(Applied - index));
+        Durable = index;
     }
 
     /// <summary>Returns to the state after an entry, from <see cref="Durable"/> to <see cref="Applied"/>.</summary>

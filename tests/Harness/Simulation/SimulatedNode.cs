@@ -92,6 +92,9 @@ internal sealed class SimulatedNode(
 
     public SimulatedDatabase Database { get; } = new();
 
+    /// <summary>With a write path, the files of its lanes. <see cref="Database"/> is then as far as all of them are.</summary>
+    public SimulatedFiles Files { get; } = new();
+
     /// <summary>Decides what the node may do with its database.</summary>
     public SimulatedIntegrity Integrity =>
         field ??= new(this, world.Parameters, world.Clock, world.Random, world.Trace, world.Network, sabotage);
@@ -132,7 +135,7 @@ internal sealed class SimulatedNode(
             ? new(this, _initial, world.Random, world.Trace, world.Checker, world.Network, sabotage)
             : null;
         world.Trace.Add("start", id, number: Applied.Value);
-        var commit = sabotage == Sabotage.RestartCommitsAll ? Disk.LastIndex : Applied;
+        var commit = sabotage == Sabotage.RestartCommitsAll ? Disk.LastIndex : LogIndex.Max(Applied, Files.Last);
         Core = new(
             id,
             ShownLogId,
@@ -179,6 +182,7 @@ internal sealed class SimulatedNode(
             Write(interrupted!);
         }
 
+        var hasFiles = WritePath is not null;
         Core = null;
         WritePath = null;
         _phase = Phase.Idle;
@@ -192,7 +196,16 @@ internal sealed class SimulatedNode(
         _arrived = null;
 
         // After a crash, the database file may lack applied entries.
-        Database.Crash(kept: isOrderly ? Applied : new(world.Random.NextInt64(Database.Durable.Value, Applied.Value + 1)));
+        if (hasFiles)
+        {
+            Files.Crash(world.Random);
+        }
+
+        Database.Crash(
+            kept: hasFiles ? Database.Durable
+            : isOrderly ? Applied
+            : new(world.Random.NextInt64(Database.Durable.Value, Applied.Value + 1))
+        );
         Integrity.Stop(isOrderly);
         BreakDisk();
         world.Checker.OnCrash(this);
@@ -653,7 +666,7 @@ internal sealed class SimulatedNode(
             }
             else
             {
-                WritePath.Writer.Scheduler.Install(new("", snapshot.Index, snapshot.Term));
+                WritePath.Writer.Offer(snapshot);
             }
         });
     }
@@ -693,6 +706,11 @@ internal sealed class SimulatedNode(
     {
         world.Trace.Add("replaces its state", id, number: snapshot.Index.Value);
         Database.Replace(snapshot.Index, snapshot.State);
+        if (world.Parameters.RunsWritePath)
+        {
+            Files.Replace(snapshot.Index, world.Writes);
+        }
+
         Database.Commands.Clear();
         Database.Commands.UnionWith(snapshot.Commands);
         Database.Damage = 0;

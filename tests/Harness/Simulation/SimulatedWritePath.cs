@@ -26,20 +26,21 @@ internal sealed class SimulatedWritePath : IAvailability
     private readonly ReadBarrier _barrier;
     private readonly ReadIndexBatcher _reads;
 
-    // The requests without an answer, each with the time at which it must have one.
-    private readonly List<long> _dueTimes = [];
+    // The requests without an answer.
+    private readonly List<Request> _requests = [];
+    private readonly ReplicaPosition _position = new();
     private Leadership? _leadership;
     private LogIndex _committed;
 
-    // The last entry that a client of this process knows.
-    private LogIndex _known;
+    // For each lane, the last entry that a client of this process knows.
+    private readonly Dictionary<string, LogIndex> _known = [];
 
     public SimulatedWritePath(SimulatedNode node, SimulatedWorld world)
     {
         (_node, _world) = (node, world);
         Process = new(node, world.Clock, world.Random);
         var options = new WriteOptions { PendingWritesMax = 32, ResendInterval = VirtualTime.DurationOf(SweepInterval) };
-        var (position, health) = (new ReplicaPosition(), new HealthMonitor(new()));
+        var (position, health) = (_position, new HealthMonitor(new()));
         _pending = new(node.Id, (ulong)node.Life, options, Process.Time) { Forward = Forward, DescribeQuorum = DescribeQuorum };
         Writer = new(node, Process, world, options, _pending, position, health);
         _barrier = new(
@@ -62,7 +63,7 @@ internal sealed class SimulatedWritePath : IAvailability
     public SimulatedWriter Writer { get; }
 
     /// <summary>Whether requests are in progress.</summary>
-    public bool IsBusy => _dueTimes.Count > 0 || Writer.IsBusy;
+    public bool IsBusy => _requests.Count > 0 || Writer.IsBusy;
 
     public CancellationToken Stopped => default;
 
@@ -81,7 +82,7 @@ internal sealed class SimulatedWritePath : IAvailability
                 Write(m.Command);
                 return true;
             case Input.Read m:
-                Read(m.Context, isStrong: true);
+                Read(m.Context, DrawDatabase(), isStrong: true);
                 return true;
             case Input.Forwarded m:
                 Writer.Enqueue(m.Copy);
@@ -89,12 +90,9 @@ internal sealed class SimulatedWritePath : IAvailability
             case Input.Refused(var refusal):
                 _pending.Refused(refusal.Id, refusal.Term, refusal.Failure);
                 return true;
-            case Input.Proposal(var entry, var refused):
-                if (!_node.Core!.TryPropose(entry.Term, entry.Index, entry.Data))
-                {
-                    refused();
-                }
-
+            case Input.Proposal(var term, var data, var placed):
+                var index = _node.Core!.LastIndex.Next;
+                placed(_node.Core.TryPropose(term, index, data) ? index : null);
                 return true;
             case Input.ReadIndex m:
                 _reads.Add(m.Waiter);
@@ -125,9 +123,9 @@ internal sealed class SimulatedWritePath : IAvailability
     public void BeforeSync(Ready ready)
     {
         Publish(ready.Entries is [var first, ..] ? LogIndex.Min(ready.CommitIndex, first.Index.Previous) : ready.CommitIndex);
-        if (_node.Core!.Role != Role.Leader && ready.Entries is [.., var received])
+        if (_node.Core!.Role != Role.Leader && ready.Entries.Count > 0)
         {
-            Writer.Scheduler.Received(received);
+            Writer.Scheduler.Received(ready.Entries);
         }
     }
 
@@ -146,6 +144,7 @@ internal sealed class SimulatedWritePath : IAvailability
         if (committed > _committed)
         {
             _committed = committed;
+            _world.Writes.OnCommitted(_node.Disk, committed);
             Writer.Scheduler.Committed(committed);
         }
     }
@@ -170,35 +169,46 @@ internal sealed class SimulatedWritePath : IAvailability
         return waiter.Task;
     }
 
+    private string DrawDatabase() => SimulatedFiles.Databases[_world.Random.Next(_world.Random.Next(SimulatedFiles.Databases.Length) + 1)];
+
     private void Write(long command)
     {
-        var isQueued = _world.Random.Next(3) == 0;
-        var write = _world.Writes.Create(command, isQueued);
-        Request(
+        var database = DrawDatabase();
+        Operation? operation = _world.Random.Next(60) switch
+        {
+            0 => new UseSqliteOperation("", ""),
+            1 or 2 => new DropDatabaseOperation(database, IfExists: true),
+            3 or 4 => new LoadDatabaseOperation(database, SimulatedFiles.Databases.First(other => other != database), 0, false, true),
+            5 or 6 or 7 => new PromoteOperation(0),
+            _ => null,
+        };
+        var isQueued = operation is null && _world.Random.Next(3) == 0;
+        var write = _world.Writes.Create(command, isQueued, database, operation);
+        Send(
             deadline => _pending.SubmitAsync(write, deadline, isQueued: isQueued),
-            VerdictGrace,
+            write.Lane,
             result =>
             {
                 _world.Writes.OnAnswered(write, result);
                 if (result is WriteResult.Done { Index: var index })
                 {
                     WriteChecker.Check(index <= _world.Checker.Committed, "Answers are true", $"entry {index} is not committed");
-                    _known = LogIndex.Max(_known, index);
+                    _known[database] = LogIndex.Max(_known.GetValueOrDefault(database), operation is PromoteOperation ? default : index);
                     if (_world.Random.Next(3) == 0)
                     {
-                        Read(command, isStrong: false);
+                        Read(command, database, isStrong: false);
                     }
                 }
             }
         );
     }
 
-    private void Read(long context, bool isStrong)
+    private void Read(long context, string database, bool isStrong)
     {
-        var (known, committed) = (_known, _world.Checker.Committed);
-        Request(
-            deadline => _barrier.WaitAsync(new(isStrong), deadline, default).AsTask(),
-            grace: 0,
+        var (known, committed) = (_known.GetValueOrDefault(database), _world.Checker.Committed);
+        Send(
+            deadline => _barrier.WaitAsync(database, new(isStrong), deadline, default).AsTask(),
+            writtenLane: null,
             failure =>
             {
                 if (failure is not null)
@@ -206,30 +216,28 @@ internal sealed class SimulatedWritePath : IAvailability
                     return;
                 }
 
-                WriteChecker.Check(
-                    _node.Applied >= known,
-                    "Clients read their writes",
-                    $"n{_node.Id} reads at {_node.Applied}, not {known}"
-                );
+                var (seen, index) = (_node.Files[database], _position.AppliedOf(database));
+                WriteChecker.Check(seen >= known, "Clients read their writes", $"n{_node.Id} reads {database} at {seen}, not {known}");
+                WriteChecker.Check(seen >= _world.Writes.LastOf(database, index), "Answers are true", $"n{_node.Id} lacks {index}");
                 if (isStrong)
                 {
-                    _world.Checker.OnRead(_node, _node.Applied, committed);
+                    _world.Checker.OnRead(_node, index, committed);
                     _node.ReadsDone.Add(context);
                 }
             }
         );
     }
 
-    private void Request<T>(Func<Deadline, Task<T>> start, long grace, Action<T> check)
+    private void Send<T>(Func<Deadline, Task<T>> start, string? writtenLane, Action<T> check)
     {
         var limit = _world.Random.NextInt64(VirtualClock.Tick, 4 * _world.Parameters.ElectionTimeoutMax);
-        var dueAt = _world.Clock.Now + limit + grace;
-        _dueTimes.Add(dueAt);
+        var request = new Request(writtenLane) { DueAt = _world.Clock.Now + limit + (writtenLane is null ? 0 : VerdictGrace) };
+        _requests.Add(request);
         Process.When(
             () => start(Process.Time.DeadlineAfter(VirtualTime.DurationOf(limit))),
             result =>
             {
-                _dueTimes.Remove(dueAt);
+                _requests.Remove(request);
                 check(result);
             }
         );
@@ -237,14 +245,30 @@ internal sealed class SimulatedWritePath : IAvailability
 
     private void Sweep()
     {
-        var mayExecute = _leadership is { IsLeader: true, IsTransferring: false } && _node.Applied >= _leadership.TermStart;
-        Writer.Sweep(_committed, mayExecute);
-        _pending.Sweep();
-        WriteChecker.Check(
-            _dueTimes.TrueForAll(dueAt => _world.Clock.Now < Math.Max(dueAt, Process.ResumedAt) + (3 * SweepInterval)),
-            "Requests end in time",
-            $"a client of n{_node.Id} still waits"
+        Writer.Sweep(
+            _committed,
+            mayExecute: _leadership is { IsLeader: true, IsTransferring: false } && _committed >= _leadership.TermStart
         );
+        foreach (var request in _requests)
+        {
+            // The result of a write may be in the entries that its lane has not applied yet.
+            request.DueAt = request.Lane is { } lane && Writer.IsBehind(lane) ? Math.Max(request.DueAt, _world.Clock.Now) : request.DueAt;
+            WriteChecker.Check(
+                _world.Clock.Now < Math.Max(request.DueAt, Process.ResumedAt) + (3 * SweepInterval),
+                "Requests end in time",
+                $"a client of n{_node.Id} still waits"
+            );
+        }
+
         Process.After(SweepInterval, Sweep);
+    }
+
+    /// <param name="lane">The lane of a write; null for a read.</param>
+    private sealed class Request(string? lane)
+    {
+        public string? Lane { get; } = lane;
+
+        /// <summary>When it must have an answer.</summary>
+        public long DueAt { get; set; }
     }
 }

@@ -9,11 +9,14 @@ using DistDb.Node.Transport;
 namespace DistDb.Tests.Harness.Simulation;
 
 /// <summary>
-/// The write loop of a simulated node. It performs the steps of a real <see cref="WriteScheduler"/> on a <see cref="SimulatedDatabase"/>.
-/// Each step takes a random time, in which the scheduler receives events.
+/// The workers of a simulated node. They perform the steps of a real <see cref="WriteScheduler"/> on <see cref="SimulatedFiles"/>. Each
+/// step takes a random time, in which the scheduler receives events and other steps run.
 /// </summary>
-internal sealed class SimulatedWriter
+internal sealed class SimulatedWriter : ILaneHost
 {
+    /// <summary>A lane with work gets a step within this many sweeps: the query history is due after two.</summary>
+    private const int IdleSweepsMax = 4;
+
     private static readonly WriteOutcome.Succeeded _succeeded = new([], default);
     private static readonly Failure _failure = new(FailureCode.SqlError, "It failed.");
 
@@ -23,17 +26,17 @@ internal sealed class SimulatedWriter
     private readonly PendingWrites _pending;
     private readonly ReplicaPosition _position;
     private readonly WriteQueue _queue;
+    private readonly List<WorkerThread> _threads = [];
 
-    // The entries in open transactions, and how the current step ends.
-    private List<Entry> _open = [];
-    private Action? _finish;
-    private Deadline? _historyDue;
-    private int _checkpointStepCount;
+    // For each lane with an open transaction, the entries in it.
+    private readonly Dictionary<string, List<(OpenEntry? Proposal, LogIndex Index, WriteChecker.Batch Batch)>> _open = [];
 
-    // The current sleep, and the last one in which work was waiting.
-    private object? _sleep;
-    private object? _suspectSleep;
-    private bool _isSignalled;
+    // For each lane, the sweeps since its last step at which it had work.
+    private readonly Dictionary<string, int> _idleCounts = [];
+
+    // Reads wait for this entry after a start, although this process has not acknowledged it.
+    private readonly LogIndex _restartedAt;
+    private bool _awaitsSnapshot;
 
     public SimulatedWriter(
         SimulatedNode node,
@@ -46,20 +49,43 @@ internal sealed class SimulatedWriter
     )
     {
         (_node, _process, _world, _pending, _position) = (node, process, world, pending, position);
-        var time = process.Time;
-        _queue = new(options, time, pending.Dropped);
-        var maintenance = new MaintenanceSchedule(new() { CheckpointEntries = Random.Next(1, 30) }, changedMax: 100, time);
-        Scheduler = new(_queue, pending, position, health, index => node.Disk.TermAt(index), maintenance, time, Wake);
-        position.Advance(node.Applied);
-        process.Soon(Continue);
+        _queue = new(options, process.Time, pending.Dropped);
+        var checkpoints = new CheckpointSchedule(new() { CheckpointEntries = Random.Next(1, 30) }, changedMax: 100, process.Time);
+        Scheduler = new(_queue, pending, position, health, node.Disk, checkpoints, this, parallelMax: Random.Next(1, 4), process.Time);
+        CheckFiles(node.Applied, "A checkpoint is on disk");
+        Scheduler.Restart(node.Applied, _restartedAt = Files.Last);
+        StartWorker();
     }
 
     public WriteScheduler Scheduler { get; }
 
     /// <summary>Whether this node leads, and may still append an entry.</summary>
-    public bool IsBusy => _node.Core!.Role == Role.Leader && (!_queue.IsEmpty || _open.Count > 0 || _finish is not null);
+    public bool IsBusy =>
+        _node.Core!.Role == Role.Leader && (_queue.Size.Writes > 0 || _open.Count > 0 || _threads.Exists(t => t.Step is WriteStep.Execute));
+
+    public bool IsUnformed => false;
+
+    public IReadOnlySet<string> Databases { get; } = SimulatedFiles.Databases.ToHashSet();
 
     private Random Random => _world.Random;
+
+    private SimulatedFiles Files => _node.Files;
+
+    public EntryScope? ScopeOf(Entry entry) => _world.Writes.Decode(entry)?.Scope;
+
+    public void Dispatching(Entry entry) =>
+        WriteChecker.Check(
+            SimulatedFiles.Lanes.All(lane => Files[lane] < entry.Index) || entry.Index <= _restartedAt,
+            "A comparison can pin its entry",
+            $"n{_node.Id} is already past {entry.Index}"
+        );
+
+    public void StartWorker()
+    {
+        var thread = new WorkerThread(this);
+        _threads.Add(thread);
+        _process.Soon(thread.Continue);
+    }
 
     /// <summary>Receives a copy of a write, possibly from this node.</summary>
     public void Enqueue(ForwardedWrite write)
@@ -70,16 +96,48 @@ internal sealed class SimulatedWriter
         }
     }
 
-    /// <summary>Rejects expired writes, and checks that the loop does not sleep for long while there is work.</summary>
+    public void Offer(Snapshot snapshot)
+    {
+        _awaitsSnapshot = true;
+        Scheduler.Install(new("", snapshot.Index, snapshot.Term));
+    }
+
+    /// <summary>Rejects expired writes, and checks that no lane waits for a worker, or for a lane that it does not depend on.</summary>
     /// <param name="committed">The last commit index that the scheduler has received.</param>
-    /// <param name="mayExecute">Whether it knows that this node leads, and has applied the entries of earlier terms.</param>
+    /// <param name="mayExecute">Whether it knows that this node leads, and that its term has begun.</param>
     public void Sweep(LogIndex committed, bool mayExecute)
     {
-        _queue.RefuseExpired((_, _) => _failure).ForEach(Send);
-        var hasWork = committed > _node.Applied || _historyDue?.HasPassed == true || (mayExecute && _open.Count == 0 && !_queue.IsEmpty);
-        WriteChecker.Check(!hasWork || _sleep is null || _sleep != _suspectSleep, "The write loop is woken", $"n{_node.Id} sleeps");
-        _suspectSleep = hasWork ? _sleep : null;
+        Scheduler.Sweep(logBytes: 0).ForEach(Send);
+        Follow();
+        var waiting = _world
+            .Writes.FindCommitted(_node.Applied, committed)
+            .Where(e => e.Batch.Previous.Keys.Any(lane => _position.AppliedOf(lane) < e.Index))
+            .ToList();
+        var isStopped =
+            _awaitsSnapshot
+            || _threads.Exists(t => t.Step?.Scope is { IsExclusive: true })
+            || waiting.Exists(e => e.Batch.Scope.IsExclusive);
+        mayExecute &=
+            _queue.PeekOperations().Count == 0
+            && !IsInUse(DatabaseName.Cluster)
+            && !waiting.Exists(e => e.Batch.Scope.Lane == DatabaseName.Cluster);
+        foreach (var lane in SimulatedFiles.Lanes.Append(SimulatedFiles.History))
+        {
+            var hasWork =
+                lane == SimulatedFiles.History ? Files[lane] < committed
+                : waiting.Find(e => e.Batch.Scope.Includes(lane)).Batch is { } next ? next.Scope.Others.Count == 0
+                : mayExecute && !IsInUse(lane) && _queue.LoadOf(lane).IsReady;
+            var isServed = isStopped || _threads.Exists(t => t.Step?.Scope?.Includes(lane) == true);
+            _idleCounts[lane] = hasWork && !isServed ? _idleCounts.GetValueOrDefault(lane) + 1 : 0;
+            WriteChecker.Check(_idleCounts[lane] <= IdleSweepsMax, "A slow lane delays no other", $"n{_node.Id} does nothing for {lane}");
+        }
     }
+
+    /// <summary>Whether a lane has committed entries that are not in its file.</summary>
+    public bool IsBehind(string lane) =>
+        _position.AppliedOf(lane) < _position.Dispatched
+        || _threads.Exists(t => t.Step?.Scope?.Includes(lane) == true)
+        || Scheduler.Lag > 0 && lane == DatabaseName.Cluster;
 
     /// <summary>Ends the step that installs a snapshot.</summary>
     /// <param name="snapshot">The snapshot; null if it was not needed.</param>
@@ -87,142 +145,129 @@ internal sealed class SimulatedWriter
     {
         if (snapshot is not null)
         {
-            _historyDue = null;
-            Scheduler.ContentReplaced();
-            _position.Advance(snapshot.Index);
             _pending.Skipped();
-            _pending.AppliedTerm(snapshot.Term);
+            Scheduler.Restart(snapshot.Index, snapshot.Index);
         }
 
-        _process.Soon(Continue);
+        _process.Soon(_threads.Single(t => t.Step is WriteStep.Install).Continue);
     }
 
     /// <summary>Stops in an orderly way. No snapshot is being installed.</summary>
     public void Stop()
     {
         Scheduler.Stop();
-        _finish?.Invoke();
-        while (Scheduler.Next(Describe()) is var step and not WriteStep.Stop)
+        while (_threads.Count > 0)
         {
-            Begin(step)();
+            _threads[Random.Next(_threads.Count)].Hurry();
         }
 
-        WriteChecker.Check(
-            _node.Applied == _position.Acknowledged && _historyDue is null,
-            "A stop leaves all acknowledged writes in the files",
-            $"n{_node.Id} has {_node.Applied} of {_position.Acknowledged}"
-        );
+        foreach (var lane in SimulatedFiles.Lanes)
+        {
+            var known = _world.Writes.LastOf(lane, _position.AcknowledgedOf(lane));
+            WriteChecker.Check(
+                Files[lane] >= known || known <= _restartedAt,
+                "A stop leaves all acknowledged writes in the files",
+                $"n{_node.Id} has {Files[lane]} of {known} in {lane}"
+            );
+        }
+
+        WriteChecker.Check(Files[SimulatedFiles.History] >= _position.Applied, "A stop completes the history", $"n{_node.Id} lacks rows");
     }
 
-    private WriterState Describe() =>
-        new(_node.Applied) { HistoryDueIn = _historyDue?.Remaining, IsCheckpointing = _checkpointStepCount > 0 };
-
-    private void Wake()
+    /// <summary>Checks that each file has its entries up to an index.</summary>
+    private void CheckFiles(LogIndex index, string property)
     {
-        _isSignalled = _sleep is null;
-        if (_sleep is not null)
+        foreach (var lane in SimulatedFiles.Lanes)
         {
-            _sleep = null;
-            _process.Soon(Continue);
-        }
-    }
-
-    private void Continue()
-    {
-        // A stop is most critical between an answer and the commit.
-        if (_position.Acknowledged > _node.Applied && !_world.Network.IsHealthy && Random.Next(100) == 0)
-        {
-            _world.Restart(_node);
-            return;
-        }
-
-        var step = Scheduler.Next(Describe());
-        _world.Trace.Add(step.GetType().Name, _node.Id);
-        WriteChecker.Check(
-            (_open.Count > 0) == (step is WriteStep.Commit or WriteStep.RollBack) || step is WriteStep.Sleep or WriteStep.FlushHistory,
-            "An open entry has the files to itself",
-            $"n{_node.Id} does {step.GetType().Name} with {_open.Count} open entries"
-        );
-        switch (step)
-        {
-            case WriteStep.Sleep(var duration):
-                Sleep(duration);
-                break;
-            case WriteStep.Install:
-                _node.InstallOffered();
-                break;
-            default:
-                _finish = Begin(step);
-                _process.After(DurationOf(step), () =>
-                {
-                    _finish();
-                    _finish = null;
-                    _process.Soon(Continue);
-                });
-                break;
+            WriteChecker.Check(
+                Files[lane] >= _world.Writes.LastOf(lane, index),
+                property,
+                $"n{_node.Id} lacks entries up to {index} in {lane}"
+            );
         }
     }
 
-    private void Sleep(TimeSpan duration)
+    private bool IsInUse(string lane) => _open.ContainsKey(lane) || _threads.Exists(t => t.Step?.Scope?.Lane == lane);
+
+    /// <summary>Lets the node's state machine follow the lanes, so that the checks of the Raft core apply.</summary>
+    private void Follow()
     {
-        var sleep = _sleep = new();
-        if (_isSignalled)
+        while (_node.Applied < _position.Applied)
         {
-            Wake();
-        }
-        else if (duration != Timeout.InfiniteTimeSpan)
-        {
-            _process.After(VirtualTime.UnitsOf(duration), () =>
-            {
-                if (_sleep == sleep)
-                {
-                    Wake();
-                }
-            });
+            var entry = _node.Disk[_node.Applied.Next];
+            CheckFiles(entry.Index, "The applied index is true");
+            _node.Database.Apply(entry);
+            _node.Database.Commands.UnionWith((_world.Writes.Decode(entry)?.Writes ?? []).Select(_world.Writes.CommandOf));
+            _world.Checker.OnApplied(_node);
         }
     }
 
     /// <summary>Usually a fraction of a tick. While there are faults, some steps take longer than elections and timeouts.</summary>
-    private long DurationOf(WriteStep step) =>
+    private long DrawDuration() =>
         Random.NextInt64(
             1,
-            step is not WriteStep.FlushHistory && !_world.Network.IsHealthy && Random.Next(200) == 0
-                ? 4 * _world.Parameters.ElectionTimeoutMax
-                : VirtualClock.Tick / 10
+            !_world.Network.IsHealthy && Random.Next(100) == 0 ? 4 * _world.Parameters.ElectionTimeoutMax : VirtualClock.Tick / 10
         );
 
     /// <summary>Begins a step, and returns what happens at its end.</summary>
-    private Action Begin(WriteStep step)
+    private Action Begin(Worker worker, WriteStep step)
     {
+        _world.Trace.Add($"{step.GetType().Name} {step.Scope?.Lane}", _node.Id);
+        foreach (var lane in SimulatedFiles.Lanes.Append(SimulatedFiles.History).Where(lane => step.Scope?.Includes(lane) == true))
+        {
+            _idleCounts[lane] = 0;
+            WriteChecker.Check(
+                _threads.Count(t => t.Step?.Scope?.Includes(lane) == true) == 1
+                    && (!_open.ContainsKey(lane) || (step is WriteStep.Commit or WriteStep.RollBack && step.Scope!.Lane == lane)),
+                "A step has its files to itself",
+                $"n{_node.Id} does {step.GetType().Name} while {lane} is in use"
+            );
+        }
+
         switch (step)
         {
-            case WriteStep.Execute(var term):
-                var writes = _queue.TakeBatch(term, out _);
-                return () => Execute(writes, term);
-            case WriteStep.Replay(var committed):
-                return () => Open(_node.Disk.Read(_node.Applied.Next, committed, Random.Next(1, 500)));
-            case WriteStep.Prepare(var entry):
-                return entry.Kind == EntryKind.Command ? () => Open([entry]) : () => { };
+            case WriteStep.Execute(var scope, var term, var operation) { IsTrial: true }:
+                var tried = _queue.Take(scope.Lane, operation, term, out _);
+                return () =>
+                {
+                    _queue.PutBack(tried, term);
+                    tried.ForEach(write => Scheduler.Approved(write.Command.Operation!));
+                };
+            case WriteStep.Execute(var scope, var term, var operation):
+                var writes = _queue.Take(scope.Lane, operation, term, out _);
+                return () => Execute(worker, scope, writes, term);
+            case WriteStep.Replay(var entries):
+                return () => Open(worker, [.. entries.Take(Random.Next(1, 5)).Select(e => _node.Disk[e.Index])], isFromLog: true);
+            case WriteStep.Prepare(var scope, var entry):
+                return _world.Writes.Decode(entry)!.Previous[scope.Lane] == Files[scope.Lane]
+                    ? () => Open(worker, [entry], isFromLog: false)
+                    : () => { };
             case WriteStep.Commit(var entry):
-                return () => Commit(entry);
+                return () => Commit(worker, entry);
             case WriteStep.RollBack(var entry):
                 Scheduler.PutBack(entry);
-                return () => _open = [];
-            case WriteStep.FlushHistory:
-                return () => _historyDue = null;
+                return () => _open.Remove(entry.Scope.Lane);
+            case WriteStep.Record(var first, var last):
+                return () => Record(worker, first, LogIndex.Min(last, first + Random.Next(100)));
             case WriteStep.Compact:
-                return () => Scheduler.Compacted(isBusy: Random.Next(2) == 0);
-            case WriteStep.Checkpoint:
-                return Checkpoint;
+                return () => Scheduler.Compacted(worker, isBusy: Random.Next(2) == 0);
+            case WriteStep.Sync(var name, _):
+                var position = Files[name];
+                return () => Files.Sync(name, position);
+            case WriteStep.Checkpoint(var index):
+                return () => _node.Database.MarkDurable(index);
+            case WriteStep.Reject:
+                _awaitsSnapshot = false;
+                return () => { };
             default:
                 throw new InvalidOperationException($"{step} has no rule");
         }
     }
 
-    private void Execute(List<QueuedWrite> writes, Term term)
+    private void Execute(Worker worker, EntryScope scope, List<QueuedWrite> writes, Term term)
     {
-        var batch = new ExecutedBatch(_node.Applied.Next, term, _world.Clock.Now);
-        var count = Math.Min(writes.Count, Random.Next(1, 8));
+        var batch = new ExecutedBatch(scope, term, _world.Clock.Now);
+        var count = worker.Interruption.IsCancellationRequested ? 0 : Math.Min(writes.Count, Random.Next(1, 8));
         foreach (var write in writes[..count])
         {
             if (Random.Next(8) == 0)
@@ -242,58 +287,88 @@ internal sealed class SimulatedWriter
             return;
         }
 
-        var data = _world.Writes.Encode([.. batch.Succeeded.Select(s => s.Write.Command)]);
+        var content = new WriteChecker.Batch(
+            [.. batch.Succeeded.Select(s => s.Write.Command)],
+            scope,
+            SimulatedFiles.Lanes.Where(scope.Includes).ToDictionary(lane => lane, lane => Files[lane])
+        );
         var entry = batch.ToEntry(_node.Id, mayRejectCommit: Random.Next(4) == 0);
-        _open = [new(batch.Index, term, EntryKind.Command, data)];
-        Scheduler.Opened(entry);
-        _node.Receive(new Input.Proposal(_open[0], () => Scheduler.Refused(entry)));
+        if (scope.Lane != DatabaseName.Cluster)
+        {
+            _open[scope.Lane] = [(entry, default, content)];
+        }
+
+        Scheduler.Opened(worker, entry);
+        _node.Receive(new Input.Proposal(term, _world.Writes.Encode(content), index => Scheduler.Proposed(entry, index)));
     }
 
     /// <summary>Opens entries, up to the first one that clients of this node wait for.</summary>
-    private void Open(IEnumerable<Entry> entries)
+    private void Open(Worker worker, List<Entry> entries, bool isFromLog)
     {
-        foreach (var entry in entries.TakeWhile(_ => _open is not [.., var last] || !_world.Writes.Decode(last).Any(IsAwaited)))
+        if (worker.Interruption.IsCancellationRequested)
         {
-            _open.Add(entry);
+            return;
         }
 
-        List<(WriteId, IReadOnlyList<StatementResult>)> own =
+        var last = entries.Find(entry => OwnOf(entry).Count > 0) ?? entries[^1];
+        var (scope, own) = (ScopeOf(last)!, OwnOf(last));
+        _open[scope.Lane] =
         [
-            .. _world.Writes.Decode(_open[^1]).Where(IsAwaited).Select(w => (w.Id, _succeeded.Results)),
+            .. entries.Where(e => e.Index <= last.Index).Select(e => (default(OpenEntry), e.Index, _world.Writes.Decode(e)!)),
         ];
-        Scheduler.Opened(new(_open[^1].Index, _open[^1].Term, own) { IsFinal = own.Count > 0 && Random.Next(4) > 0 });
+        var isFinal = own.Count > 0 && scope.Lane != DatabaseName.Cluster && Random.Next(4) > 0;
+        Scheduler.Opened(worker, new(scope, last.Index, last.Term, own) { IsFromLog = isFromLog, IsFinal = isFinal });
 
-        bool IsAwaited(WriteCommand write) => _pending.IsAwaited(write.Id);
+        List<(WriteId, IReadOnlyList<StatementResult>)> OwnOf(Entry entry) =>
+            [.. _world.Writes.Decode(entry)!.Writes.Where(w => _pending.IsAwaited(w.Id)).Select(w => (w.Id, _succeeded.Results))];
     }
 
-    private void Commit(OpenEntry open)
+    private void Commit(Worker worker, OpenEntry open)
     {
-        foreach (var entry in _open)
+        _open.Remove(open.Scope.Lane, out var entries);
+        foreach (var (proposal, known, batch) in entries!)
         {
-            _node.Database.Apply(entry);
-            _node.Database.Commands.UnionWith(_world.Writes.Decode(entry).Select(_world.Writes.CommandOf));
-            _world.Checker.OnApplied(_node);
-            _world.Writes.OnApplied(entry);
+            var index = proposal?.Index ?? known;
+            WriteChecker.Check(
+                _world.Writes.FindCommitted(index.Previous, index).Single().Batch == batch,
+                "Only committed entries are applied",
+                $"{index}"
+            );
+            foreach (var (lane, previous) in batch.Previous.Where(file => Files[file.Key] < index))
+            {
+                WriteChecker.Check(
+                    Files[lane] == previous,
+                    "Files have no gaps",
+                    $"n{_node.Id} applies {index} to {lane} at {Files[lane]}"
+                );
+                Files.Commit(lane, index);
+            }
+
+            // A change of the library syncs all files.
+            foreach (var lane in batch.Scope.IsExclusive ? SimulatedFiles.Lanes : [])
+            {
+                Files.Sync(lane, Files[lane]);
+            }
         }
 
-        _open = [];
-        _historyDue ??= _process.Time.DeadlineAfter(WriteLoop.HistoryDelay);
-        Scheduler.Applied(open);
-        if (open.Batch is { } batch)
+        Scheduler.Applied(worker, open);
+        Follow();
+        if (open.Batch is { } executed)
         {
-            RefuseUnlogged(batch);
+            RefuseUnlogged(executed);
         }
     }
 
-    private void Checkpoint()
+    private void Record(Worker worker, LogIndex first, LogIndex last)
     {
-        _checkpointStepCount = _checkpointStepCount > 0 ? _checkpointStepCount - 1 : Random.Next(3);
-        if (_checkpointStepCount == 0)
+        var position = Files[SimulatedFiles.History];
+        WriteChecker.Check(position >= first.Previous, "Files have no gaps", $"n{_node.Id} records {first} after {position}");
+        if (last > position)
         {
-            _node.Database.MarkDurable();
+            Files.Commit(SimulatedFiles.History, last);
         }
 
-        Scheduler.Checkpointed();
+        Scheduler.Recorded(worker, last);
     }
 
     private void RefuseUnlogged(ExecutedBatch batch)
@@ -314,6 +389,113 @@ internal sealed class SimulatedWriter
         else
         {
             _world.Network.Send(_node.Id, new(refusal.Id.Node), new Input.Refused(refusal));
+        }
+    }
+
+    /// <summary>The thread of a <see cref="Worker"/>.</summary>
+    private sealed class WorkerThread
+    {
+        private readonly SimulatedWriter _owner;
+        private readonly Worker _worker;
+        private Action? _finish;
+        private object? _sleep;
+        private bool _isSignalled;
+
+        public WorkerThread(SimulatedWriter owner) => (_owner, _worker) = (owner, new(Wake));
+
+        /// <summary>Its current step, or null.</summary>
+        public WriteStep? Step { get; private set; }
+
+        public void Continue()
+        {
+            // A stop is most critical between an answer and the commit.
+            var isCritical = SimulatedFiles.Databases.Any(name => _owner._position.AcknowledgedOf(name) > _owner._position.AppliedOf(name));
+            if (isCritical && !_owner._world.Network.IsHealthy && _owner.Random.Next(100) == 0)
+            {
+                _owner._world.Restart(_owner._node);
+                return;
+            }
+
+            switch (Next())
+            {
+                case WriteStep.Sleep(var duration):
+                    Sleep(duration);
+                    break;
+                case WriteStep.Install:
+                    _owner._awaitsSnapshot = false;
+                    _owner._node.InstallOffered();
+                    break;
+                case not WriteStep.Stop:
+                    Work(_owner.DrawDuration());
+                    break;
+            }
+        }
+
+        /// <summary>Ends the current step at once, and begins the next.</summary>
+        public void Hurry()
+        {
+            _finish?.Invoke();
+            Next();
+        }
+
+        private WriteStep Next()
+        {
+            (Step, _finish) = (null, null);
+            var step = _owner.Scheduler.Next(_worker);
+            _owner.Follow();
+            Step = step is WriteStep.Sleep or WriteStep.Stop ? null : step;
+            _finish = Step is null or WriteStep.Install ? null : _owner.Begin(_worker, step);
+            if (step is WriteStep.Stop)
+            {
+                _owner._threads.Remove(this);
+            }
+
+            return step;
+        }
+
+        /// <summary>Spends the time of a step. Executions notice an interruption within a tick.</summary>
+        private void Work(long duration) => _owner._process.After(Math.Min(duration, VirtualClock.Tick), () =>
+            {
+                var isInterrupted =
+                    _worker.Interruption.IsCancellationRequested && Step is WriteStep.Execute or WriteStep.Replay or WriteStep.Prepare;
+                if (duration > VirtualClock.Tick && !isInterrupted)
+                {
+                    Work(duration - VirtualClock.Tick);
+                    return;
+                }
+
+                _finish!();
+                _finish = null;
+                _owner._process.Soon(Continue);
+            });
+
+        private void Wake()
+        {
+            _isSignalled = _sleep is null;
+            if (_sleep is not null)
+            {
+                _sleep = null;
+                _owner._process.Soon(Continue);
+            }
+        }
+
+        private void Sleep(TimeSpan duration)
+        {
+            var sleep = _sleep = new();
+            if (_isSignalled)
+            {
+                Wake();
+            }
+            else if (duration != Timeout.InfiniteTimeSpan)
+            {
+                _owner._process.After(VirtualTime.UnitsOf(duration), () =>
+                {
+                    if (_sleep == sleep)
+                    {
+                        Wake();
+                    }
+                });
+            }
         }
     }
 }

@@ -10,10 +10,17 @@ namespace DistDb.Tests.Harness.Simulation;
 internal sealed class WriteChecker
 {
     private readonly List<Ticket> _tickets = [];
-    private readonly List<WriteCommand[]> _batches = [];
+    private readonly List<Batch> _batches = [];
 
-    // For each process, its last write that was applied.
-    private readonly Dictionary<(int Node, ulong Incarnation), long> _lastApplied = [];
+    // The committed entries from index 1 on; null for those without writes. And for each lane, the indexes of its entries.
+    private readonly List<Batch?> _committed = [];
+    private readonly Dictionary<string, List<LogIndex>> _indexes = SimulatedFiles.Lanes.ToDictionary(
+        lane => lane,
+        _ => new List<LogIndex> { default }
+    );
+
+    // For each process and database, its last write that was committed.
+    private readonly Dictionary<(int Node, ulong Incarnation, string Lane), long> _lastApplied = [];
 
     /// <summary>The number of writes that clients know to be done.</summary>
     public int AcknowledgedCount { get; private set; }
@@ -21,46 +28,72 @@ internal sealed class WriteChecker
     /// <summary>Creates a client's write.</summary>
     /// <param name="command">Its number in <see cref="SimulatedDatabase.Commands"/>. Clients may repeat it in another write.</param>
     /// <param name="isQueued">Whether later writes must not overtake it.</param>
-    public WriteCommand Create(long command, bool isQueued)
+    /// <param name="database">Its database.</param>
+    /// <param name="operation">Its operation, or null.</param>
+    public WriteCommand Create(long command, bool isQueued, string database, Operation? operation)
     {
         _tickets.Add(new(command, isQueued));
-        return new() { Client = (_tickets.Count - 1).ToString(CultureInfo.InvariantCulture) };
+        return new()
+        {
+            Database = database,
+            Operation = operation,
+            Client = (_tickets.Count - 1).ToString(CultureInfo.InvariantCulture),
+        };
     }
 
     /// <summary>
     /// The data of an entry with at least one write. It begins with a command, as <see cref="SimulatedDatabase"/> expects.
     /// </summary>
-    public byte[] Encode(WriteCommand[] writes)
+    public byte[] Encode(Batch batch)
     {
         var data = new byte[sizeof(long) + sizeof(int)];
-        BinaryPrimitives.WriteInt64LittleEndian(data, CommandOf(writes[0]));
+        BinaryPrimitives.WriteInt64LittleEndian(data, CommandOf(batch.Writes[0]));
         BinaryPrimitives.WriteInt32LittleEndian(data.AsSpan(sizeof(long)), _batches.Count);
-        _batches.Add(writes);
+        _batches.Add(batch);
         return data;
     }
 
-    public WriteCommand[] Decode(Entry entry) =>
-        entry.Kind == EntryKind.Command ? _batches[BinaryPrimitives.ReadInt32LittleEndian(entry.Data.Span[sizeof(long)..])] : [];
+    public Batch? Decode(Entry entry) =>
+        entry.Kind == EntryKind.Command ? _batches[BinaryPrimitives.ReadInt32LittleEndian(entry.Data.Span[sizeof(long)..])] : null;
 
     public long CommandOf(WriteCommand write) => TicketOf(write).Command;
 
-    /// <summary>A node has applied an entry. Each entry is applied on some node before the next one is on any.</summary>
-    public void OnApplied(Entry entry)
+    /// <summary>The last entry of a lane up to an index that some node knows to be committed; zero if there is none.</summary>
+    public LogIndex LastOf(string lane, LogIndex index) =>
+        _indexes[lane].BinarySearch(index) is var found && found >= 0 ? index : _indexes[lane][~found - 1];
+
+    /// <summary>The committed entries with writes after one index, up to another.</summary>
+    public IEnumerable<(LogIndex Index, Batch Batch)> FindCommitted(LogIndex after, LogIndex last)
     {
-        foreach (var write in Decode(entry))
+        for (var index = after.Next; index <= last; index = index.Next)
         {
-            var (ticket, process) = (TicketOf(write), (write.Id.Node, write.Id.Incarnation));
-            Check(
-                (ticket.AppliedAt ?? entry.Index) == entry.Index,
-                "Exactly once",
-                $"{write.Id} is in {ticket.AppliedAt} and {entry.Index}"
-            );
-            if (ticket.AppliedAt is null)
+            if (_committed[(int)index.Value - 1] is { } batch)
             {
-                var last = _lastApplied.GetValueOrDefault(process);
-                Check(!ticket.IsQueued || last < write.Id.Sequence, "Queued writes keep their order", $"{write.Id} follows {last}");
-                _lastApplied[process] = Math.Max(last, write.Id.Sequence);
-                ticket.AppliedAt = entry.Index;
+                yield return (index, batch);
+            }
+        }
+    }
+
+    /// <summary>A node is about to tell its scheduler that its log is committed up to an entry.</summary>
+    public void OnCommitted(MemoryLogStore log, LogIndex last)
+    {
+        for (var index = new LogIndex(_committed.Count + 1); index <= last; index = index.Next)
+        {
+            _committed.Add(Decode(log[index]));
+            foreach (var (lane, previous) in _committed[^1]?.Previous ?? [])
+            {
+                Check(previous == _indexes[lane][^1], "Leaders execute on all earlier entries", $"{index} follows {previous} in {lane}");
+                _indexes[lane].Add(index);
+            }
+
+            foreach (var write in _committed[^1]?.Writes ?? [])
+            {
+                var (ticket, process) = (TicketOf(write), (write.Id.Node, write.Id.Incarnation, write.Lane));
+                Check(ticket.AppliedAt is null, "Exactly once", $"{write.Id} is in {ticket.AppliedAt} and {index}");
+                var before = _lastApplied.GetValueOrDefault(process);
+                Check(!ticket.IsQueued || before < write.Id.Sequence, "Queued writes keep their order", $"{write.Id} follows {before}");
+                _lastApplied[process] = Math.Max(before, write.Id.Sequence);
+                ticket.AppliedAt = index;
                 Compare(ticket);
             }
         }
@@ -101,6 +134,12 @@ internal sealed class WriteChecker
     }
 
     private Ticket TicketOf(WriteCommand write) => _tickets[int.Parse(write.Client!, CultureInfo.InvariantCulture)];
+
+    /// <summary>The content of an entry.</summary>
+    /// <param name="Writes">Its writes.</param>
+    /// <param name="Scope">Its lanes.</param>
+    /// <param name="Previous">For each of them, the position of the leader's file.</param>
+    internal sealed record Batch(WriteCommand[] Writes, EntryScope Scope, Dictionary<string, LogIndex> Previous);
 
     private sealed record Ticket(long Command, bool IsQueued)
     {

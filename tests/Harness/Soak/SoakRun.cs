@@ -24,6 +24,7 @@ internal sealed class SoakRun : IAsyncDisposable
     private readonly Nemesis _nemesis;
     private readonly List<ILane> _lanes = [];
     private readonly SoakContext _context;
+    private readonly LongWriter _longWriter;
 
     private SoakRun(SoakOptions options, Arena arena)
     {
@@ -44,6 +45,7 @@ internal sealed class SoakRun : IAsyncDisposable
 
         _lanes.Add(Lane(new BankWorkload(), new OwnDatabases("Bank", _context)));
         _lanes.Add(Lane(new SetWorkload(), new OwnDatabases("Set", _context)));
+        _longWriter = new(_context, random.Next());
 
         Lane<TState, TCall> Lane<TState, TCall>(Workload<TState, TCall> workload, IDatabaseProvider housing)
             where TState : notnull => new(workload, housing, _context, random.Next());
@@ -147,6 +149,9 @@ internal sealed class SoakRun : IAsyncDisposable
     {
         long index = 0;
         await ChangeAsync(new(false, (WriteProbe.Schema, [])));
+        await ChangeAsync(new(false, ($"CREATE DATABASE {LongWriter.Database}", [])));
+        await ChangeAsync(new(false, (LongWriter.Schema, [])) { Database = LongWriter.Database });
+        _context.Created(LongWriter.Database);
         foreach (var database in _options.Databases)
         {
             if (database != "main")
@@ -191,7 +196,9 @@ internal sealed class SoakRun : IAsyncDisposable
         _statistics.Resume();
         _arena.Pauses.SetClientsRunning(true);
         var probes = Task.WhenAll(Enumerable.Range(0, _arena.NodeCount).Select(n => WriteProbe.RunAsync(_arena, n, clientsEnd.Token)));
-        var clients = Task.WhenAll(_lanes.Select(l => Task.Run(() => l.RunAsync(clientsEnd.Token))));
+        var clients = Task.WhenAll(
+            _lanes.Select(l => Task.Run(() => l.RunAsync(clientsEnd.Token))).Append(_longWriter.RunAsync(clientsEnd.Token))
+        );
         faultsEnd.CancelAfter(duration);
         var faults = _nemesis.RunAsync(faultsEnd.Token);
 
@@ -240,6 +247,7 @@ internal sealed class SoakRun : IAsyncDisposable
             await _arena.Cluster.WaitUntilAsync("the cluster finds its replicas equal", _arena.IsEqualAsync, _convergenceTimeout);
             await _arena.Cluster.ConvergeAsync().WaitAsync(_convergenceTimeout);
             CompareFiles();
+            await _longWriter.CheckAsync();
         }
         catch (Exception e) when (e is TimeoutException or Xunit.Sdk.XunitException)
         {
@@ -252,7 +260,10 @@ internal sealed class SoakRun : IAsyncDisposable
     {
         string[] expected =
         [
-            .. _context.Databases.Append("history_query").Select(name => name.ToLowerInvariant()).Order(StringComparer.Ordinal),
+            .. _context
+                .Databases.Concat(["history_query", "_distdb_cluster"])
+                .Select(name => name.ToLowerInvariant())
+                .Order(StringComparer.Ordinal),
         ];
         foreach (var node in _arena.Cluster.Nodes)
         {

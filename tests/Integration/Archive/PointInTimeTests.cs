@@ -33,9 +33,7 @@ public sealed class PointInTimeTests : IDisposable
         _set.Open(0);
         _archiver = OpenArchive("archive");
         _log.Add(EntryKind.Command, LogCommandCodec.Encode(new BootstrapCommand(_cluster, SqliteLibrary.Bundled.Fingerprint)));
-        _set.Begin(new(1, 0, 0));
-        _set.SetClusterId(_cluster, SqliteLibrary.Bundled.Fingerprint);
-        _set.Commit();
+        _set.Bootstrap(1, new(_cluster, SqliteLibrary.Bundled.Fingerprint));
     }
 
     public void Dispose()
@@ -56,13 +54,13 @@ public sealed class PointInTimeTests : IDisposable
         Operate(new CreateDatabaseOperation("b", false, ForeignKeys: false));
         var workloads = names.ToDictionary(n => n, n => new Workload(seed + n.Length + n[0]).Writes().GetEnumerator());
         List<(string Name, string Path, long Index)> points = [];
-        while (_set.AppliedIndex < 500)
+        while (_log.LastIndex.Value < 500)
         {
             _timeMs += random.Next(3);
             List<WriteCommand> writes = [];
+            var name = names[random.Next(names.Length)];
             for (var i = random.Next(1, 4); i > 0; i--)
             {
-                var name = names[random.Next(names.Length)];
                 workloads[name].MoveNext();
                 writes.Add(workloads[name].Current with { Database = name });
             }
@@ -80,7 +78,7 @@ public sealed class PointInTimeTests : IDisposable
 
             if (random.Next(50) == 0)
             {
-                points.AddRange(names.Select(n => (n, BackUp(n), _set.AppliedIndex)));
+                points.AddRange(names.Select(n => (n, BackUp(n), _log.LastIndex.Value)));
             }
         }
 
@@ -120,7 +118,7 @@ public sealed class PointInTimeTests : IDisposable
             Skip();
         }
 
-        var last = _set.AppliedTimeMs;
+        var last = _set.LastTimeMs;
         _archiver.Sweep(isLast: true);
         Rows(Rebuild(backup, PointInTimeTarget.Last).Path).Should().Be(10);
         Rows(Rebuild(backup, AtMs(last)).Path).Should().Be(10);
@@ -180,10 +178,10 @@ public sealed class PointInTimeTests : IDisposable
         var backup = BackUp("a");
         Sql("a", "INSERT INTO t VALUES (1)");
         Operate(new CreateDatabaseOperation("a", IfNotExists: true));
-        var before = _set.AppliedIndex;
+        var before = _log.LastIndex.Value;
         Operate(new DropDatabaseOperation("a", false));
         Sql("main", "CREATE TABLE t(a)");
-        var without = _set.AppliedIndex;
+        var without = _log.LastIndex.Value;
         Operate(new CreateDatabaseOperation("a", false));
         Sql("a", "CREATE TABLE t(a)");
         _archiver.Sweep(isLast: true);
@@ -212,10 +210,10 @@ public sealed class PointInTimeTests : IDisposable
         var amid = BackUp(name);
         var other = Stage("a", "CREATE TABLE other(a)");
         Sql(name, "INSERT INTO t VALUES (1)");
-        var before = _set.AppliedIndex;
+        var before = _log.LastIndex.Value;
         Operate(load);
         Sql(name, "INSERT INTO t(a) SELECT a + 2 FROM t");
-        var after = _set.AppliedIndex;
+        var after = _log.LastIndex.Value;
         var wanted = Content(BackUp(name));
         Operate(other with { Name = "main" == name ? "a" : "b" });
         _archiver.Sweep(isLast: true);
@@ -295,7 +293,7 @@ public sealed class PointInTimeTests : IDisposable
             .Should()
             .StartWith("The file ")
             .And.Contain("does not exist");
-        Refusal(_set.MainPath, PointInTimeTarget.Last).Should().Contain("Use an unmodified DistDb backup of a single database");
+        Refusal(_set.PathOf("main"), PointInTimeTarget.Last).Should().Contain("Use an unmodified DistDb backup of a single database");
         Refusal(backup, PointInTimeTarget.Last, "empty").Should().StartWith("No log archive");
         FluentActions
             .Invoking(() =>
@@ -370,33 +368,14 @@ public sealed class PointInTimeTests : IDisposable
     /// <returns>The number of successful writes.</returns>
     private int Write(params WriteCommand[] commands)
     {
-        var context = new EntryContext(_set.AppliedIndex + 1, _timeMs, ((ulong)_timeMs * 31) + (ulong)_set.AppliedIndex);
-        _set.Begin(context);
-        List<LoggedWrite> done = [];
-        foreach (var command in commands)
+        var context = new EntryContext(_log.LastIndex.Value + 1, _timeMs, ((ulong)_timeMs * 31) + (ulong)_log.LastIndex.Value);
+        if (_set.Lead(context, commands).Batch is not { } batch)
         {
-            if (_set.Execute(command, done.Count, new(MayChangeSchema: true), Timeout.InfiniteTimeSpan) is WriteOutcome.Succeeded succeeded)
-            {
-                done.Add(new(command, succeeded.Effect));
-            }
-
-            if (_set.TransactionLost)
-            {
-                _set.Rollback();
-                return 0;
-            }
-        }
-
-        if (done.Count == 0)
-        {
-            _set.Rollback();
             return 0;
         }
 
-        var batch = new WriteBatch(context.TimeMs, context.Seed, done);
-        _set.Commit(batch);
         _log.Add(EntryKind.Command, LogCommandCodec.Encode(batch));
-        return done.Count;
+        return batch.Writes.Count;
     }
 
     /// <summary>Logs a write with a given effect of the leader, without applying it to the databases.</summary>
@@ -410,12 +389,7 @@ public sealed class PointInTimeTests : IDisposable
     }
 
     /// <summary>Adds an entry without writes.</summary>
-    private void Skip()
-    {
-        _log.Add(EntryKind.NoOp, []);
-        _set.Begin(new(_set.AppliedIndex + 1, _set.AppliedTimeMs, 0));
-        _set.Commit();
-    }
+    private void Skip() => _log.Add(EntryKind.NoOp, []);
 
     /// <summary>Loads a SQLite file into a staging database.</summary>
     private LoadDatabaseOperation Stage(string target, string sql)
@@ -443,7 +417,7 @@ public sealed class PointInTimeTests : IDisposable
     private string BackUp(string name, Guid? cluster = null)
     {
         var path = Path.Combine(Place("made"), $"backup-{++_made}.db");
-        using (var pin = _set.Pin([name])!)
+        using (var pin = _set.PinNow([name], _log.LastIndex.Value))
         {
             pin.Open(name).CopyTo(path + ".copy");
             BackupFile.Write(path + ".copy", path, new(name, pin.Index, pin.TimeMs, cluster ?? _cluster, _set.HasForeignKeys(name)));

@@ -33,9 +33,9 @@ public sealed partial class DatabaseSetTests
         Rows(target).Should().Be(3);
         _set.Names.Should().Contain(target).And.NotContain(n => DatabaseName.IsStaging(n));
         _folder.GetFiles("*staging*").Should().BeEmpty();
-        _set.SavedQueries.Should().ContainSingle().Which.Name.Should().Be("sum");
+        _set.Cluster.Queries.Committed.Should().ContainSingle().Which.Name.Should().Be("sum");
         Fail(target, "INSERT INTO old VALUES (1)").Detail.Should().Contain("no such table");
-        Index(target).Should().Be(_set.AppliedIndex);
+        Index(target).Should().Be(_set.FindLastIndex());
         Do(target, "INSERT INTO t SELECT s FROM v");
         Rows(target).Should().Be(4);
         Once("main", "INSERT INTO old VALUES (2)", "main's").Should().BeOfType<WriteOutcome.Duplicate>("what was done was done");
@@ -48,11 +48,12 @@ public sealed partial class DatabaseSetTests
     }
 
     [Theory]
-    [InlineData("main", "main")]
-    [InlineData("a", "main")]
-    [InlineData("a", "main", "a")]
-    [InlineData("b", "main")]
-    [InlineData("b", "main", "b")]
+    [InlineData("main", Cluster)]
+    [InlineData("main", Cluster, "main")]
+    [InlineData("a", Cluster)]
+    [InlineData("a", Cluster, "a")]
+    [InlineData("b", Cluster)]
+    [InlineData("b", Cluster, "b")]
     public void Load_interrupted_by_a_crash_is_repeated(string target, params string[] behind)
     {
         Create("a");
@@ -66,11 +67,11 @@ public sealed partial class DatabaseSetTests
         var wanted = Digests();
         _set.Dispose();
 
-        // The staging file still exists after a crash, because it is deleted only after main has been flushed to disk.
+        // The staging file still exists after a crash, because it is deleted only after the cluster's file is on disk.
         Restore(saved, [.. behind, load.Staging]);
         File.WriteAllText(DraftOf(load), "a part of it");
         _set = Open(saved.Index);
-        _set.AppliedIndex.Should().Be(saved.Index);
+        _set.OpenedIndex.Should().Be(saved.Index);
 
         Replay();
 
@@ -151,7 +152,7 @@ public sealed partial class DatabaseSetTests
     [Theory]
     [InlineData("main")]
     [InlineData("a")]
-    public void Failed_rename_closes_the_databases_and_keeps_the_old_content(string target)
+    public void Failed_rename_keeps_the_old_content(string target)
     {
         Create("a");
         Do(target, "CREATE TABLE t(a)", "INSERT INTO t VALUES (1)");
@@ -160,8 +161,6 @@ public sealed partial class DatabaseSetTests
 
         FluentActions.Invoking(() => LogOperation(load)).Should().Throw<IOException>();
 
-        _set.IsOpen.Should().BeFalse();
-        _set.Rollback();
         obstacle.Delete();
         _set.Dispose();
         _set = Open();
@@ -181,9 +180,10 @@ public sealed partial class DatabaseSetTests
         File.WriteAllBytes(DraftOf(load), new byte[content.Length]);
         _set = Open();
 
-        _set.Compact().Should().BeTrue();
+        Log(load.Staging, $"DELETE FROM {StagedFile.Table} WHERE 0");
+        _set.Compact(load.Staging).Should().BeTrue();
         File.ReadAllBytes(DraftOf(load)).Should().NotEqual(content);
-        while (_set.Compact()) { }
+        while (_set.Compact(load.Staging)) { }
 
         File.ReadAllBytes(DraftOf(load)).Should().Equal(content);
         Drop(load.Staging);
@@ -208,7 +208,7 @@ public sealed partial class DatabaseSetTests
         Do(target, "CREATE TABLE t(a)", "INSERT INTO t VALUES (randomblob(50000))");
         var load = Stage(target, ThreeRows);
         var before = Digests();
-        using (var pin = _set.Pin()!)
+        using (var pin = _set.PinNow())
         {
             LogOperation(load);
             Do(target, "INSERT INTO t VALUES (4)");
@@ -251,11 +251,11 @@ public sealed partial class DatabaseSetTests
         File.Move(PathOf("a"), copy);
         File.WriteAllText(PathOf("a") + (isMissing ? "-wal" : ""), "damaged");
         var cache = new DatabaseCache(_folder.FullName, new(), new());
-        cache.OpenMain();
+        cache.OpenCluster();
 
         cache.Replace("a", copy);
 
-        cache.Get("a").Writer.HasTable("t").Should().BeTrue();
+        cache.Find("a")!.Writer.HasTable("t").Should().BeTrue();
         cache.Close();
     }
 
@@ -265,9 +265,7 @@ public sealed partial class DatabaseSetTests
         Log("main", "CREATE TABLE old(a)");
         var load = Stage("main", "CREATE TABLE t(a)");
         var before = Digests();
-        _set.Begin(NextEntry());
-        Execute(load).Should().BeOfType<WriteOutcome.Succeeded>();
-        _set.Rollback();
+        Try(new() { Operation = load });
         Digests().Should().Equal(before);
         LogOperation(load);
         Rows("main").Should().Be(0);
@@ -276,15 +274,13 @@ public sealed partial class DatabaseSetTests
     [Theory]
     [InlineData("main")]
     [InlineData("a")]
-    public void Load_succeeds_after_a_failed_write_in_the_same_batch(string target)
+    public void Load_succeeds_after_a_failed_write(string target)
     {
         Create("a");
         Log(target, "CREATE TABLE old(a)");
         var load = Stage(target, "CREATE TABLE t(a)");
-        _set.Begin(NextEntry());
-        Execute(target, "INSERT INTO nowhere VALUES (1)").Should().BeOfType<WriteOutcome.Failed>();
-        Execute(load).Should().BeOfType<WriteOutcome.Succeeded>();
-        _set.Commit();
+        Fail(target, "INSERT INTO nowhere VALUES (1)");
+        LogOperation(load);
         Rows(target).Should().Be(0);
         Do(target, "INSERT INTO t VALUES (1)");
     }
@@ -320,7 +316,7 @@ public sealed partial class DatabaseSetTests
     /// <summary>Imports reject such files, but a node must not depend on that.</summary>
     [Theory]
     [InlineData("main", "REFERENCES _distdb_state(applied_index)")]
-    [InlineData("main", "REFERENCES _distdb_tokens(role) DEFERRABLE INITIALLY DEFERRED")]
+    [InlineData("main", "REFERENCES _distdb_requests(time_ms) DEFERRABLE INITIALLY DEFERRED")]
     [InlineData("a", "REFERENCES _distdb_state(applied_index)")]
     [InlineData("a", "REFERENCES _DISTDB_changes(id) ON DELETE CASCADE")]
     public void Database_referencing_an_internal_table_is_read_only(string target, string reference)
@@ -361,7 +357,7 @@ public sealed partial class DatabaseSetTests
             Rows(target).Should().Be(1);
             _set.Faults.Keys.Should().Equal(target);
             Do("b", "INSERT INTO t VALUES (1)");
-            Create($"new{_set.AppliedIndex}");
+            Create($"new{_set.FindLastIndex()}");
         }
     }
 

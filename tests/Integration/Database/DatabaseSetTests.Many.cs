@@ -2,6 +2,7 @@ using DistDb.Node.Database;
 using DistDb.Node.Database.Comparison;
 using DistDb.Node.Database.Files;
 using DistDb.Tests.Support;
+using DistDb.Tests.Support.Sql;
 
 namespace DistDb.Tests.Integration.Database;
 
@@ -14,7 +15,7 @@ public sealed partial class DatabaseSetTests
         var names = CreateMany(40);
         _set.Dispose();
         _set = Open();
-        using (var pin = _set.Pin(names)!)
+        using (var pin = _set.PinNow(names))
         {
             foreach (var name in names)
             {
@@ -34,7 +35,7 @@ public sealed partial class DatabaseSetTests
         var names = CreateMany(ContentSnapshot.OpenMax + 10);
         var wanted = Digests();
         using var copy = new DatabaseSet(Directory.CreateDirectory(_set.Folder + "-copy").FullName, new());
-        using var pin = _set.Pin()!;
+        using var pin = _set.PinNow();
         var hasWritten = false;
 
         pin.CopyTo(name =>
@@ -51,23 +52,30 @@ public sealed partial class DatabaseSetTests
         });
 
         copy.Open(pin.Index);
-        using var copied = copy.Pin()!;
+        using var copied = copy.PinNow();
         copied.Digest().Select(Content).Should().Equal(wanted);
     }
 
     [Fact]
-    public void Checkpoints_are_done_in_steps_and_report_the_entry_at_their_start()
+    public void Writes_can_continue_between_the_steps_of_a_checkpoint()
     {
         var names = CreateMany(5);
-        var index = _set.AppliedIndex;
+        var index = _set.FindLastIndex();
 
-        _set.Checkpoint(TimeSpan.Zero).Should().BeNull();
-        _set.IsCheckpointing.Should().BeTrue();
-        Do(names[0], "INSERT INTO t VALUES (2)");
+        foreach (var name in _set.Files)
+        {
+            _set.Sync(name, hasLane: true);
+            Do(names[0], "INSERT INTO t VALUES (2)");
+        }
 
-        _set.Checkpoint().Should().Be(index);
-        (_set.IsCheckpointing, _set.ChangedSinceCheckpointCount).Should().Be((false, 2));
+        _set.WriteCheckpoint(index);
+        var wanted = Digests();
+        _set.Dispose();
+        _set = Open(index);
+        _set.OpenedIndex.Should().Be(index);
         _set.FindChangedAfter(index).Should().Equal(names[0]);
+        Replay();
+        Digests().Should().Equal(wanted);
     }
 
     [Fact]
@@ -85,7 +93,7 @@ public sealed partial class DatabaseSetTests
 
         _set = Open();
 
-        _set.AppliedIndex.Should().Be(index);
+        _set.OpenedIndex.Should().Be(index);
         foreach (var name in names[..2])
         {
             var error = (await _set.Awaiting(set => set.LeaseAsync(name, default)).Should().ThrowAsync<StorageFailedException>()).Which;

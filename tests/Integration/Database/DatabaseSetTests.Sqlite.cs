@@ -1,6 +1,7 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Tests.Support;
+using DistDb.Tests.Support.Sql;
 
 namespace DistDb.Tests.Integration.Database;
 
@@ -10,9 +11,10 @@ public sealed partial class DatabaseSetTests
     private static readonly UseSqliteOperation _useBundled = new(SqliteLibrary.Bundled.Fingerprint, SqliteLibrary.Bundled.Version);
 
     [Theory]
-    [InlineData("main")]
-    [InlineData("books")]
-    [InlineData("main", "books")]
+    [InlineData(Cluster)]
+    [InlineData(Cluster, "main")]
+    [InlineData(Cluster, "books")]
+    [InlineData(Cluster, "main", "books")]
     public async Task SQLite_version_change_interrupted_by_a_crash_is_completed(params string[] lost)
     {
         BeginWithInstalledSqlite();
@@ -31,19 +33,33 @@ public sealed partial class DatabaseSetTests
         _set.Dispose();
         Restore(before, lost);
         _set = Open(before.Index);
-        _set.Library.Should().Be(lost.Contains("main") ? Prerequisites.InstalledSqlite : SqliteLibrary.Bundled);
+        _set.Library.Should().Be(Prerequisites.InstalledSqlite);
 
-        if (lost.Contains("main"))
+        Replay();
+        _set.Library.Should().Be(SqliteLibrary.Bundled);
+        Digests().Should().Equal(expected);
+        foreach (var name in (string[])["main", "books"])
         {
-            Replay();
-            _set.Library.Should().Be(SqliteLibrary.Bundled);
-            Digests().Should().Equal(expected);
-            foreach (var name in (string[])["main", "books"])
-            {
-                (await ReadAsync(name, "SELECT count(*) FROM t INDEXED BY i WHERE CAST(v AS TEXT) = '0.33333333333333332'")).Should().Be(1);
-                (await ReadAsync(name, "SELECT count(*) FROM t WHERE s = '0.33333333333333332'")).Should().Be(1);
-            }
+            (await ReadAsync(name, "SELECT count(*) FROM t INDEXED BY i WHERE CAST(v AS TEXT) = '0.33333333333333332'")).Should().Be(1);
+            (await ReadAsync(name, "SELECT count(*) FROM t WHERE s = '0.33333333333333332'")).Should().Be(1);
         }
+    }
+
+    [Fact]
+    public void Next_checkpoint_knows_the_files_that_a_SQLite_version_change_wrote()
+    {
+        BeginWithInstalledSqlite();
+        Create("books");
+        _set.Checkpoint();
+        LogOperation(_useBundled);
+
+        // The scheduler syncs only the entry's own file.
+        _set.Sync(Cluster, hasLane: true);
+        _set.WriteCheckpoint(3);
+
+        _set.Dispose();
+        _set = Open(3);
+        _set.PositionOf("books").Should().Be(3);
     }
 
     [Fact]
@@ -89,13 +105,13 @@ public sealed partial class DatabaseSetTests
     {
         BeginWithInstalledSqlite();
         Log("main", "CREATE TABLE t(a)");
-        using var pin = _set.Pin()!;
+        using var pin = _set.PinNow();
         LogOperation(_useBundled);
         pin.Invoking(p => p.Digest())
             .Should()
             .Throw<StorageFailedException>()
             .WithMessage("*changes to another version of SQLite*try again*");
-        using var next = _set.Pin()!;
+        using var next = _set.PinNow();
         next.Digest().Should().OnlyContain(d => d.Damage == null);
     }
 
@@ -105,8 +121,6 @@ public sealed partial class DatabaseSetTests
         Directory.Delete(_folder.FullName, recursive: true);
         _set = new(_folder.FullName, new() { Library = Prerequisites.InstalledSqlite });
         _set.Open(0);
-        _set.Begin(NextEntry());
-        _set.SetClusterId(Guid.NewGuid(), Prerequisites.InstalledSqlite.Fingerprint);
-        _set.Commit();
+        _set.Bootstrap(1, new(Guid.NewGuid(), Prerequisites.InstalledSqlite.Fingerprint));
     }
 }

@@ -18,10 +18,14 @@ namespace DistDb.Tests.Integration.Database;
 /// </summary>
 public sealed partial class DatabaseSetTests : IDisposable
 {
+    private const string Cluster = DatabaseName.Cluster;
+    private const string History = "history_query";
+
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("distdb-set-");
     private readonly List<(EntryContext Stamp, WriteBatch Batch)> _log = [];
     private DatabaseSet _set;
     private long _sequence;
+    private long? _changesBytesMax;
 
     public DatabaseSetTests() => _set = Open();
 
@@ -82,13 +86,13 @@ public sealed partial class DatabaseSetTests : IDisposable
         ShouldBeAsCreated();
         var copy = _folder.FullName + "-copy";
         Directory.CreateDirectory(copy);
-        using (var pin = _set.Pin()!)
+        using (var pin = _set.PinNow())
         {
             pin.CopyTo(name => DatabaseFile.PathIn(copy, name));
         }
 
-        DatabaseFile.SealFolder(copy);
-        _set.Replace(copy, _set.AppliedIndex);
+        DatabaseFile.SealFolder(copy, _set.FindLastIndex());
+        _set.Replace(copy, _set.FindLastIndex());
         ShouldBeAsCreated();
 
         Drop("off");
@@ -109,31 +113,27 @@ public sealed partial class DatabaseSetTests : IDisposable
     {
         Create("books");
         Do("books", "CREATE TABLE t(a)");
-        _set.Begin(NextEntry());
-        Execute("books", "INSERT INTO t VALUES (1)");
-        Execute(new CreateDatabaseOperation("films", false));
-        _set.Rollback();
+        Try(Command("books", "INSERT INTO t VALUES (1)"));
+        Try(new() { Operation = new CreateDatabaseOperation("films", false) });
         Rows("books").Should().Be(0);
         _folder.GetFiles("films*").Should().BeEmpty();
         Create("films");
     }
 
     [Fact]
-    public void Entry_can_write_to_several_databases_and_failed_writes_leave_no_trace()
+    public void Entry_changes_only_its_file_and_failed_writes_leave_no_trace()
     {
         Create("a");
         Create("b");
         Do("a", "CREATE TABLE t(a UNIQUE)");
         Do("b", "CREATE TABLE t(a)");
-        var before = Index("b");
-        _set.Begin(NextEntry());
-        Execute("a", "INSERT INTO t VALUES (1)").Should().BeOfType<WriteOutcome.Succeeded>();
-        Execute("a", "INSERT INTO t VALUES (1)").Should().BeOfType<WriteOutcome.Failed>();
-        Execute("b", "INSERT INTO nowhere VALUES (1)").Should().BeOfType<WriteOutcome.Failed>();
-        _set.Commit();
+        var before = (Index("b"), Index("main"), Index(Cluster));
+        var (_, outcomes) = _set.Lead(NextEntry(), [Command("a", "INSERT INTO t VALUES (1)"), Command("a", "INSERT INTO t VALUES (1)")]);
+        outcomes.Select(o => o.GetType()).Should().Equal(typeof(WriteOutcome.Succeeded), typeof(WriteOutcome.Failed));
+        Fail("b", "INSERT INTO nowhere VALUES (1)");
         Rows("a").Should().Be(1);
-        Index("b").Should().Be(before, "no replica hears of a write that failed");
-        Index("a").Should().Be(_set.AppliedIndex);
+        (Index("b"), Index("main"), Index(Cluster)).Should().Be(before);
+        Index("a").Should().Be(5);
     }
 
     [Theory]
@@ -162,8 +162,8 @@ public sealed partial class DatabaseSetTests : IDisposable
         _set.Dispose();
         Restore(saved, behind);
         _set = Open(saved.Index);
-        _set.AppliedIndex.Should().Be(saved.Index);
-        _set.Pin().Should().Match<ContentSnapshot?>(p => p == null || behind.Contains("main"), "the files do not belong together yet");
+        _set.OpenedIndex.Should().Be(saved.Index);
+        _set.Names.Where(name => _set.PositionOf(name) <= saved.Index).Should().BeEquivalentTo([.. behind, History]);
 
         Replay();
 
@@ -171,9 +171,9 @@ public sealed partial class DatabaseSetTests : IDisposable
     }
 
     [Theory]
-    [InlineData(0)] // the database's file exists, but main does not list it yet
+    [InlineData(0)] // the database's file exists, but the cluster's file does not list it yet
     [InlineData(1)] // nothing exists yet
-    public void Database_creation_interrupted_by_a_crash_is_repeated(int mainOnly)
+    public void Database_creation_interrupted_by_a_crash_is_repeated(int lostCount)
     {
         Log("main", "CREATE TABLE t(a)");
         var saved = Save();
@@ -182,7 +182,7 @@ public sealed partial class DatabaseSetTests : IDisposable
         Log("a", "INSERT INTO t VALUES (random())");
         var wanted = Digests();
         _set.Dispose();
-        Restore(saved, mainOnly == 0 ? ["main"] : ["main", "a"]);
+        Restore(saved, lostCount == 0 ? [Cluster] : [Cluster, "a"]);
         _set = Open();
         Replay();
         Digests().Should().Equal(wanted);
@@ -238,11 +238,8 @@ public sealed partial class DatabaseSetTests : IDisposable
     public void Missing_history_is_recreated_only_if_allowed()
     {
         Create("a");
-        var entry = NextEntry();
-        var command = Command("main", "CREATE TABLE t(a)") with { Client = "10.0.0.1" };
-        _set.Begin(entry);
-        _set.Execute(command, 0, new(MayChangeSchema: true), Timeout.InfiniteTimeSpan).Should().BeOfType<WriteOutcome.Succeeded>();
-        _set.Commit(new(entry.TimeMs, entry.Seed, [new(command, default)]) { History = new(100, 100_000, new Dictionary<int, string>()) });
+        Log(Command("main", "CREATE TABLE t(a)") with { Client = "10.0.0.1" });
+        _set.Checkpoint();
         _set.Dispose();
         var history = PathOf("history_query");
         File.Delete(history);
@@ -258,10 +255,13 @@ public sealed partial class DatabaseSetTests : IDisposable
 
         _set = new DatabaseSet(_folder.FullName, new());
         _set.Open(1, mayRenewHistory: true).Should().BeTrue();
+        _set.OpenedIndex.Should().Be(1, "the rest of the log is added to it");
         Rows("main").Should().Be(0, "everything else is as it was");
         _set.Dispose();
         _set = new DatabaseSet(_folder.FullName, new());
         _set.Open(1, mayRenewHistory: true).Should().BeFalse("it is there again");
+        Replay();
+        Rows(History, "queries").Should().Be(1);
         File.Delete(PathOf("a"));
         _set.Dispose();
         using var other = new DatabaseSet(_folder.FullName, new());
@@ -298,10 +298,10 @@ public sealed partial class DatabaseSetTests : IDisposable
         }
 
         OpenFiles.CountWithPrefix(_folder.FullName).Should().BeLessThan(8 * 10);
-        _set.Checkpoint().Should().Be(_set.AppliedIndex);
+        _set.Checkpoint();
         _set.Dispose();
         _set = Open();
-        _set.AppliedIndex.Should().BeGreaterThan(300);
+        _set.OpenedIndex.Should().Be(400);
         (await ReadAsync("d5", "SELECT count(*) FROM t")).Should().Be(2);
     }
 
@@ -325,7 +325,6 @@ public sealed partial class DatabaseSetTests : IDisposable
         OpenFiles.CountWithPrefix(_folder.FullName).Should().BeLessThan(8 * 10);
         Do("d7", "INSERT INTO t VALUES (777)");
         (await ReadAsync("d7", "SELECT max(a) FROM t")).Should().Be(777);
-        _set.Checkpoint().Should().Be(_set.AppliedIndex);
     }
 
     [Fact]
@@ -357,7 +356,7 @@ public sealed partial class DatabaseSetTests : IDisposable
             Do($"d{i}", "CREATE TABLE t(a)");
         }
 
-        using (var pin = _set.Pin()!)
+        using (var pin = _set.PinNow())
         {
             pin.Digest().Should().OnlyContain(d => d.Damage == null);
         }
@@ -466,16 +465,17 @@ public sealed partial class DatabaseSetTests : IDisposable
     {
         Create("a");
         Do("a", "CREATE TABLE t(a)", "INSERT INTO t VALUES (1)");
-        using var pin = _set.Pin()!;
+        using var pin = _set.PinNow();
         var wanted = Digests();
         Do("a", "INSERT INTO t VALUES (2)");
         Drop("a");
-        pin.Index.Should().Be(_set.AppliedIndex - 2);
+        pin.Index.Should().Be(_set.FindLastIndex() - 2);
         using var copy = new DatabaseSet(_folder.CreateSubdirectory("copy").FullName, new());
         pin.CopyTo(name => DatabaseFile.PathIn(copy.Folder, name));
+        DatabaseFile.SealFolder(copy.Folder, pin.Index);
         copy.Open(pin.Index);
-        copy.AppliedIndex.Should().Be(pin.Index);
-        using var copied = copy.Pin()!;
+        copy.OpenedIndex.Should().Be(pin.Index);
+        using var copied = copy.PinNow();
         copied.Digest().Select(Content).Should().Equal(wanted);
     }
 
@@ -506,16 +506,24 @@ public sealed partial class DatabaseSetTests : IDisposable
             .Be(long.Parse(line[26..].Split(' ', StringSplitOptions.RemoveEmptyEntries)[0], CultureInfo.InvariantCulture));
     }
 
-    private DatabaseSet Open(long confirmedIndex = 0)
+    private DatabaseSet Open(long baseIndex = 0, string? folder = null)
     {
-        var set = new DatabaseSet(_folder.FullName, new() { OpenDatabasesMax = 8, ReaderCount = 4 });
-        set.Open(confirmedIndex);
+        var set = new DatabaseSet(folder ?? _folder.FullName, new() { OpenDatabasesMax = 8, ReaderCount = 4 });
+        set.Open(baseIndex, findChanged: FindChanged);
         return set;
+    }
+
+    private HashSet<string>? FindChanged(long after)
+    {
+        var scopes = _log.Where(e => e.Stamp.Index > after).Select(e => e.Batch.Scope).ToList();
+        return scopes.Any(s => s.IsExclusive) ? null : [.. scopes.SelectMany(s => s.Others.Append(s.Lane))];
     }
 
     private string PathOf(string name) => Path.Combine(_folder.FullName, name + ".db");
 
-    private EntryContext NextEntry() => new(_set.AppliedIndex + 1, TestDatabase.StartMs + _set.AppliedIndex, (ulong)_set.AppliedIndex * 31);
+    private EntryContext NextEntry() => EntryAt(_set.FindLastIndex() + 1);
+
+    private EntryContext EntryAt(long index) => new(index, TestDatabase.StartMs + index, (ulong)index * 31, _changesBytesMax);
 
     private WriteCommand Command(string database, string sql, string? key = null) =>
         new()
@@ -526,28 +534,28 @@ public sealed partial class DatabaseSetTests : IDisposable
             IdempotencyKey = key,
         };
 
-    private WriteOutcome Execute(string database, string sql) =>
-        _set.Execute(Command(database, sql), 0, new(MayChangeSchema: true), Timeout.InfiniteTimeSpan);
-
-    private WriteOutcome Execute(Operation operation) =>
-        _set.Execute(new() { Operation = operation }, 0, new(MayChangeSchema: true), Timeout.InfiniteTimeSpan);
+    /// <summary>Executes a write successfully, and rolls it back.</summary>
+    private void Try(WriteCommand command)
+    {
+        var entry = _set.Begin(command.Lane, NextEntry())!;
+        _set.Execute(entry, command, 0, new(MayChangeSchema: true), Timeout.InfiniteTimeSpan).Should().BeOfType<WriteOutcome.Succeeded>();
+        entry.Rollback();
+    }
 
     private WriteOutcome Once(string database, string sql, string key) => Once(Command(database, sql, key));
 
+    /// <summary>Executes a write like the leader, and logs it if it succeeds.</summary>
     private WriteOutcome Once(WriteCommand command, bool maySchema = true)
     {
-        _set.Begin(NextEntry());
-        var outcome = _set.Execute(command, 0, new(maySchema), Timeout.InfiniteTimeSpan);
-        if (outcome is WriteOutcome.Succeeded)
+        var entry = NextEntry();
+        var (batch, outcomes) = _set.Lead(entry, [command], maySchema);
+        if (batch is not null)
         {
-            _set.Commit();
-        }
-        else
-        {
-            _set.Rollback();
+            _log.Add((entry, batch with { History = new(100, 100_000, new Dictionary<int, string>()) }));
+            _set.Record([(entry.Index, _log[^1].Batch)]);
         }
 
-        return outcome;
+        return outcomes[0];
     }
 
     private void Do(string database, params string[] statements)
@@ -574,34 +582,23 @@ public sealed partial class DatabaseSetTests : IDisposable
 
     private void Log(string database, string sql, string? key = null) => Log(Command(database, sql, key));
 
-    /// <summary>Executes a write like the leader and logs it.</summary>
-    private void Log(WriteCommand command)
-    {
-        var entry = NextEntry();
-        var outcome = Once(command).Should().BeOfType<WriteOutcome.Succeeded>().Subject;
-        _log.Add((entry, new(entry.TimeMs, entry.Seed, [new(command, outcome.Effect)])));
-    }
+    private void Log(WriteCommand command) => Once(command).Should().BeOfType<WriteOutcome.Succeeded>();
 
-    /// <summary>Applies the log entries that the files do not contain yet.</summary>
+    /// <summary>Applies the log after the checkpoint, like a node that starts.</summary>
     private void Replay()
     {
-        foreach (var (entry, batch) in _log.Where(e => e.Stamp.Index > _set.AppliedIndex).ToList())
-        {
-            _set.Begin(entry);
-            _set.Replay(batch.Writes[0], 0, collectRows: false);
-            _set.Commit();
-        }
+        var entries = _log.Where(e => e.Stamp.Index > _set.OpenedIndex).ToList();
+        entries.ForEach(e => _set.Replay(e.Stamp, e.Batch));
+        _set.Record(entries.Select(e => (e.Stamp.Index, e.Batch)));
     }
 
-    private (long Index, Dictionary<string, byte[]> Files) Save()
-    {
-        _set.Checkpoint().Should().Be(_set.AppliedIndex);
-        return (_set.AppliedIndex, _set.Names.ToDictionary(n => n, n => File.ReadAllBytes(PathOf(n))));
-    }
+    private Saved Save() =>
+        new(_set.Checkpoint(), _set.Files.ToDictionary(n => n, n => File.ReadAllBytes(PathOf(n))), CheckpointFile.Read(_set.Folder));
 
-    /// <summary>Restores files; deletes those that did not exist at that time.</summary>
-    private void Restore((long Index, Dictionary<string, byte[]> Files) saved, string[] names)
+    /// <summary>Restores the checkpoint and some files; deletes those that did not exist at that time.</summary>
+    private void Restore(Saved saved, string[] names)
     {
+        saved.Checkpoint.Write(_folder.FullName);
         foreach (var name in names)
         {
             DatabaseFile.Delete(PathOf(name));
@@ -614,14 +611,14 @@ public sealed partial class DatabaseSetTests : IDisposable
 
     private string[] Digests()
     {
-        using var pin = _set.Pin()!;
+        using var pin = _set.PinNow();
         return [.. pin.Digest().Select(Content)];
     }
 
     private static string Content(DatabaseDigest digest) =>
         $"{digest.Damage} {string.Join(", ", digest.Tables.Select(t => $"{t.Name} {t.RowCount} {t.Hash}"))}";
 
-    private long Rows(string database) => ReadAsync(database, "SELECT count(*) FROM t").GetAwaiter().GetResult();
+    private long Rows(string database, string table = "t") => ReadAsync(database, $"SELECT count(*) FROM {table}").GetAwaiter().GetResult();
 
     private long Index(string database) => DatabaseFileIndex(PathOf(database));
 
@@ -640,4 +637,6 @@ public sealed partial class DatabaseSetTests : IDisposable
         var outcome = await lease!.Readers.QueryAsync(TestDatabase.Sql(sql), new(Timeout.InfiniteTimeSpan), default);
         return outcome.Should().BeOfType<ReadOutcome.RowsRead>().Subject.Rows.Rows.Single()[0].Integer;
     }
+
+    private sealed record Saved(long Index, Dictionary<string, byte[]> Files, CheckpointFile Checkpoint);
 }

@@ -67,7 +67,7 @@ public sealed class DatabaseSnapshotTests : IDisposable
     [InlineData("DELETE FROM sqlite_stat1 WHERE tbl = 'p'", "sqlite_stat1", null)]
     [InlineData("CREATE INDEX i ON t(a)", "sqlite_schema", "type = 'index', name = 'i'")]
     [InlineData("DROP TABLE g", "sqlite_schema", "type = 'table', name = 'g'")]
-    [InlineData("UPDATE _distdb_state SET master_node = 2", "_distdb_state", "id = 1")]
+    [InlineData("UPDATE _distdb_state SET time_ms = 2", "_distdb_state", "id = 1")]
     [InlineData("INSERT INTO _distdb_requests VALUES ('k', x'00', 1, 1, x'00')", "_distdb_requests", "key = 'k'")]
     public async Task Digests_identify_the_table_and_row_of_a_change(string change, string table, string? label, string? otherLabel = null)
     {

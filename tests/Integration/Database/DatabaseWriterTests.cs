@@ -216,30 +216,31 @@ public sealed class DatabaseWriterTests : IDisposable
     [Fact]
     public void Cluster_id_and_master_are_committed_with_their_entry()
     {
+        using var cluster = new TestDatabase(name: DatabaseName.Cluster);
         var id = Guid.NewGuid();
-        _database.Writer.ClusterId.Should().BeNull();
-        _database.Writer.Begin(_database.NextEntry());
-        _database.Writer.SetClusterId(id);
-        _database
+        cluster.Writer.Cluster!.Id.Should().BeNull();
+        cluster.Writer.Begin(cluster.NextEntry());
+        cluster.Writer.Cluster!.SetId(id);
+        cluster
             .Writer.Execute(new() { Operation = new PromoteOperation(3) }, 0, new(MayChangeSchema: false), Timeout.InfiniteTimeSpan)
             .Should()
             .BeOfType<WriteOutcome.Succeeded>();
-        _database.Writer.Rollback();
-        _database.Restart();
-        _database.Writer.ClusterId.Should().BeNull();
-        _database.Writer.MasterNode.Should().Be(0);
+        cluster.Writer.Rollback();
+        cluster.Restart();
+        cluster.Writer.Cluster!.Id.Should().BeNull();
+        cluster.Writer.Cluster!.MasterNode.Should().Be(0);
 
-        _database.Writer.Begin(_database.NextEntry());
-        _database.Writer.SetClusterId(id);
-        _database
+        cluster.Writer.Begin(cluster.NextEntry());
+        cluster.Writer.Cluster!.SetId(id);
+        cluster
             .Writer.Execute(new() { Operation = new PromoteOperation(3) }, 0, new(MayChangeSchema: false), Timeout.InfiniteTimeSpan)
             .Should()
             .BeOfType<WriteOutcome.Succeeded>();
-        _database.Writer.Commit();
-        _database.Writer.ClusterId.Should().Be(id);
-        _database.Restart();
-        _database.Writer.ClusterId.Should().Be(id);
-        _database.Writer.MasterNode.Should().Be(3);
+        cluster.Writer.Commit();
+        cluster.Writer.Cluster!.Id.Should().Be(id);
+        cluster.Restart();
+        cluster.Writer.Cluster!.Id.Should().Be(id);
+        cluster.Writer.Cluster!.MasterNode.Should().Be(3);
     }
 
     [Fact]
@@ -314,9 +315,9 @@ public sealed class DatabaseWriterTests : IDisposable
         _database.Writer.Checkpoint().Should().NotBeNull();
         var path = _database.Path + ".altered";
         File.Copy(_database.Path, path);
-        await SqliteProgram.RunAsync(path, "ALTER TABLE _distdb_state RENAME COLUMN master_node TO other");
+        await SqliteProgram.RunAsync(path, "ALTER TABLE _distdb_state RENAME COLUMN time_ms TO other");
         var open = () => DatabaseWriter.Open(path, new());
-        open.Should().Throw<StorageFailedException>().WithMessage("*master_node*");
+        open.Should().Throw<StorageFailedException>().WithMessage("*time_ms*");
         OpenFiles.CountWithPrefix(path).Should().Be(0);
     }
 

@@ -111,7 +111,7 @@ public sealed class ChangeFeedTests
         /// <summary>Reads a node's changes after it has reached the subscriber's position.</summary>
         public async Task FollowAsync(ClusterNode node)
         {
-            await node.WaitForAsync(new(_position.Index), default).WaitAsync(TimeSpan.FromSeconds(60));
+            await node.WaitForAsync(null, new(_position.Index), default).WaitAsync(TimeSpan.FromSeconds(60));
             while (
                 (await node.ReadChangesAsync("main", _position, default)).Should().BeOfType<ChangesResult.Read>().Subject.Pieces
                     is { Count: > 0 } pieces

@@ -65,7 +65,7 @@ public sealed class DiskFaultTests
         {
             var failure = cluster.FailureAsync(victim);
             var during = new List<Task<WriteResult>>();
-            for (var i = 0; i < 200 && !failure.IsCompleted; i++)
+            for (var i = 0; !failure.IsCompleted; i++)
             {
                 during.Add(cluster.InsertAsync(victim == 0 ? 0 : 1, $"during{i}"));
                 await Task.WhenAny(during[^1], failure);

@@ -53,7 +53,7 @@ public sealed class PendingWritesTests
     {
         Lead(1, term: 3);
         Submit();
-        _pending.Sweep();
+        _pending.Sweep(new Dictionary<string, LaneBacklog>());
         _copies.Should().HaveCount(2);
         _copies.Select(c => (c.Leader, c.Write.Term, c.Write.Command.Id)).Distinct().Should().ContainSingle();
     }
@@ -65,11 +65,11 @@ public sealed class PendingWritesTests
         Submit();
         _copies.Clear();
         Lead(2, term: 4);
-        _pending.Sweep();
-        _pending.AppliedTerm(new(3));
-        _pending.Sweep();
+        _pending.Sweep(new Dictionary<string, LaneBacklog>());
+        _pending.AppliedTerm(new(3), new HashSet<string>());
+        _pending.Sweep(new Dictionary<string, LaneBacklog>());
         _copies.Should().BeEmpty("an entry of term 3 may still be committed");
-        _pending.AppliedTerm(new(4));
+        _pending.AppliedTerm(new(4), new HashSet<string>());
         _copies.Should().ContainSingle().Which.Write.Term.Should().Be(new Term(4));
     }
 
@@ -81,7 +81,7 @@ public sealed class PendingWritesTests
         Lead(2, term: 4);
         Lead(1, term: 6);
         _copies.Clear();
-        _pending.AppliedTerm(new(5));
+        _pending.AppliedTerm(new(5), new HashSet<string>());
         _copies.Should().ContainSingle().Which.Write.Term.Should().Be(new Term(6));
     }
 
@@ -103,7 +103,7 @@ public sealed class PendingWritesTests
         Submit();
         _copies.Clear();
         Lead(2, term: 4);
-        _pending.AppliedTerm(new(4));
+        _pending.AppliedTerm(new(4), new HashSet<string>());
         _copies.Select(c => c.Write.Command.Id.Sequence).Should().Equal(1, 4, 5, 6, 8, 9, 10, 11, 12);
     }
 
@@ -117,7 +117,7 @@ public sealed class PendingWritesTests
         Lead(1, term: 4);
         _copies.Should().BeEmpty("another term's word says nothing about the last copy");
         _pending.Dropped(new(0, Incarnation, 1), new(3));
-        _pending.Sweep();
+        _pending.Sweep(new Dictionary<string, LaneBacklog>());
         _copies.Should().ContainSingle().Which.Write.Term.Should().Be(new Term(4));
     }
 
@@ -126,7 +126,7 @@ public sealed class PendingWritesTests
     {
         Lead(1, term: 3);
         var write = Submit();
-        _pending.AppliedTerm(new(4));
+        _pending.AppliedTerm(new(4), new HashSet<string>());
         Lead(2, term: 4);
         _pending.Refused(new(0, Incarnation, 1), new(3), _refusal);
         _pending.Duplicate(new(0, Incarnation, 1), new(3), new(7), []);
@@ -158,7 +158,7 @@ public sealed class PendingWritesTests
         _pending.Applied(new(0, Incarnation, 1), new(7), []);
         (await write).Should().BeOfType<WriteResult.Done>().Which.Index.Should().Be(new LogIndex(7));
         _copies.Clear();
-        _pending.Sweep();
+        _pending.Sweep(new Dictionary<string, LaneBacklog>());
         _copies.Should().BeEmpty();
         _pending.Refused(new(0, Incarnation, 1), new(3), _refusal);
     }
@@ -187,7 +187,7 @@ public sealed class PendingWritesTests
     public async Task Timed_out_writes_have_an_unknown_outcome_only_if_they_were_sent()
     {
         var neverSent = Submit(TimeSpan.Zero);
-        _pending.Sweep();
+        _pending.Sweep(new Dictionary<string, LaneBacklog>());
         (await neverSent).Should().BeOfType<WriteResult.NotDone>().Which.Failure.Code.Should().Be(FailureCode.NoQuorum);
 
         Lead(1, term: 3);
@@ -195,12 +195,12 @@ public sealed class PendingWritesTests
         var sent = Submit(TimeSpan.Zero, key: "the key");
         _pending.Dropped(new(0, Incarnation, 2), new(3));
         NobodyLeads(term: 4);
-        _pending.Sweep();
+        _pending.Sweep(new Dictionary<string, LaneBacklog>());
         (await settled).Should().BeOfType<WriteResult.NotDone>().Which.Failure.Code.Should().Be(FailureCode.NoQuorum);
         sent.IsCompleted.Should().BeFalse("the leader's word may be on its way");
         while (!sent.IsCompleted)
         {
-            _pending.Sweep();
+            _pending.Sweep(new Dictionary<string, LaneBacklog>());
             await Task.Yield();
         }
 
@@ -235,7 +235,7 @@ public sealed class PendingWritesTests
         pending.LeadershipChanged(new(new(3), new(1), Role.Follower, default, false));
         Sent().Should().Equal([1], "one always fits");
         _ = Submit(pending, 1);
-        pending.Sweep();
+        pending.Sweep(new Dictionary<string, LaneBacklog>());
         Sent().Should().Equal([1, 1], "only what is with the leader is repeated, and small ones do not overtake");
         pending.Refused(new(0, Incarnation, 1), new(3), _refusal);
         Sent().Should().Equal(1, 1, 2);
@@ -243,13 +243,11 @@ public sealed class PendingWritesTests
         pending.Applied(new(0, Incarnation, 2), new(7), []);
         Sent().Should().Equal(1, 1, 2, 3);
         pending.LeadershipChanged(new(new(4), new(2), Role.Follower, default, false));
-        pending.AppliedTerm(new(4));
-        Sent()
-            .Should()
-            .Equal([1, 1, 2, 3, 4, 5, 4, 5], "3 may be in the log of term 3, so that the others go first; and now it waits for room");
+        pending.AppliedTerm(new(4), new HashSet<string>());
+        Sent().Should().Equal([1, 1, 2, 3, 4, 5], "3 may be in the log of term 3, so that the others go first; and now it waits for room");
         pending.Applied(new(0, Incarnation, 4), new(8), []);
         pending.Applied(new(0, Incarnation, 5), new(8), []);
-        Sent().Skip(8).Should().Equal(3);
+        Sent().Skip(6).Should().Equal(3);
 
         IEnumerable<long> Sent() => _copies.Select(c => c.Write.Command.Id.Sequence);
     }
@@ -264,7 +262,7 @@ public sealed class PendingWritesTests
             new() { Statements = [InProcessCluster.Sql("x")] },
             TimeProvider.System.DeadlineAfter(TimeSpan.Zero)
         );
-        pending.Sweep();
+        pending.Sweep(new Dictionary<string, LaneBacklog>());
         (await late).Should().BeOfType<WriteResult.NotDone>().Which.Failure.Code.Should().Be(FailureCode.Overloaded);
         _copies.Should().ContainSingle();
     }
@@ -301,7 +299,7 @@ public sealed class PendingWritesTests
         }
         else
         {
-            _pending.Sweep();
+            _pending.Sweep(new Dictionary<string, LaneBacklog>());
         }
 
         (await write).Should().BeOfType<WriteResult.NotDone>().Which.Failure.Code.Should().Be(FailureCode.NoQuorum);

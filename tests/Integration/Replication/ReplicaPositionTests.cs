@@ -9,14 +9,14 @@ public sealed class ReplicaPositionTests
     [Fact]
     public async Task Waiters_complete_when_their_index_is_applied()
     {
-        var third = _position.WaitForAsync(new(3), CancellationToken.None);
-        var first = _position.WaitForAsync(new(1), CancellationToken.None);
-        var alsoThird = _position.WaitForAsync(new(3), CancellationToken.None);
-        _position.Advance(new(1));
+        var third = _position.WaitForAsync(null, new(3), CancellationToken.None);
+        var first = _position.WaitForAsync(null, new(1), CancellationToken.None);
+        var alsoThird = _position.WaitForAsync(null, new(3), CancellationToken.None);
+        _position.Dispatch(new(1));
         await first;
-        _position.Advance(new(2));
+        _position.Dispatch(new(2));
         third.IsCompleted.Should().BeFalse();
-        _position.Advance(new(4));
+        _position.Dispatch(new(4));
         await third;
         await alsoThird;
         _position.Applied.Value.Should().Be(4);
@@ -26,28 +26,44 @@ public sealed class ReplicaPositionTests
     [Fact]
     public void Waiting_for_an_applied_index_completes_immediately()
     {
-        _position.Advance(new(5));
-        _position.WaitForAsync(new(5), new(canceled: true)).IsCompletedSuccessfully.Should().BeTrue();
+        _position.Dispatch(new(5));
+        _position.WaitForAsync(null, new(5), new(canceled: true)).IsCompletedSuccessfully.Should().BeTrue();
     }
 
     [Fact]
     public async Task Reads_wait_for_an_entry_whose_writes_were_answered()
     {
-        _position.Advance(new(5));
+        _position.Dispatch(new(5));
         _position.Acknowledged.Value.Should().Be(5);
-        _position.Acknowledge(new(6));
-        var read = _position.WaitForAsync(_position.Acknowledged, CancellationToken.None);
+        _position.Acknowledge(null, new(6));
+        var read = _position.WaitForAsync(null, _position.Acknowledged, CancellationToken.None);
         read.IsCompleted.Should().BeFalse();
-        _position.Advance(new(6));
+        _position.Dispatch(new(6));
         await read;
+    }
+
+    [Fact]
+    public async Task A_lane_that_is_behind_delays_only_its_own_readers_and_the_applied_index()
+    {
+        _position.SetBacklog("slow", new(3));
+        var (slow, fast) = (_position.WaitForAsync("slow", new(5), default), _position.WaitForAsync("fast", new(5), default));
+
+        _position.Dispatch(new(5));
+
+        await fast;
+        slow.IsCompleted.Should().BeFalse();
+        (_position.Applied.Value, _position.AcknowledgedOf("slow").Value, _position.AppliedOf("fast").Value).Should().Be((2L, 2L, 5L));
+        _position.SetBacklog("slow", null);
+        await slow;
+        _position.Applied.Value.Should().Be(5);
     }
 
     [Fact]
     public async Task Cancelled_waiters_are_removed()
     {
         using var cancel = new CancellationTokenSource();
-        var waits = Enumerable.Range(0, 1000).Select(i => _position.WaitForAsync(new(1_000_000 + (i % 7)), cancel.Token)).ToArray();
-        var patient = _position.WaitForAsync(new(1), CancellationToken.None);
+        var waits = Enumerable.Range(0, 1000).Select(i => _position.WaitForAsync(null, new(1_000_000 + (i % 7)), cancel.Token)).ToArray();
+        var patient = _position.WaitForAsync(null, new(1), CancellationToken.None);
         _position.WaiterCount.Should().Be(1001);
         await cancel.CancelAsync();
         foreach (var wait in waits)
@@ -56,7 +72,7 @@ public sealed class ReplicaPositionTests
         }
 
         _position.WaiterCount.Should().Be(1);
-        _position.Advance(new(2_000_000));
+        _position.Dispatch(new(2_000_000));
         await patient;
     }
 
@@ -67,12 +83,12 @@ public sealed class ReplicaPositionTests
         {
             for (var i = 1; i <= 20_000; i++)
             {
-                await _position.WaitForAsync(new(i), CancellationToken.None);
+                await _position.WaitForAsync(null, new(i), CancellationToken.None);
             }
         });
         for (var i = 1; i <= 20_000; i++)
         {
-            _position.Advance(new(i));
+            _position.Dispatch(new(i));
         }
 
         await waiting.WaitAsync(TimeSpan.FromSeconds(60));

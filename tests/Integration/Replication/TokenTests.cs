@@ -47,7 +47,7 @@ public sealed class TokenTests
         };
         var refused = await cluster[2].WriteAsync(write, InProcessCluster.Options.RequestTimeout, null, CancellationToken.None);
         refused.Should().BeOfType<WriteResult.NotDone>().Which.Failure.Code.Should().Be(FailureCode.Unauthorized);
-        (await cluster[2].WriteAsync(write with { Token = "app" }, InProcessCluster.Options.RequestTimeout, null, CancellationToken.None))
+        (await cluster[2].WriteAsync(write with { Token = "admin" }, InProcessCluster.Options.RequestTimeout, null, CancellationToken.None))
             .Should()
             .BeOfType<WriteResult.Done>();
         (await cluster.TokensAsync(2)).Should().Equal("x");

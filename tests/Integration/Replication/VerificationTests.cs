@@ -54,14 +54,19 @@ public sealed class VerificationTests
     [InlineData("INSERT INTO w VALUES ('mine', 77)", "w", "rowid = 11")]
     [InlineData("DROP TABLE w", "sqlite_schema", "type = 'table', name = 'w'")]
     [InlineData("CREATE TABLE other(a)", "sqlite_schema", "type = 'table', name = 'other'")]
-    [InlineData("UPDATE _distdb_state SET master_node = 1", "_distdb_state", "id = 1")]
-    public async Task Changes_to_the_files_of_a_stopped_node_are_detected_and_repaired(string change, string table, string key)
+    [InlineData("INSERT INTO _distdb_settings VALUES ('master', 1)", "_distdb_settings", "name = 'master'", DatabaseName.Cluster)]
+    public async Task Changes_to_the_files_of_a_stopped_node_are_detected_and_repaired(
+        string change,
+        string table,
+        string key,
+        string file = "main"
+    )
     {
         await using var cluster = await InProcessCluster.StartAsync(_ => _verified);
         await InsertAsync(cluster, 0, "x", 10);
         await cluster.SettleAsync();
         await cluster.CrashAsync(2);
-        cluster.Tamper(2, change);
+        cluster.Tamper(2, change, file);
         await cluster.StartAsync(2);
         await cluster.UntilAsync(() => cluster.QuarantineFiles(2).Length > 0, "the bad file is kept aside");
         await WaitUntilHealedAsync(cluster, 2);
@@ -296,7 +301,7 @@ public sealed class VerificationTests
             .Where(entry => entry.Index > before && entry.Kind == EntryKind.Command)
             .SelectMany(entry => ((WriteBatch)LogCommandCodec.Decode(entry.Data.Span)).Writes)
             .SelectMany(write => (write.Command.Operation as CompareOperation)?.Databases ?? [])
-            .Where(name => name != "history_query")
+            .Where(name => name is not ("history_query" or DatabaseName.Cluster))
             .Distinct()
             .Should()
             .Equal("tenant3");

@@ -7,26 +7,22 @@ namespace DistDb.Tests.Integration.Replication;
 /// <summary>Writes that wait behind a long one get a definite answer within their own time limit.</summary>
 public sealed class WaitingWriteTests
 {
-    [Theory]
-    [InlineData("main", "this database")]
-    [InlineData("other", "another database")]
-    public async Task A_write_that_times_out_says_what_it_waited_for(string database, string cause)
+    [Fact]
+    public async Task A_write_that_times_out_says_what_it_waited_for()
     {
         await using var cluster = await InProcessCluster.StartAsync();
-        await cluster[0]
-            .WriteAsync(new() { Operation = new CreateDatabaseOperation("other", false) }, TimeSpan.FromMinutes(1), null, default);
         var (running, hold) = await HoldWriteAsync(cluster);
         WriteResult waiting;
         using (hold)
         {
-            waiting = await WriteAsync(cluster, "CREATE TABLE never(a)", TimeSpan.FromSeconds(1.5), database);
+            waiting = await WriteAsync(cluster, "CREATE TABLE never(a)", TimeSpan.FromSeconds(1.5));
         }
 
         var failure = waiting.Should().BeOfType<WriteResult.NotDone>().Which.Failure;
         failure.Code.Should().Be(FailureCode.Timeout);
-        failure.Detail.Should().Contain($"waiting for a write to {cause} that has run for").And.Contain("not executed");
+        failure.Detail.Should().Contain("waiting for a write to this database that has run for").And.Contain("not executed");
         (await running).Should().BeOfType<WriteResult.Done>();
-        (await WriteAsync(cluster, "CREATE TABLE never(a)", TimeSpan.FromMinutes(1), database)).Should().BeOfType<WriteResult.Done>();
+        (await WriteAsync(cluster, "CREATE TABLE never(a)", TimeSpan.FromMinutes(1))).Should().BeOfType<WriteResult.Done>();
     }
 
     [Fact]
@@ -56,8 +52,8 @@ public sealed class WaitingWriteTests
         (await cluster.TokensAsync(1, isStrong: true)).Should().BeEquivalentTo("large", "quick");
     }
 
-    private static Task<WriteResult> WriteAsync(InProcessCluster cluster, string sql, TimeSpan timeout, string database = "main") =>
-        cluster[0].WriteAsync(new() { Database = database, Statements = [InProcessCluster.Sql(sql)] }, timeout, null, default);
+    private static Task<WriteResult> WriteAsync(InProcessCluster cluster, string sql, TimeSpan timeout) =>
+        cluster[0].WriteAsync(new() { Statements = [InProcessCluster.Sql(sql)] }, timeout, null, default);
 
     /// <summary>Keeps the leader in the execution of a write. Its row is larger than SQLite's cache, so it writes to the file.</summary>
     private static async Task<(Task<WriteResult> Write, DiskFault Hold)> HoldWriteAsync(InProcessCluster cluster)

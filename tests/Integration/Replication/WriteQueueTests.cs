@@ -29,7 +29,7 @@ public sealed class WriteQueueTests
         Take(queue).Should().Equal([5], "one write always fits");
         Take(queue).Should().Equal(6);
         Take(queue).Should().Equal(7);
-        queue.IsEmpty.Should().BeTrue();
+        queue.LoadOf("main").IsReady.Should().BeFalse();
         Take(queue).Should().BeEmpty();
     }
 
@@ -81,6 +81,20 @@ public sealed class WriteQueueTests
     }
 
     [Fact]
+    public void The_order_of_queued_writes_does_not_depend_on_other_databases()
+    {
+        var queue = Create(new());
+        var (queued, early, other) = (Write(1) with { IsQueued = true }, Write(1) with { Predecessor = 1 }, Write(1, "other"));
+        queue.Enqueue(early);
+        queue.Enqueue(other);
+        Take(queue, "other").Should().Equal(3);
+
+        queue.Enqueue(queued);
+
+        Take(queue).Should().Equal(1, 2);
+    }
+
+    [Fact]
     public void Returned_writes_are_taken_first_and_in_order()
     {
         var queue = Create(new() { BatchWritesMax = 3 });
@@ -89,7 +103,7 @@ public sealed class WriteQueueTests
             queue.Enqueue(Write(1));
         }
 
-        var taken = queue.TakeBatch(_term, out _);
+        var taken = queue.Take("main", null, _term, out _);
         queue.PutBack(taken[1..], _term);
         Take(queue).Should().Equal(2, 3, 4);
     }
@@ -105,7 +119,7 @@ public sealed class WriteQueueTests
 
         var refused = Write(1);
         queue.Enqueue(refused)!.Code.Should().Be(FailureCode.Overloaded);
-        queue.TakeBatch(_term, out _).Should().HaveCount(4);
+        queue.Take("main", null, _term, out _).Should().HaveCount(4);
         queue.Enqueue(refused)!.Code.Should().Be(FailureCode.Overloaded);
         queue.Enqueue(Write(1)).Should().BeNull();
     }
@@ -116,7 +130,7 @@ public sealed class WriteQueueTests
         var queue = Create(new() { PendingBytesMax = 10_000 });
         queue.Enqueue(Write(50_000)).Should().BeNull("one write always fits");
         queue.Enqueue(Write(1))!.Code.Should().Be(FailureCode.Overloaded);
-        var taken = queue.TakeBatch(_term, out _);
+        var taken = queue.Take("main", null, _term, out _);
         queue.Enqueue(Write(15_000)).Should().BeNull();
         queue.PutBack(taken, _term);
         queue.Enqueue(Write(1))!.Code.Should().Be(FailureCode.Overloaded);
@@ -135,10 +149,10 @@ public sealed class WriteQueueTests
         queue.Lead(null);
         _dropped.Should().Equal(1);
         queue.Enqueue(write).Should().BeNull();
-        queue.IsEmpty.Should().BeTrue("this node does not lead");
+        queue.LoadOf("main").IsReady.Should().BeFalse("this node does not lead");
         queue.Lead(_term);
         queue.Enqueue(write).Should().BeNull();
-        queue.IsEmpty.Should().BeFalse();
+        queue.LoadOf("main").IsReady.Should().BeTrue();
     }
 
     [Fact]
@@ -153,24 +167,18 @@ public sealed class WriteQueueTests
         queue.AddTurn(second, _term);
         queue.Enqueue(Write(1));
         queue.Enqueue(Write(1, "other"));
-        queue
-            .TakeBatch(_term, out var begun)
-            .Select(w => w.Command.Id.Sequence)
-            .Should()
-            .Equal([1], "its turn comes when what was before it is done");
-        begun.Should().BeEmpty();
-        queue.TakeBatch(_term, out begun).Select(w => w.Command.Id.Sequence).Should().Equal([4], "other databases do not wait");
-        begun.Should().Equal(first);
-        queue.IsEmpty.Should().BeTrue();
-        queue.Size.Writes.Should().Be(3);
+        Take(queue).Should().Equal([1], "its turn comes when what was before it is done");
+        queue.Take("main", null, _term, out var begun).Should().BeEmpty();
+        begun.Should().Be(first);
+        Take(queue, "other").Should().Equal([4], "other databases do not wait");
+        queue.LoadOf("main").Should().Be((3, false, true));
         var commit = Write(1);
         queue.Enqueue(commit with { Command = commit.Command with { Interactive = new(first.Id) } });
-        queue.TakeBatch(_term, out begun).Select(w => w.Command.Id.Sequence).Should().Equal([5], "the commit is its own");
+        Take(queue).Should().Equal([5], "the commit is its own");
         queue.EndTurn(first);
-        queue.TakeBatch(_term, out begun).Select(w => w.Command.Id.Sequence).Should().Equal([2], "it came before the second");
-        begun.Should().BeEmpty();
-        queue.TakeBatch(_term, out begun).Should().BeEmpty();
-        begun.Should().Equal(second);
+        Take(queue).Should().Equal([2], "it came before the second");
+        queue.Take("main", null, _term, out begun).Should().BeEmpty();
+        begun.Should().Be(second);
         queue.EndTurn(second);
         Take(queue).Should().Equal(3);
         queue.Size.Should().Be((0, 0L));
@@ -184,7 +192,7 @@ public sealed class WriteQueueTests
         queue.AddTurn(Transaction("main"), _term);
         queue.Enqueue(aside);
         queue.Enqueue(Write(1));
-        queue.TakeBatch(_term, out _).Should().BeEmpty();
+        queue.Take("main", null, _term, out _).Should().BeEmpty();
         queue.Enqueue(Write(1, "other") with { RemainingMs = 0 });
 
         var refused = queue.RefuseExpired((_, isBehindTransaction) => new(FailureCode.Timeout, $"{isBehindTransaction}"));
@@ -203,7 +211,7 @@ public sealed class WriteQueueTests
             queue.Enqueue(Write(1));
         }
 
-        var taken = queue.TakeBatch(_term, out _);
+        var taken = queue.Take("main", null, _term, out _);
         taken[1] = taken[1] with { RunsAlone = true };
         queue.PutBack(taken, _term);
 
@@ -217,9 +225,9 @@ public sealed class WriteQueueTests
     {
         var queue = Create(new());
         queue.AddTurn(Transaction("main"), _term.Next);
-        queue.TakeBatch(_term, out var begun).Should().BeEmpty();
-        begun.Should().BeEmpty();
-        queue.IsEmpty.Should().BeTrue();
+        queue.Take("main", null, _term, out var begun).Should().BeEmpty();
+        begun.Should().BeNull();
+        queue.LoadOf("main").IsReady.Should().BeFalse();
     }
 
     [Fact]
@@ -227,12 +235,12 @@ public sealed class WriteQueueTests
     {
         var queue = Create(new());
         queue.Enqueue(Write(1));
-        queue.TakeBatch(_term.Next, out _).Should().BeEmpty();
-        var taken = queue.TakeBatch(_term, out _);
+        queue.Take("main", null, _term.Next, out _).Should().BeEmpty();
+        var taken = queue.Take("main", null, _term, out _);
         queue.Lead(_term.Next);
         queue.PutBack(taken, _term);
         _dropped.Should().Equal(1);
-        queue.IsEmpty.Should().BeTrue();
+        queue.LoadOf("main").IsReady.Should().BeFalse();
     }
 
     private WriteQueue Create(WriteOptions options)
@@ -242,7 +250,8 @@ public sealed class WriteQueueTests
         return queue;
     }
 
-    private static IEnumerable<long> Take(WriteQueue queue) => queue.TakeBatch(_term, out _).Select(w => w.Command.Id.Sequence);
+    private static IEnumerable<long> Take(WriteQueue queue, string lane = "main") =>
+        queue.Take(lane, null, _term, out _).Select(w => w.Command.Id.Sequence);
 
     private static LeaderTransaction Transaction(string database) =>
         new(Guid.NewGuid(), new(1), new(database, TokenRole.Write, null, null, false, null));

@@ -19,10 +19,10 @@ internal sealed class TestDatabase : IDisposable
     private readonly Lazy<ReadPool> _readers;
     private long _sequence;
 
-    public TestDatabase(DatabaseOptions? options = null)
+    public TestDatabase(DatabaseOptions? options = null, string name = "main")
     {
         _options = options ?? new();
-        Path = global::System.IO.Path.Combine(_folder.FullName, "main.db");
+        Path = global::System.IO.Path.Combine(_folder.FullName, name + ".db");
         Writer = DatabaseWriter.Open(Path, _options);
         _readers = new(() => new(Path, _options));
     }

@@ -257,11 +257,11 @@ public sealed class AttackTests(ApiCluster api)
     [InlineData("INSERT INTO sqlite_schema VALUES ('table', 'x', 'x', 0, 'CREATE TABLE x (a)')")]
     [InlineData("UPDATE sqlite_schema SET sql = ''")]
     [InlineData("SELECT * FROM _distdb_state")]
-    [InlineData("SELECT * FROM \"_distdb_tokens\"")]
-    [InlineData("SELECT * FROM [_DistDb_Tokens]")]
-    [InlineData("WITH t AS (SELECT * FROM main._distdb_tokens) SELECT * FROM t")]
+    [InlineData("SELECT * FROM \"_distdb_requests\"")]
+    [InlineData("SELECT * FROM [_DistDb_Requests]")]
+    [InlineData("WITH t AS (SELECT * FROM main._distdb_requests) SELECT * FROM t")]
     [InlineData("DELETE FROM _distdb_requests")]
-    [InlineData("DROP TABLE _distdb_databases")]
+    [InlineData("DROP TABLE _distdb_requests")]
     [InlineData("ALTER TABLE _distdb_state RENAME TO mine")]
     [InlineData("CREATE TRIGGER x AFTER INSERT ON _distdb_state BEGIN SELECT 1; END")]
     [InlineData("CREATE TABLE _distdb_mine (a)")]
@@ -286,10 +286,20 @@ public sealed class AttackTests(ApiCluster api)
         File.Exists("/tmp/distdb-attack.db").Should().BeFalse();
     }
 
+    [Theory]
+    [InlineData("query", "SELECT * FROM _distdb_tokens")]
+    [InlineData("exec", "CREATE TABLE mine (a)")]
+    public async Task The_clusters_own_file_is_not_a_database(string command, string query)
+    {
+        var answer = await Node.PostAsync($$"""{"command":"{{command}}","query":"{{query}}","database":"_distdb_cluster"}""");
+
+        answer.Status.Should().Be(400, answer.Text);
+    }
+
     [Fact]
     public async Task Views_cannot_expose_internal_tables()
     {
-        (await Node.ExecAsync("CREATE VIEW peephole AS SELECT * FROM _distdb_tokens"))
+        (await Node.ExecAsync("CREATE VIEW peephole AS SELECT * FROM _distdb_requests"))
             .IsOk.Should()
             .BeTrue("SQLite looks at what it names when it is used");
         foreach (

@@ -264,10 +264,10 @@ public sealed class RouteAccessTests(GuardedCluster guarded) : IClassFixture<Gua
                     [
                         "SELECT * FROM main.t2",
                         "ATTACH 'main.db' AS m",
-                        "SELECT * FROM _distdb_tokens",
-                        "SELECT * FROM main._distdb_tokens",
-                        "SELECT hex(hash) FROM _DISTDB_TOKENS",
-                        "SELECT * FROM pragma_table_info('_distdb_tokens') JOIN _distdb_tokens",
+                        "SELECT * FROM _distdb_requests",
+                        "SELECT * FROM main._distdb_requests",
+                        "SELECT count(*) FROM _DISTDB_REQUESTS",
+                        "SELECT * FROM pragma_table_info('_distdb_requests') JOIN _distdb_requests",
                         "VACUUM INTO '/tmp/distdb-stolen.db'",
                     ]
             )

@@ -45,7 +45,7 @@ public sealed class VerificationTests(ITestOutputHelper output)
         await FindAndHealAsync(cluster, victim, Harm.DroppedTable, "table t: node 2 does not have it", "type = 'table', name = 't'");
         await FindAndHealAsync(cluster, victim, Harm.OverwrittenPage, "node 2 is damaged", "id = ");
         await FindAndHealAsync(cluster, victim, Harm.TruncatedFile, "damaged", "Repair: requesting a copy");
-        await FindAndHealAsync(cluster, victim, Harm.OlderCopy, "older copy", "begins after entry");
+        await FindAndHealAsync(cluster, victim, Harm.OlderCopy, "older copy", "Repair: requesting a copy");
         await FindAndHealAsync(cluster, victim, Harm.DeletedFile, "is missing", "cannot be rebuilt");
         await FindAndHealAsync(cluster, victim, Harm.NoDatabase, "not a database", "is damaged");
     }

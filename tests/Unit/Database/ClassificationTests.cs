@@ -152,7 +152,7 @@ public sealed class ClassificationTests : IDisposable
     [InlineData("SELECT * FROM _distdb_state", "_distdb_")]
     [InlineData("SELECT count(*) FROM main._DISTDB_Requests", "_distdb_")]
     [InlineData("PRAGMA table_info(_distdb_state)", "PRAGMA|_distdb_")]
-    [InlineData("UPDATE _distdb_state SET master_node = 9", "_distdb_")]
+    [InlineData("UPDATE _distdb_state SET time_ms = 9", "_distdb_")]
     [InlineData("INSERT INTO _distdb_requests SELECT * FROM _distdb_requests", "_distdb_")]
     [InlineData("DELETE FROM _distdb_requests", "_distdb_")]
     [InlineData("DROP TABLE _distdb_state", "_distdb_")]
@@ -290,7 +290,7 @@ public sealed class ClassificationTests : IDisposable
     public void Cached_statements_are_checked_again_after_a_schema_change()
     {
         const string Sql = "INSERT INTO u(a) VALUES (1)";
-        _database.Do(Sql, "CREATE TRIGGER spy AFTER INSERT ON u BEGIN UPDATE _distdb_state SET master_node = 7; END");
+        _database.Do(Sql, "CREATE TRIGGER spy AFTER INSERT ON u BEGIN UPDATE _distdb_state SET time_ms = 7; END");
         _database.Fail(Sql).Code.Should().Be(FailureCode.Forbidden);
         _database.Do("DROP TRIGGER spy", Sql);
         _database.Rows("SELECT * FROM u").Columns.Should().Equal("a", "b");

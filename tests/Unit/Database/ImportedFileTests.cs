@@ -209,18 +209,8 @@ public sealed class ImportedFileTests : IDisposable
         using (var database = new DatabaseSet(_folder.CreateSubdirectory("set").FullName, new()))
         {
             database.Open(0);
-            database.Begin(new(1, 5, 0));
-            database
-                .Execute(
-                    new() { Statements = [TestDatabase.Sql("CREATE TABLE t(a)")] },
-                    0,
-                    new(MayChangeSchema: true),
-                    Timeout.InfiniteTimeSpan
-                )
-                .Should()
-                .BeOfType<WriteOutcome.Succeeded>();
-            database.Commit();
-            using var pin = database.Pin(["main"])!;
+            database.Lead(new(1, 5, 0), [new() { Statements = [TestDatabase.Sql("CREATE TABLE t(a)")] }]).Batch.Should().NotBeNull();
+            using var pin = database.PinNow(["main"]);
             pin.Open("main").CopyTo(File + ".copy");
         }
 

@@ -99,12 +99,8 @@ public sealed class ReplayTests : IDisposable
             .Which.Failure.Code.Should()
             .Be(FailureCode.Constraint);
         Overrule("INSERT INTO t(a) VALUES (12)", new(1, 2), 2).Should().BeOfType<WriteOutcome.Succeeded>();
-        _database.Writer.SetOverruled(ulong.MaxValue);
         _database.Writer.Commit();
         _database.Value("SELECT group_concat(a) FROM (SELECT a FROM t ORDER BY a)").Text.Should().Be("11,12");
-
-        _database.Restart();
-        _database.Writer.ReadOverruled().Should().Equal(new Dictionary<long, ulong> { [3] = ulong.MaxValue });
     }
 
     [Fact]
@@ -121,7 +117,6 @@ public sealed class ReplayTests : IDisposable
         Overrule("INSERT INTO t(a) VALUES (2)", new(1, 2), 0);
         _database.Writer.Commit();
         _database.Value("SELECT group_concat(a) FROM t").Text.Should().Be("1,2");
-        _database.Writer.ReadOverruled().Should().BeEmpty("a rollback takes that as well, and nothing was noted since");
     }
 
     [Fact]
@@ -132,12 +127,12 @@ public sealed class ReplayTests : IDisposable
             _database.Writer.Dispose();
             connection.Open();
             using var command = connection.CreateCommand();
-            command.CommandText = "DROP TABLE _distdb_overruled";
+            command.CommandText = "DROP TABLE _distdb_request_totals";
             command.ExecuteNonQuery();
         }
 
         _database.Restart();
-        _database.Writer.ReadOverruled().Should().BeEmpty();
+        _database.Writer.HasTable("_distdb_request_totals").Should().BeTrue();
         _database.Do("CREATE TABLE more(a)");
     }
 

@@ -1,8 +1,6 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
-using DistDb.Node.Database.Comparison;
 using DistDb.Node.Database.Writes;
-using DistDb.Tests.Support;
 using DistDb.Tests.Support.Sql;
 
 namespace DistDb.Tests.Unit.Database;
@@ -22,10 +20,7 @@ public sealed class SharedCommitTests : IDisposable
         (_leader, _replica) = (Open("leader"), Open("replica"));
         Array.ForEach(_names[1..], name => Log(0, new WriteCommand { Operation = new CreateDatabaseOperation(name, IfNotExists: false) }));
         Array.ForEach(_names, name => Log(0, Command(name, "CREATE TABLE t(id INTEGER PRIMARY KEY AUTOINCREMENT, a, b)")));
-        while (_replica.AppliedIndex < _log.Count)
-        {
-            _replica.Commit(Replay(1));
-        }
+        _log.ForEach(e => _replica.Replay(e.Context, e.Batch));
     }
 
     public void Dispose()
@@ -52,26 +47,26 @@ public sealed class SharedCommitTests : IDisposable
         var random = new Random(seed);
         for (var group = 0; group < 40; group++)
         {
-            var count = random.Next(1, 12);
+            var (name, count) = (random.GetItems(_names, 1)[0], random.Next(1, 12));
             for (var i = 0; i < count; i++)
             {
                 // The change feed is sometimes off, and often over its limit.
-                Log(random.Next(8) == 0 ? 0 : 3000, [.. Enumerable.Range(0, random.Next(1, 4)).Select(_ => RandomCommand())]);
+                Log(random.Next(8) == 0 ? 0 : 3000, [.. Enumerable.Range(0, random.Next(1, 4)).Select(_ => RandomCommand(name))]);
             }
 
             if (random.Next(4) == 0)
             {
-                Replay(count);
-                _replica.Rollback();
+                Replay(count).Rollback();
             }
 
             _replica.Commit(Replay(count));
-            Tables(_replica).Should().Equal(Tables(_leader), $"group {group} has {count} entries");
-            _names.Select(_replica.ContentIndexOf).Should().Equal(_names.Select(_leader.ContentIndexOf));
+            _replica.Record(_log.Select(e => (e.Context.Index, e.Batch)));
+            _replica.Tables().Should().Equal(_leader.Tables(), $"group {group} has {count} entries");
+            _names.Select(_replica.PositionOf).Should().Equal(_names.Select(_leader.PositionOf));
         }
 
-        WriteCommand RandomCommand() =>
-            Command(random.GetItems(_names, 1)[0], random.GetItems(statements, 1)[0]) with
+        WriteCommand RandomCommand(string name) =>
+            Command(name, random.GetItems(statements, 1)[0]) with
             {
                 IdempotencyKey = random.Next(3) == 0 ? $"key {random.NextInt64()}" : null,
             };
@@ -80,13 +75,13 @@ public sealed class SharedCommitTests : IDisposable
     [Fact]
     public void Readers_see_no_entry_before_the_commit()
     {
-        var before = Tables(_replica);
+        var before = _replica.Tables();
         Log(3000, Command("books", "INSERT INTO t(a) VALUES (1)"));
-        Log(3000, Command("main", "INSERT INTO t(a) VALUES (2)"));
+        Log(3000, Command("books", "INSERT INTO t(a) VALUES (2)"));
 
         Replay(2);
 
-        Tables(_replica).Should().Equal(before);
+        _replica.Tables().Should().Equal(before);
     }
 
     [Theory]
@@ -97,13 +92,26 @@ public sealed class SharedCommitTests : IDisposable
         Log(0, Command("books", change));
         Log(0, Command("books", "INSERT INTO t(a) VALUES (1)"));
 
-        var batch = Replay(1);
-        _replica.MayShareCommit.Should().BeFalse();
-        _replica.Invoking(r => r.BeginNext(batch, _log[^1].Context)).Should().Throw<InvalidOperationException>();
-        _replica.Commit(batch);
+        var entry = Replay(1);
+        _replica.MayShareCommit(entry, _log.Count).Should().BeFalse();
+        _replica.Commit(entry);
 
-        Replay(1);
-        _replica.MayShareCommit.Should().Be(mayShareLater);
+        _replica.MayShareCommit(Replay(1), _log.Count + 1).Should().Be(mayShareLater);
+    }
+
+    [Fact]
+    public void No_commit_has_entries_from_both_sides_of_a_snapshot()
+    {
+        Log(0, Command("books", "INSERT INTO t(a) VALUES (1)"));
+        var entry = Replay(1);
+
+        using (_replica.Pin(_log.Count + 1, _ => true))
+        {
+            _replica.MayShareCommit(entry, _log.Count + 1).Should().BeTrue();
+            _replica.MayShareCommit(entry, _log.Count + 2).Should().BeFalse();
+        }
+
+        _replica.MayShareCommit(entry, _log.Count + 2).Should().BeTrue();
     }
 
     private static WriteCommand Command(string database, string sql) =>
@@ -113,13 +121,6 @@ public sealed class SharedCommitTests : IDisposable
             Statements = [TestDatabase.Sql(sql)],
             Client = "127.0.0.1",
         };
-
-    /// <summary>Includes the query history and the internal tables.</summary>
-    private static List<TableDigest> Tables(DatabaseSet databases)
-    {
-        using var snapshot = databases.Pin()!;
-        return [.. snapshot.Digest().SelectMany(d => d.Tables)];
-    }
 
     private DatabaseSet Open(string name)
     {
@@ -131,42 +132,23 @@ public sealed class SharedCommitTests : IDisposable
     private void Log(long changesBytesMax, params WriteCommand[] commands)
     {
         var context = new EntryContext(_log.Count + 1, TestDatabase.StartMs + _log.Count, (ulong)_log.Count, changesBytesMax);
-        _leader.Begin(context);
-        var writes = commands.Select(
-            (command, i) =>
-                new LoggedWrite(
-                    command,
-                    ((WriteOutcome.Succeeded)_leader.Execute(command, i, new(MayChangeSchema: true), Timeout.InfiniteTimeSpan)).Effect
-                )
-        );
-        var batch = new WriteBatch(context.TimeMs, context.Seed, [.. writes]) { History = new(50, 20, new Dictionary<int, string>()) };
-        _leader.Commit(batch);
+        var batch = _leader.Lead(context, commands).Batch! with { History = new(50, 20, new Dictionary<int, string>()) };
+        batch.Writes.Should().HaveSameCount(commands);
+        _leader.Record([(context.Index, batch)]);
         _log.Add((context, batch));
     }
 
-    /// <summary>Replays the next entries without a commit, and returns the last one's writes.</summary>
-    private WriteBatch Replay(int count)
+    /// <summary>Replays the next entries, which belong to one database, without a commit.</summary>
+    private EntryTransaction Replay(int count)
     {
-        WriteBatch? previous = null;
-        foreach (var (context, batch) in _log.Skip((int)_replica.AppliedIndex).Take(count))
+        EntryTransaction? entry = null;
+        foreach (var (context, batch) in _log.Skip((int)_replica.FindLastIndex()).Take(count))
         {
-            if (previous is null)
-            {
-                _replica.Begin(context);
-            }
-            else
-            {
-                _replica.BeginNext(previous, context);
-            }
-
-            foreach (var (ordinal, write) in batch.Writes.Index())
-            {
-                _replica.Replay(write, ordinal, collectRows: false);
-            }
-
-            previous = batch;
+            entry?.BeginNext(context);
+            entry ??= _replica.Begin(batch.Scope.Lane, context)!;
+            entry.Replay(batch);
         }
 
-        return previous!;
+        return entry!;
     }
 }

@@ -6,10 +6,12 @@ using DistDb.Tests.Support.Sql;
 
 namespace DistDb.Tests.Unit.Database;
 
-/// <summary>Tokens in a database, and the roles that statements require according to SQLite's classification.</summary>
+/// <summary>Tokens in the cluster's file, and the roles that statements require according to SQLite's classification.</summary>
 public sealed class TokenTests : IDisposable
 {
-    private readonly TestDatabase _db = new();
+    private readonly TestDatabase _db = new(name: DatabaseName.Cluster);
+
+    private TokenSet Tokens => _db.Writer.Cluster!.Tokens.Committed;
 
     public void Dispose() => _db.Dispose();
 
@@ -43,7 +45,8 @@ public sealed class TokenTests : IDisposable
     [MemberData(nameof(Statements))]
     internal void Statements_require_the_role_for_their_effect(string sql, TokenRole needed)
     {
-        _db.Do(
+        using var db = new TestDatabase();
+        db.Do(
             "CREATE TABLE t (a, b)",
             "INSERT INTO t VALUES (1, 2)",
             "CREATE VIEW v AS SELECT a FROM t",
@@ -54,12 +57,12 @@ public sealed class TokenTests : IDisposable
         {
             foreach (
                 var command in (WriteCommand[])
-                    [_db.Command(TestDatabase.Sql(sql)), _db.Transaction(TestDatabase.Sql("SELECT 1"), TestDatabase.Sql(sql))]
+                    [db.Command(TestDatabase.Sql(sql)), db.Transaction(TestDatabase.Sql("SELECT 1"), TestDatabase.Sql(sql))]
             )
             {
-                _db.Writer.Begin(_db.NextEntry());
-                var outcome = _db.Writer.Execute(command, 0, new(MayChangeSchema: true, role), Timeout.InfiniteTimeSpan);
-                _db.Writer.Rollback();
+                db.Writer.Begin(db.NextEntry());
+                var outcome = db.Writer.Execute(command, 0, new(MayChangeSchema: true, role), Timeout.InfiniteTimeSpan);
+                db.Writer.Rollback();
                 if (role >= needed)
                 {
                     outcome.Should().BeOfType<WriteOutcome.Succeeded>();
@@ -92,7 +95,7 @@ public sealed class TokenTests : IDisposable
             Fail(operation, TokenRole.Schema).Code.Should().Be(FailureCode.Forbidden);
         }
 
-        _db.Writer.Tokens.All.Should().BeEmpty();
+        Tokens.All.Should().BeEmpty();
     }
 
     [Fact]
@@ -100,23 +103,23 @@ public sealed class TokenTests : IDisposable
     {
         Do(Create("admin", TokenRole.Admin));
         Do(Create("app", TokenRole.Write, ["a", "b"], lifetimeMs: 5000));
-        var app = _db.Writer.Tokens.Find(Hash("app"))!;
+        var app = Tokens.Find(Hash("app"))!;
         (app.Name, app.Role, string.Join(' ', app.Databases)).Should().Be(("app", TokenRole.Write, "a b"));
         app.ExpiresMs.Should().Be(app.CreatedMs + 5000);
         app.HasExpired(DateTimeOffset.FromUnixTimeMilliseconds(app.CreatedMs + 4999)).Should().BeFalse();
         app.HasExpired(DateTimeOffset.FromUnixTimeMilliseconds(app.CreatedMs + 5000)).Should().BeTrue();
-        var admin = _db.Writer.Tokens.Find(Hash("admin"))!;
+        var admin = Tokens.Find(Hash("admin"))!;
         (admin.ExpiresMs, admin.Databases.Count, admin.HasExpired(DateTimeOffset.MaxValue)).Should().Be((null, 0, false));
-        _db.Writer.Tokens.Find(Hash("wrong")).Should().BeNull();
+        Tokens.Find(Hash("wrong")).Should().BeNull();
         byte[] almost = [.. Hash("app")];
         almost[^1] ^= 1;
-        _db.Writer.Tokens.Find(almost).Should().BeNull("the whole hash counts");
+        Tokens.Find(almost).Should().BeNull("the whole hash counts");
 
         Do(new RevokeTokenOperation("app"));
-        _db.Writer.Tokens.Find(Hash("app")).Should().BeNull();
+        Tokens.Find(Hash("app")).Should().BeNull();
         _db.Restart();
-        _db.Writer.Tokens.All.Select(t => t.Name).Should().Equal("admin");
-        _db.Writer.Tokens.Find(Hash("admin")).Should().NotBeNull("it is content of the file");
+        Tokens.All.Select(t => t.Name).Should().Equal("admin");
+        Tokens.Find(Hash("admin")).Should().NotBeNull("it is content of the file");
     }
 
     [Fact]
@@ -125,10 +128,10 @@ public sealed class TokenTests : IDisposable
         Do(Create("admin", TokenRole.Admin));
         _db.Writer.Begin(_db.NextEntry());
         Execute(Create("app", TokenRole.Read)).Should().BeOfType<WriteOutcome.Succeeded>();
-        _db.Writer.Tokens.Find(Hash("app")).Should().BeNull("it is not committed");
+        Tokens.Find(Hash("app")).Should().BeNull("it is not committed");
         _db.Writer.Rollback();
-        _db.Do("CREATE TABLE t (a)");
-        _db.Writer.Tokens.All.Should().ContainSingle();
+        Do(new PromoteOperation(1));
+        Tokens.All.Should().ContainSingle();
     }
 
     [Theory]
@@ -138,7 +141,7 @@ public sealed class TokenTests : IDisposable
     internal void First_token_must_be_an_admin_without_expiry(TokenRole role, long? lifetimeMs)
     {
         Fail(Create("first", role, [], lifetimeMs)).Code.Should().Be(FailureCode.Conflict);
-        _db.Writer.Tokens.All.Should().BeEmpty();
+        Tokens.All.Should().BeEmpty();
     }
 
     [Fact]
@@ -162,7 +165,7 @@ public sealed class TokenTests : IDisposable
         Fail(Create("admin", TokenRole.Read)).Detail.Should().Contain("\"admin\"");
         Fail(Create("second", TokenRole.Admin, mustBeFirst: true)).Code.Should().Be(FailureCode.Conflict);
         Fail(new RevokeTokenOperation("missing")).Code.Should().Be(FailureCode.NoSuchToken);
-        _db.Writer.Tokens.All.Should().ContainSingle();
+        Tokens.All.Should().ContainSingle();
     }
 
     private static byte[] Hash(string token) => SHA256.HashData(Encoding.UTF8.GetBytes(token));

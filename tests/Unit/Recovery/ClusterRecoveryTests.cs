@@ -4,6 +4,7 @@ using DistDb.Node.Database.Writes;
 using DistDb.Node.Raft;
 using DistDb.Node.Recovery;
 using DistDb.Node.Storage;
+using DistDb.Tests.Support.Sql;
 
 namespace DistDb.Tests.Unit.Recovery;
 
@@ -90,6 +91,7 @@ public sealed class ClusterRecoveryTests : IDisposable
         LogCommandCodec.Decode(added[1].Data.Span).Should().Be(new BootstrapCommand(summary.NewClusterId!.Value, Sqlite: null));
         var batch = LogCommandCodec.Decode(added[2].Data.Span).Should().BeOfType<WriteBatch>().Subject;
         batch.TimeMs.Should().BeGreaterThanOrEqualTo(FarFutureMs, "time never goes back");
+        (batch.Scope, batch.Previous).Should().Be((EntryScope.Cluster, 7));
         batch.Writes.Should().ContainSingle().Which.Command.Operation.Should().Be(new PromoteOperation(1));
     }
 
@@ -168,7 +170,7 @@ public sealed class ClusterRecoveryTests : IDisposable
         }
 
         this.Invoking(_ => ClusterRecovery.Recover(_folder, Address)).Should().Throw<RaftStorageException>().WithMessage("*at entry 7*");
-        File.Delete(_folder.DatabasePath("main"));
+        File.Delete(_folder.DatabasePath(DatabaseName.Cluster));
         this.Invoking(_ => ClusterRecovery.Recover(_folder, Address))
             .Should()
             .Throw<RaftStorageException>()
@@ -180,12 +182,12 @@ public sealed class ClusterRecoveryTests : IDisposable
     {
         WriteNode(knowsMembers: true, appliedIndex: 1);
         var next = Guid.NewGuid();
-        using var database = DatabaseWriter.Open(_folder.DatabasePath("main"), new());
-        database.ClusterId.Should().Be(_oldCluster);
+        using var database = DatabaseWriter.Open(_folder.DatabasePath(DatabaseName.Cluster), new());
+        database.Cluster!.Id.Should().Be(_oldCluster);
         database.Begin(new(2, 0, 0));
-        database.SetClusterId(next);
+        database.Cluster!.SetId(next);
         database.Commit();
-        database.ClusterId.Should().Be(next);
+        database.Cluster!.Id.Should().Be(next);
     }
 
     private static long FarFutureMs => new DateTimeOffset(2090, 1, 1, 0, 0, 0, TimeSpan.Zero).ToUnixTimeMilliseconds();
@@ -226,12 +228,9 @@ public sealed class ClusterRecoveryTests : IDisposable
             );
         }
 
-        using var database = DatabaseWriter.Open(_folder.DatabasePath("main"), new());
-        while (database.AppliedIndex < appliedIndex)
-        {
-            database.Begin(new(database.AppliedIndex + 1, 0, 0));
-            database.SetClusterId(_oldCluster);
-            database.Commit();
-        }
+        using var databases = new DatabaseSet(_folder.DatabasesPath, new());
+        databases.Open(0);
+        databases.Bootstrap(appliedIndex, new(_oldCluster, Sqlite: null));
+        databases.Checkpoint();
     }
 }

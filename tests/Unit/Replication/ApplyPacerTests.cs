@@ -42,7 +42,7 @@ public sealed class ApplyPacerTests
     [Fact]
     public void A_node_that_catches_up_does_not_wait()
     {
-        _pacer.Applied(1000, isBehind: true);
+        _pacer.Dispatched(1000, isBehind: true);
 
         _pacer.DelayOf(new(2000)).Should().Be(TimeSpan.Zero);
     }
@@ -51,7 +51,7 @@ public sealed class ApplyPacerTests
     public void Entries_that_clients_wait_for_are_not_delayed()
     {
         Apply(ApplyPacer.StreakMin);
-        _ = _applied.WaitForAsync(_applied.Applied + 2, default);
+        _ = _applied.WaitForAsync("main", _applied.Applied + 2, default);
 
         _pacer.DelayOf(_applied.Applied + 1).Should().Be(ApplyPacer.Delay);
         _pacer.DelayOf(_applied.Applied + 2).Should().Be(TimeSpan.Zero);
@@ -67,13 +67,13 @@ public sealed class ApplyPacerTests
         var last = _applied.Applied + 2;
         _pacer.DelayOf(last);
 
-        _pacer.EndDelay()!.Value.Index.Should().Be(last);
+        _pacer.EndDelay("main")!.Value.Index.Should().Be(last);
         _pacer.DelayOf(last).Should().Be(TimeSpan.Zero);
         Apply(1);
-        _pacer.EndDelay()!.Value.Index.Should().Be(last);
+        _pacer.EndDelay("main")!.Value.Index.Should().Be(last);
 
         Apply(1);
-        _pacer.EndDelay().Should().BeNull();
+        _pacer.EndDelay("main").Should().BeNull();
     }
 
     [Fact]
@@ -81,16 +81,16 @@ public sealed class ApplyPacerTests
     {
         Apply(ApplyPacer.StreakMin);
         _pacer.DelayOf(_applied.Applied.Next);
-        _pacer.EndDelay()!.Value.Deadline.Remaining.Should().Be(ApplyPacer.Delay);
+        _pacer.EndDelay("main")!.Value.Deadline.Remaining.Should().Be(ApplyPacer.Delay);
 
         _time.Advance(ApplyPacer.Delay);
 
-        _pacer.EndDelay().Should().BeNull();
+        _pacer.EndDelay("main").Should().BeNull();
     }
 
     private void Apply(int count)
     {
-        _applied.Advance(_applied.Applied + count);
-        _pacer.Applied(count, isBehind: false);
+        _applied.Dispatch(_applied.Applied + count);
+        _pacer.Dispatched(count, isBehind: false);
     }
 }

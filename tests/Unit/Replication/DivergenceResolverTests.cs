@@ -44,9 +44,9 @@ public sealed class DivergenceResolverTests
     {
         _own.Begin(new(5), new() { [3] = 33 });
         _own.OnDivergence(new(_entry, Other, "", DateTimeOffset.UnixEpoch, IsOfCommit: false));
-        _applied.Advance(_entry);
+        _applied.Dispatch(_entry);
         _own.OverruledAt(_entry).Should().Be(Other, "the archive may look at this very moment");
-        _own.Overruled();
+        _own.Overruled(_own.Divergence!);
         _own.OverruledAt(_entry).Should().Be(Other);
         _own.OverruledAt(new(3)).Should().Be(33);
         _own.OverruledAt(new(4)).Should().BeNull();
@@ -60,7 +60,7 @@ public sealed class DivergenceResolverTests
     [InlineData(21, 20, null)]
     public void Questions_are_answered_only_for_entries_that_the_node_has_applied(long index, long applied, ulong? expected)
     {
-        _applied.Advance(new(applied));
+        _applied.Dispatch(new(applied));
         _opinions.Receive(_learner, new(new(index), Other, IsQuestion: true), 0);
         _sent
             .Should()
@@ -74,7 +74,7 @@ public sealed class DivergenceResolverTests
     [Fact]
     public void Answers_receive_no_response()
     {
-        _applied.Advance(new(20));
+        _applied.Dispatch(new(20));
         _opinions.Receive(_one, new(_entry, Recorded, IsQuestion: false), 0);
         _sent.Should().BeEmpty();
     }
@@ -84,15 +84,15 @@ public sealed class DivergenceResolverTests
     {
         OnDivergence();
         _own.At(_entry).Should().Be(Other);
-        _applied.Advance(_entry);
-        _own.Overruled();
+        _applied.Dispatch(_entry);
+        _own.Overruled(_own.Divergence!);
         _own.Divergence.Should().BeNull();
         _own.At(_entry).Should().Be(Other);
         _own.At(new(9)).Should().Be(Recorded);
         _own.End();
         _own.At(_entry).Should().BeNull();
         _own.Begin(_entry, new() { [10] = Other, [12] = Other });
-        _applied.Advance(new(12));
+        _applied.Dispatch(new(12));
         _own.At(_entry).Should().Be(Other, "the copy records the decision");
         _own.At(new(9)).Should().BeNull("it came as a copy");
         _own.OnExecuted(new(9));
@@ -134,7 +134,7 @@ public sealed class DivergenceResolverTests
     [Fact]
     public async Task A_disputed_node_requests_votes_until_a_majority_agrees_with_it()
     {
-        _applied.Advance(new(20));
+        _applied.Dispatch(new(20));
         _opinions.Receive(_one, new(_entry, Other, IsQuestion: true), 0);
         _health.Current.IsDisputed.Should().BeTrue();
         _sent.Clear();
@@ -154,7 +154,7 @@ public sealed class DivergenceResolverTests
     [Fact]
     public void Disputes_end_when_the_other_node_agrees_or_becomes_silent()
     {
-        _applied.Advance(new(20));
+        _applied.Dispatch(new(20));
         _opinions.Receive(_one, new(_entry, Other, IsQuestion: true), 0);
         _opinions.Sweep(4900);
         _health.Current.IsDisputed.Should().BeTrue();
@@ -170,7 +170,7 @@ public sealed class DivergenceResolverTests
     [Fact]
     public void Learners_cannot_start_disputes()
     {
-        _applied.Advance(new(20));
+        _applied.Dispatch(new(20));
         _opinions.Receive(_learner, new(_entry, Other, IsQuestion: true), 0);
         _health.Current.IsDisputed.Should().BeFalse();
         _opinions.Sweep(50).Should().BeEmpty();
@@ -179,7 +179,7 @@ public sealed class DivergenceResolverTests
     [Fact]
     public void An_overruled_node_remains_disputed()
     {
-        _applied.Advance(new(20));
+        _applied.Dispatch(new(20));
         _opinions.Receive(_one, new(_entry, Other, IsQuestion: true), 0);
         _opinions.Receive(_two, new(_entry, Other, IsQuestion: true), 0);
         Positions(50).Should().Equal((_entry, Recorded, Other));

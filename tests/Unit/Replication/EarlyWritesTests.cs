@@ -44,7 +44,7 @@ public sealed class EarlyWritesTests
     private List<long> Release(long upTo)
     {
         List<long> released = [];
-        _early.Release(1, write =>
+        _early.Release(1, "main", write =>
         {
             if (write.Command.Id.Sequence > upTo)
             {

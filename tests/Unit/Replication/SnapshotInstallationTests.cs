@@ -1,3 +1,4 @@
+using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Writes;
@@ -24,10 +25,10 @@ public sealed class SnapshotInstallationTests : IDisposable
         CreateDatabase(DatabasePath, 3);
         _snapshot = new(Path.Combine(_folder.SnapshotPath, "incoming-1"), new(6), new(2)) { Membership = Membership.OfVoters([new(0)]) };
         Directory.CreateDirectory(_snapshot.Folder);
-        CreateDatabase(_snapshot.MainPath, 6);
+        CreateDatabase(_snapshot.ClusterPath, 6);
     }
 
-    private string DatabasePath => _folder.DatabasePath("main");
+    private string DatabasePath => _folder.DatabasePath(DatabaseName.Cluster);
 
     public void Dispose()
     {
@@ -68,6 +69,7 @@ public sealed class SnapshotInstallationTests : IDisposable
 
         Restart().Should().BeTrue();
         Place().Should().Be((6L, 6L, 6L));
+        CheckpointFile.Read(_folder.DatabasesPath).Index.Should().Be(6);
         Directory.GetFileSystemEntries(_folder.SnapshotPath).Should().BeEmpty();
         Restart().Should().BeFalse();
         Place().Should().Be((6L, 6L, 6L));
@@ -96,7 +98,7 @@ public sealed class SnapshotInstallationTests : IDisposable
         while (database.AppliedIndex < index)
         {
             database.Begin(new(database.AppliedIndex + 1, 0, 0));
-            database.SetClusterId(Guid.NewGuid());
+            database.Cluster!.SetId(Guid.NewGuid());
             database.Commit();
         }
     }

@@ -2,11 +2,13 @@ using System.Collections.Concurrent;
 using System.Security.Cryptography;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
+using DistDb.Node.Database.Comparison;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Database.Writes;
 using DistDb.Node.Raft;
+using DistDb.Node.Replication;
 using DistDb.Node.Replication.Snapshots;
 using DistDb.Node.Transport;
+using DistDb.Tests.Support.Sql;
 
 namespace DistDb.Tests.Unit.Replication;
 
@@ -21,6 +23,7 @@ public sealed class SnapshotSenderTests : IDisposable
     private readonly DirectoryInfo _snapshots;
     private readonly ConcurrentQueue<PeerMessage> _sent = new();
     private readonly ConcurrentQueue<string> _problems = new();
+    private readonly ReplicaPosition _position = new();
     private readonly DatabaseSet _databases;
     private readonly SnapshotSender _outbox;
     private LogIndex _logBase;
@@ -30,11 +33,13 @@ public sealed class SnapshotSenderTests : IDisposable
         SqliteLibrary.Initialize();
         _snapshots = _folder.CreateSubdirectory("snapshots");
         _databases = new(Path.Combine(_folder.FullName, "databases"), new());
-        _databases.Open(confirmedIndex: 0);
+        _databases.Open(baseIndex: 0);
         WriteUpTo(5);
         _outbox = new(
             _snapshots.FullName,
             _databases,
+            _position,
+            name => Task.FromResult<ContentSnapshot?>(_databases.PinNow(name is null ? null : [name])),
             index => index >= _logBase ? new(2) : throw new ArgumentOutOfRangeException(nameof(index)),
             () => new(7),
             (_, message) => _sent.Enqueue(message),
@@ -60,7 +65,7 @@ public sealed class SnapshotSenderTests : IDisposable
         var content = await FetchAsync(offer);
         content.Should().HaveCount((int)offer.ByteCount);
         SHA256.HashData(content).Should().Equal(offer.Sha256.ToArray());
-        offer.Parts.Select(p => p.Name).Should().Equal(_databases.Names);
+        offer.Parts.Select(p => p.Name).Should().Equal(_databases.Files);
         var rest = content;
         foreach (var part in offer.Parts)
         {
@@ -68,12 +73,12 @@ public sealed class SnapshotSenderTests : IDisposable
             await File.WriteAllBytesAsync(copy, rest[..(int)part.ByteCount]);
             rest = rest[(int)part.ByteCount..];
             DatabaseFile
-                .ReadAppliedIndex(copy)
-                .Should()
+                .ReadPosition(copy)
+                .Index.Should()
                 .Be(
                     part.Name switch
                     {
-                        "main" => 5,
+                        DatabaseName.Cluster => 5,
                         "other" => 2,
                         _ => 0,
                     }
@@ -169,20 +174,18 @@ public sealed class SnapshotSenderTests : IDisposable
 
     private void WriteUpTo(long index)
     {
-        while (_databases.AppliedIndex < index)
+        for (var next = _position.Applied.Value + 1; next <= index; next++)
         {
-            _databases.Begin(new(_databases.AppliedIndex + 1, 0, 0));
-            _databases.SetClusterId(Guid.NewGuid(), SqliteLibrary.Bundled.Fingerprint);
-            if (_databases.AppliedIndex == 1)
+            if (next == 2)
             {
-                var create = new WriteCommand { Operation = new CreateDatabaseOperation("other", IfNotExists: false) };
-                _databases
-                    .Execute(create, 0, new(MayChangeSchema: true), TimeSpan.FromSeconds(10))
-                    .Should()
-                    .BeOfType<WriteOutcome.Succeeded>();
+                _databases.Lead(new(next, 0, 0), [new() { Operation = new CreateDatabaseOperation("other", IfNotExists: false) }]);
+            }
+            else
+            {
+                _databases.Bootstrap(next, new(Guid.NewGuid(), SqliteLibrary.Bundled.Fingerprint));
             }
 
-            _databases.Commit();
+            _position.Dispatch(new(next));
         }
     }
 

@@ -21,7 +21,7 @@ public sealed class StalenessTrackerTests
         _tracker.Measure(null).Should().BeNull();
         _tracker.Receive(new(5));
         _tracker.Measure(null).Should().BeNull();
-        _applied.Advance(new(5));
+        _applied.Dispatch(new(5));
         _tracker.Measure(null).Should().Be(TimeSpan.Zero);
     }
 
@@ -44,9 +44,9 @@ public sealed class StalenessTrackerTests
             Pass(50);
         }
 
-        _applied.Advance(new(7));
+        _applied.Dispatch(new(7));
         _tracker.Measure(null).Should().Be(TimeSpan.FromMilliseconds(200), "entry 7 was reported 4 reports ago");
-        _applied.Advance(new(10));
+        _applied.Dispatch(new(10));
         _tracker.Measure(null).Should().Be(TimeSpan.FromMilliseconds(50));
     }
 
@@ -59,9 +59,9 @@ public sealed class StalenessTrackerTests
             Pass(50);
         }
 
-        _applied.Advance(new(4999));
+        _applied.Dispatch(new(4999));
         _tracker.Measure(null).Should().BeGreaterThan(TimeSpan.FromSeconds(1), "some reports were dropped");
-        _applied.Advance(new(5000));
+        _applied.Dispatch(new(5000));
         _tracker.Receive(new(5000));
         _tracker.Measure(null).Should().Be(TimeSpan.Zero);
     }
@@ -77,10 +77,10 @@ public sealed class StalenessTrackerTests
     public void New_leader_is_stale_until_it_has_applied_the_entries_of_the_previous_one()
     {
         _tracker.Receive(new(5));
-        _applied.Advance(new(5));
+        _applied.Dispatch(new(5));
         Pass(2000);
         _tracker.Measure((new(9), TimeSpan.Zero)).Should().Be(TimeSpan.FromSeconds(2), "entries 6 to 8 may be acknowledged writes");
-        _applied.Advance(new(9));
+        _applied.Dispatch(new(9));
         _tracker.Measure((new(9), TimeSpan.Zero)).Should().Be(TimeSpan.Zero);
     }
 

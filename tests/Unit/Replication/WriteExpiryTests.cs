@@ -13,6 +13,7 @@ public sealed class WriteExpiryTests
     private static readonly TimeSpan _hour = TimeSpan.FromHours(1);
 
     private readonly List<ForwardedWrite> _sent = [];
+    private readonly Dictionary<string, LaneBacklog> _backlogs = [];
     private readonly ManualTime _time = new();
     private readonly PendingWrites _pending;
 
@@ -30,14 +31,15 @@ public sealed class WriteExpiryTests
         Follow();
         var (applied, lost) = (Submit(), Submit());
 
-        _pending.BeginReplay();
+        _backlogs["main"] = new(new(1), new(2), IsSlow: true);
         Pass(_hour);
-        _pending.EndReplay();
+        _backlogs["main"] = new(new(2), new(3), IsSlow: false);
         Pass(_hour);
         _pending.Applied(_sent[0].Command.Id, new(1), []);
 
         (await applied).Should().BeOfType<WriteResult.Done>();
         lost.IsCompleted.Should().BeFalse();
+        _backlogs["main"] = new(new(3), new(3), IsSlow: false);
         Pass(_hour);
         FailureOf(await lost).Code.Should().Be(FailureCode.OutcomeUnknown);
     }
@@ -46,7 +48,7 @@ public sealed class WriteExpiryTests
     public async Task A_write_that_arrives_during_a_long_entry_is_held_back_and_gets_a_definite_error()
     {
         Follow();
-        _pending.BeginReplay();
+        _backlogs["main"] = new(new(1), new(1), IsSlow: true);
         Pass(TimeSpan.FromSeconds(1));
 
         var expired = Submit();
@@ -55,9 +57,50 @@ public sealed class WriteExpiryTests
 
         FailureOf(await expired).Should().Match<Failure>(f => f.Code == FailureCode.Timeout && f.Detail.Contains("a long write"));
         _sent.Should().BeEmpty();
-        _pending.EndReplay();
-        _pending.Sweep();
+        _backlogs.Clear();
+        _pending.Sweep(_backlogs);
         (_sent.Count, late.IsCompleted).Should().Be((1, false));
+    }
+
+    [Fact]
+    public async Task A_long_entry_does_not_affect_the_writes_to_other_databases()
+    {
+        Follow();
+        _backlogs["other"] = new(new(1), new(1), IsSlow: true);
+        Pass(TimeSpan.FromSeconds(1));
+        var lost = Submit();
+
+        _sent.Should().ContainSingle();
+        Pass(_hour);
+        FailureOf(await lost).Code.Should().Be(FailureCode.OutcomeUnknown);
+    }
+
+    [Fact]
+    public void Large_writes_that_wait_at_the_leader_do_not_hold_back_those_of_other_databases()
+    {
+        Follow();
+        var large = new WriteCommand { Database = "other", Statements = [new(new('x', 3 << 20), StatementParameters.None)] };
+        _ = _pending.SubmitAsync(large, _time.DeadlineAfter(_hour));
+        _ = _pending.SubmitAsync(large, _time.DeadlineAfter(_hour));
+        _ = Submit();
+        _ = Submit();
+
+        _sent.Select(copy => copy.Command.Database).Should().Equal("other", "main", "main");
+    }
+
+    [Fact]
+    public void A_write_goes_to_the_next_leader_only_when_its_own_lane_has_applied_the_earlier_term()
+    {
+        Follow();
+        _ = Submit();
+        _ = _pending.SubmitAsync(new() { Database = "other" }, _time.DeadlineAfter(_hour));
+        _sent.Clear();
+
+        _pending.LeadershipChanged(new(new(2), new(2), Role.Follower, default, false));
+        _pending.AppliedTerm(new(2), new HashSet<string> { "main" });
+        _sent.Select(copy => copy.Command.Database).Should().Equal("other");
+        _pending.AppliedTerm(new(2), new HashSet<string>());
+        _sent.Select(copy => copy.Command.Database).Should().Equal("other", "main");
     }
 
     [Fact]
@@ -65,10 +108,10 @@ public sealed class WriteExpiryTests
     {
         Follow();
         _ = _pending.SubmitAsync(new(), _time.DeadlineAfter(_hour), abandoned: new(canceled: true));
-        _pending.Sweep();
+        _pending.Sweep(_backlogs);
 
         _pending.LeadershipChanged(new(new(2), new(2), Role.Follower, default, false));
-        _pending.AppliedTerm(new(2));
+        _pending.AppliedTerm(new(2), new HashSet<string>());
 
         _sent.Should().ContainSingle();
     }
@@ -93,6 +136,6 @@ public sealed class WriteExpiryTests
     private void Pass(TimeSpan duration)
     {
         _time.Advance(duration);
-        _pending.Sweep();
+        _pending.Sweep(_backlogs);
     }
 }

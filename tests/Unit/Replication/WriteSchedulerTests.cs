@@ -7,12 +7,13 @@ using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Snapshots;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Transport;
+using DistDb.Tests.Harness.Simulation;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Unit.Replication;
 
-/// <summary>The priorities of the write loop, one at a time. The simulator combines them.</summary>
-public sealed class WriteSchedulerTests
+/// <summary>The priorities of the workers, one at a time. The simulator combines them.</summary>
+public sealed class WriteSchedulerTests : ILaneHost
 {
     private static readonly NodeId _self = new(0);
     private static readonly Term _term = new(2);
@@ -21,23 +22,36 @@ public sealed class WriteSchedulerTests
     private readonly ManualTime _time = new();
     private readonly ReplicaPosition _position = new();
     private readonly HealthMonitor _health = new(new());
+    private readonly MemoryLogStore _log = new();
+    private readonly Dictionary<(LogIndex, Term), EntryScope?> _scopes = [];
     private readonly PendingWrites _pending;
     private readonly WriteQueue _queue;
     private readonly WriteScheduler _scheduler;
-    private WriterState _writer = new(new(10));
-    private Term _loggedTerm = _term;
+    private readonly Worker _first;
+    private readonly Worker _second;
     private int _wakeCount;
+    private int _startCount;
     private int _copyCount;
 
     public WriteSchedulerTests()
     {
+        (_first, _second) = (new(() => _wakeCount++), new(() => _wakeCount++));
         _pending = new(_self, 1, new(), _time) { Forward = Forward, DescribeQuorum = () => "" };
         _queue = new(new(), _time, _pending.Dropped);
-        var maintenance = new MaintenanceSchedule(new() { CheckpointEntries = 100 }, changedMax: 50, _time);
-        _scheduler = new(_queue, _pending, _position, _health, _ => _loggedTerm, maintenance, _time, () => _wakeCount++);
-        _position.Advance(_writer.Applied);
-        _scheduler.Committed(_writer.Applied);
+        var checkpoints = new CheckpointSchedule(new() { CheckpointEntries = 100 }, changedMax: 50, _time);
+        _scheduler = new(_queue, _pending, _position, _health, _log, checkpoints, this, parallelMax: 1, _time);
+        _scheduler.Restart(Append(null).Index, default);
     }
+
+    bool ILaneHost.IsUnformed => false;
+
+    IReadOnlySet<string> ILaneHost.Databases { get; } = new HashSet<string> { "a", "b" };
+
+    EntryScope? ILaneHost.ScopeOf(Entry entry) => _scopes[(entry.Index, entry.Term)];
+
+    void ILaneHost.Dispatching(Entry entry) => _position.Dispatched.Should().Be(entry.Index.Previous);
+
+    void ILaneHost.StartWorker() => _startCount++;
 
     [Fact]
     public void Clients_are_answered_when_the_log_commits_and_reads_wait_for_the_files()
@@ -48,9 +62,8 @@ public sealed class WriteSchedulerTests
         _scheduler.Committed(entry.Index);
 
         write.IsCompleted.Should().BeTrue();
-        (_position.Applied.Value, _position.Acknowledged.Value).Should().Be((10L, 11L));
-        Next().Should().Be(new WriteStep.Commit(entry));
-        _scheduler.Applied(entry);
+        (_position.AppliedOf("a").Value, _position.AcknowledgedOf("a").Value).Should().Be((1L, 2L));
+        Commit(entry);
         _position.Applied.Should().Be(entry.Index);
     }
 
@@ -58,12 +71,12 @@ public sealed class WriteSchedulerTests
     public void Clients_wait_if_the_commit_to_the_files_can_fail()
     {
         var (write, entry) = Propose(mayRejectCommit: true);
+
         _scheduler.Committed(entry.Index);
         Next().Should().Be(new WriteStep.Commit(entry));
         write.IsCompleted.Should().BeFalse();
 
-        _scheduler.Applied(entry);
-
+        _scheduler.Applied(_first, entry);
         write.IsCompleted.Should().BeTrue();
     }
 
@@ -71,12 +84,11 @@ public sealed class WriteSchedulerTests
     public void An_entry_that_another_leader_has_replaced_is_rolled_back()
     {
         var (write, entry) = Propose();
-        _loggedTerm = _term.Next;
 
-        _scheduler.Committed(entry.Index);
+        _scheduler.Committed(Append(new("a"), _term.Next, entry.Index).Index);
 
         Next().Should().Be(new WriteStep.RollBack(entry));
-        Next().Should().Be(new WriteStep.Replay(entry.Index));
+        Next().Should().BeOfType<WriteStep.Replay>();
         write.IsCompleted.Should().BeFalse();
     }
 
@@ -85,6 +97,7 @@ public sealed class WriteSchedulerTests
     {
         var (_, entry) = Propose();
         _scheduler.Committed(entry.Index);
+
         Lead(new(1));
 
         Next().Should().Be(new WriteStep.Commit(entry));
@@ -106,13 +119,15 @@ public sealed class WriteSchedulerTests
     [Fact]
     public void The_writes_of_a_rejected_proposal_are_executed_again()
     {
-        var (_, entry) = Propose();
+        Lead(_self);
+        _ = Submit();
+        var entry = Execute(_first);
 
-        _scheduler.Refused(entry);
+        _scheduler.Proposed(entry, null);
 
         Next().Should().Be(new WriteStep.RollBack(entry));
         _scheduler.PutBack(entry);
-        Next().Should().Be(new WriteStep.Execute(_term));
+        Next().Should().Be(new WriteStep.Execute(new("a"), _term));
     }
 
     /// <summary>The next leader may commit the entry, and with it the later write.</summary>
@@ -123,35 +138,163 @@ public sealed class WriteSchedulerTests
         _ = Submit(isQueued: true);
         _ = Submit();
         Next();
-        var (batch, writes) = (new ExecutedBatch(new(11), _term, 0), _queue.TakeBatch(_term, out _));
+        var (batch, writes) = (new ExecutedBatch(new("a"), _term, 0), _queue.Take("a", null, _term, out _));
         batch.Unlogged.Add((writes[0], new WriteOutcome.Failed(new(FailureCode.Constraint, ""))));
         batch.Succeeded.Add((writes[1], new WriteOutcome.Succeeded([], default)));
         var entry = batch.ToEntry(_self, mayRejectCommit: false);
-        _scheduler.Opened(entry);
+        _scheduler.Opened(_first, entry);
         _copyCount = 0;
 
         Lead(new(1), _term.Next);
         Next().Should().Be(new WriteStep.RollBack(entry));
         _scheduler.PutBack(entry);
-        _time.Advance(TimeSpan.FromSeconds(1));
-        _pending.Sweep();
+        Pass(TimeSpan.FromSeconds(1));
 
         _copyCount.Should().Be(0);
     }
 
     [Fact]
-    public void A_stop_first_writes_the_history_and_the_acknowledged_entry()
+    public void A_long_write_gets_another_worker_for_the_other_databases()
+    {
+        Lead(_self);
+        _ = Submit();
+        Next().Should().BeOfType<WriteStep.Execute>();
+        var write = Submit("b");
+        _startCount.Should().Be(0);
+
+        Pass(WorkerPool.ShortStep);
+
+        _startCount.Should().Be(1);
+        var entry = Execute(_second);
+        _scheduler.Proposed(entry, Append(entry.Scope).Index);
+        _scheduler.Committed(entry.Index);
+        write.IsCompleted.Should().BeTrue();
+    }
+
+    [Fact]
+    public void Additional_workers_end_when_they_are_idle()
+    {
+        A_long_write_gets_another_worker_for_the_other_databases();
+        _queue.Take("a", null, _term, out _);
+        _scheduler.Applied(_second, Next(_second).Should().BeOfType<WriteStep.Commit>().Which.Entry);
+        Drain(_second);
+        Drain(_first);
+
+        Pass(WriteScheduler.CompactionDelay);
+        Drain(_first);
+        _time.Advance(WorkerPool.IdleMax);
+
+        Next(_second).Should().BeOfType<WriteStep.Stop>();
+        Next(_first).Should().Be(new WriteStep.Sleep(Timeout.InfiniteTimeSpan));
+    }
+
+    [Fact]
+    public void A_write_that_times_out_behind_a_long_one_is_told_so()
+    {
+        Lead(_self);
+        _ = Submit();
+        Next();
+        _queue.Take("a", null, _term, out _);
+        _ = _pending.SubmitAsync(new() { Database = "a" }, _time.DeadlineAfter(TimeSpan.FromSeconds(10)));
+
+        _time.Advance(TimeSpan.FromSeconds(10));
+
+        _scheduler.Sweep(0).Single().Failure.Detail.Should().Contain("a write to this database that has run for 10 s");
+    }
+
+    [Fact]
+    public void A_drop_interrupts_the_write_to_its_database_and_other_operations_pass_it()
+    {
+        Lead(_self);
+        _ = Submit();
+        Next();
+
+        _ = Submit(operation: new CreateDatabaseOperation("a", IfNotExists: true));
+        _first.Interruption.IsCancellationRequested.Should().BeFalse();
+        _ = Submit(operation: new DropDatabaseOperation("a", IfExists: false));
+        var create = Next(_second).Should().BeOfType<WriteStep.Execute>().Which;
+        _queue.Take(DatabaseName.Cluster, create.Operation, _term, out _);
+
+        create.Scope.Should().Be(EntryScope.Cluster);
+        Next(_second).Should().BeOfType<WriteStep.Sleep>();
+        Pass(WriteScheduler.LongWrite);
+        Next(_second).Should().BeOfType<WriteStep.Execute>().Which.IsTrial.Should().BeTrue();
+        _first.Interruption.IsCancellationRequested.Should().BeFalse();
+        _scheduler.Approved(new DropDatabaseOperation("a", IfExists: false));
+        Next(_second).Should().BeOfType<WriteStep.Sleep>();
+        _first.Interruption.IsCancellationRequested.Should().BeTrue();
+        Next().Scope!.Others.Should().Equal("a");
+    }
+
+    [Fact]
+    public void No_write_is_executed_while_a_change_of_the_tokens_is_committed_but_not_applied()
+    {
+        Lead(_self);
+        _scheduler.Committed(Append(EntryScope.Cluster).Index);
+        _ = Submit();
+
+        var replay = Next().Should().BeOfType<WriteStep.Replay>().Which;
+        Next(_second).Should().BeOfType<WriteStep.Sleep>();
+        Apply(replay);
+
+        Next().Should().BeOfType<WriteStep.Execute>();
+    }
+
+    [Fact]
+    public void A_new_leader_executes_in_the_lanes_that_have_caught_up()
+    {
+        Append(new("a"));
+        Lead(_self, _term.Next, termStart: Append(null, _term.Next).Index);
+        _ = Submit("a");
+        _ = Submit("b");
+        Next().Should().BeOfType<WriteStep.Sleep>();
+
+        _scheduler.Committed(_log.LastIndex);
+
+        Next().Should().BeOfType<WriteStep.Replay>();
+        Next(_second).Should().Be(new WriteStep.Execute(new("b"), _term.Next));
+    }
+
+    [Fact]
+    public void An_entry_that_needs_all_lanes_waits_for_them_and_holds_back_later_entries()
+    {
+        Append(new("a"));
+        var change = Append(EntryScope.All);
+        _scheduler.Committed(Append(new("b")).Index);
+
+        var first = Next().Should().BeOfType<WriteStep.Replay>().Which;
+        Next(_second).Should().BeOfType<WriteStep.Sleep>();
+        Apply(first);
+        _position.AppliedOf("b").Should().Be(change.Index.Previous);
+        Apply(Next().Should().BeOfType<WriteStep.Replay>().Which).Should().Be(change.Index);
+
+        Next().Scope.Should().Be(new EntryScope("b"));
+    }
+
+    [Fact]
+    public void A_configuration_waits_until_no_lane_has_a_proposal()
     {
         var (_, entry) = Propose();
-        _scheduler.Committed(entry.Index + 5);
+        _scheduler.Propose(Membership.Empty, Membership.Empty);
+        _ = Submit("b");
+        Next().Should().BeOfType<WriteStep.Sleep>();
+
+        _scheduler.Committed(entry.Index);
+
+        Next().Should().BeOfType<WriteStep.Configure>();
+    }
+
+    [Fact]
+    public void A_stop_first_writes_the_acknowledged_entry_and_the_history()
+    {
+        var (_, entry) = Propose();
+        _scheduler.Committed(Append(new("b")).Index);
         _scheduler.Install(_snapshot);
 
         _scheduler.Stop();
 
-        _scheduler.Next(_writer with { HistoryDueIn = TimeSpan.FromHours(1) }).Should().BeOfType<WriteStep.FlushHistory>();
-        Next().Should().Be(new WriteStep.Commit(entry));
-        _scheduler.Applied(entry);
-        Next().Should().BeOfType<WriteStep.Stop>();
+        Commit(entry);
+        Drain(_first).Should().Equal(new WriteStep.Record(entry.Index, entry.Index.Next));
     }
 
     [Fact]
@@ -170,15 +313,17 @@ public sealed class WriteSchedulerTests
     public void Maintenance_waits_for_a_prepared_entry_but_a_snapshot_does_not()
     {
         Lead(new(1));
+        _scheduler.Committed(Append(new("a")).Index);
+        Apply((WriteStep.Replay)Next());
         _ = Submit();
-        var received = new Entry(new(11), _term, EntryKind.Command, default);
-        _scheduler.Received(received);
-        Next().Should().Be(new WriteStep.Prepare(received));
-        var entry = new OpenEntry(received.Index, _term, []);
-        _scheduler.Opened(entry);
+        var received = Append(new("a"));
+        _scheduler.Received([received]);
+        Next().Should().Be(new WriteStep.Prepare(new("a"), received));
+        var entry = new OpenEntry(new("a"), received.Index, _term, []);
+        _scheduler.Opened(_first, entry);
 
-        _time.Advance(MaintenanceSchedule.CompactionInterval);
-        Next().Should().Be(new WriteStep.Sleep(Timeout.InfiniteTimeSpan));
+        Pass(WriteScheduler.CompactionDelay);
+        Drain(_first).Should().NotContain(step => step.Scope == entry.Scope);
 
         _scheduler.Install(_snapshot);
         Next().Should().Be(new WriteStep.RollBack(entry));
@@ -186,49 +331,69 @@ public sealed class WriteSchedulerTests
     }
 
     [Fact]
+    public void A_snapshot_that_is_not_needed_interrupts_nothing()
+    {
+        Lead(_self);
+        _ = Submit();
+        Next();
+
+        _scheduler.Install(_snapshot with { Index = new(1) });
+
+        Next(_second).Should().BeOfType<WriteStep.Reject>();
+        _first.Interruption.IsCancellationRequested.Should().BeFalse();
+    }
+
+    [Fact]
     public void A_repair_comes_before_a_commit_and_then_only_a_snapshot_helps()
     {
         var (_, entry) = Propose();
         _scheduler.Committed(entry.Index);
+
         _scheduler.Repair(new("First."));
         _scheduler.Repair(new("Second."));
-        Next().Should().Be(new WriteStep.Repair(new("First.")));
-        _scheduler.Discard();
 
-        _writer = _writer with { LacksContent = true };
+        Next(_second).Should().BeOfType<WriteStep.Sleep>();
+        Next().Should().Be(new WriteStep.Repair(new("First.")));
+        _scheduler.DiscardAll();
         Next().Should().BeOfType<WriteStep.Sleep>();
         _scheduler.Install(_snapshot);
         Next().Should().Be(new WriteStep.Install(_snapshot));
-
-        _scheduler.ContentReplaced();
-        _writer = _writer with { LacksContent = false };
-        Next().Should().Be(new WriteStep.Replay(entry.Index));
+        _scheduler.Restart(new(1), default);
+        Next().Should().BeOfType<WriteStep.Replay>();
     }
 
     [Fact]
     public void A_leader_executes_nothing_while_a_discarded_proposal_may_still_be_committed()
     {
         var (_, entry) = Propose();
-        _scheduler.Discard();
+        _scheduler.Repair(new(""));
+        Next();
+        _scheduler.DiscardAll();
+        _scheduler.Restart(new(1), default);
         _ = Submit();
 
         Next().Should().BeOfType<WriteStep.Sleep>();
-
         _scheduler.Committed(entry.Index);
-        Next().Should().Be(new WriteStep.Replay(entry.Index));
+        Next().Should().BeOfType<WriteStep.Replay>();
     }
 
     [Fact]
-    public void A_divergent_entry_waits_for_a_decision_about_this_execution()
+    public void A_divergent_entry_waits_for_a_decision_about_this_execution_while_other_lanes_continue()
     {
-        _scheduler.Committed(new(12));
-        _scheduler.Overrule(new(11));
-        _scheduler.Discard();
-        _writer = _writer with { Divergence = new(11) };
+        var (earlier, divergent) = (Append(new("a")), Append(new("a")));
+        _scheduler.Committed(divergent.Index);
+        _scheduler.Overrule(divergent.Index);
+
+        Next().Should().BeOfType<WriteStep.Replay>().Which.Entries.Should().HaveCount(2);
+        _scheduler.Mismatched(_first, divergent.Index).Should().BeFalse();
+        Apply((WriteStep.Replay)Next()).Should().Be(earlier.Index);
+        Next();
+        _scheduler.Mismatched(_first, divergent.Index).Should().BeTrue();
+        _scheduler.Committed(Append(new("b")).Index);
+        Apply((WriteStep.Replay)Next()).Should().Be(_log.LastIndex);
+
         Next().Should().BeOfType<WriteStep.Sleep>();
-
-        _scheduler.Overrule(new(11));
-
+        _scheduler.Overrule(divergent.Index);
         Next().Should().BeOfType<WriteStep.Overrule>();
     }
 
@@ -242,12 +407,13 @@ public sealed class WriteSchedulerTests
 
         Next().Should().BeOfType<WriteStep.Configure>();
         Next().Should().BeOfType<WriteStep.Sleep>();
+
         _health.Update(h => h.Disputed(false));
         Next().Should().BeOfType<WriteStep.Execute>();
     }
 
     [Fact]
-    public void Writes_do_not_wake_the_loop_while_an_entry_is_open()
+    public void Writes_do_not_wake_a_worker_while_their_lane_has_an_open_entry()
     {
         var (_, entry) = Propose();
         Next().Should().BeOfType<WriteStep.Sleep>();
@@ -261,41 +427,52 @@ public sealed class WriteSchedulerTests
     }
 
     [Theory]
-    [InlineData(99, 0, 0, false)]
-    [InlineData(100, 0, 0, true)]
-    [InlineData(1, LogOptions.CheckpointBytes, 0, true)]
-    [InlineData(1, 0, 50, false)]
-    [InlineData(1, 0, 51, true)]
-    public void A_checkpoint_is_due_after_many_entries_bytes_or_databases(int entryCount, long bytes, int changedCount, bool isDue)
+    [InlineData(99, 0, 1, false)]
+    [InlineData(100, 0, 1, true)]
+    [InlineData(1, LogOptions.CheckpointBytes, 1, true)]
+    [InlineData(299, 0, 30, false)]
+    [InlineData(300, 0, 30, true)]
+    [InlineData(49, 0, 49, false)]
+    [InlineData(50, 0, 50, true)]
+    public void A_checkpoint_is_due_after_many_entries_bytes_or_files(int entryCount, long bytes, int databaseCount, bool isDue)
     {
-        Next();
+        ApplyAll(entryCount, databaseCount);
 
-        _writer = new(_writer.Applied + entryCount) { LogBytes = bytes, ChangedCount = changedCount };
+        _scheduler.Sweep(bytes);
 
-        (Next() is WriteStep.Checkpoint).Should().Be(isDue);
+        Drain(_first).Contains(new WriteStep.Checkpoint(_log.LastIndex)).Should().Be(isDue);
     }
 
     [Fact]
-    public void An_idle_node_syncs_its_databases_in_steps()
+    public void An_idle_node_syncs_its_files_if_many_have_changed()
     {
-        _writer = _writer with { ChangedCount = MaintenanceSchedule.IdleChangedMax + 1 };
-        for (var look = 0; look < 2; look++)
-        {
-            Next().Should().Be(new WriteStep.Sleep(MaintenanceSchedule.CompactionInterval));
-            _time.Advance(MaintenanceSchedule.CompactionInterval);
-            Next().Should().BeOfType<WriteStep.Compact>();
-            _scheduler.Compacted(isBusy: false);
-        }
+        ApplyAll(CheckpointSchedule.IdleChangedMax, CheckpointSchedule.IdleChangedMax);
 
-        Next().Should().BeOfType<WriteStep.Checkpoint>();
-        _scheduler.Checkpointed();
-        _writer = _writer with { IsCheckpointing = true, ChangedCount = 0 };
-        Next().Should().Be(new WriteStep.Sleep(MaintenanceSchedule.CheckpointStep));
-        _time.Advance(MaintenanceSchedule.CheckpointStep);
-        Next().Should().BeOfType<WriteStep.Checkpoint>();
+        Pass(CheckpointSchedule.IdleTime);
+
+        Drain(_first).OfType<WriteStep.Sync>().Should().HaveCount(CheckpointSchedule.IdleChangedMax + 1);
     }
 
-    private WriteStep Next() => _scheduler.Next(_writer);
+    [Fact]
+    public void A_checkpoint_does_not_wait_for_a_long_write()
+    {
+        ApplyAll(entryCount: 100, databaseCount: 1);
+        Lead(_self);
+        _ = Submit("0");
+        Next(_second).Should().BeOfType<WriteStep.Execute>();
+
+        _scheduler.Sweep(0);
+
+        Drain(_first).Should().Contain([new WriteStep.Sync("0", HasLane: false), new WriteStep.Checkpoint(_log.LastIndex)]);
+    }
+
+    private WriteStep Next(Worker? worker = null) => _scheduler.Next(worker ?? _first);
+
+    private void Pass(TimeSpan duration)
+    {
+        _time.Advance(duration);
+        _scheduler.Sweep(0);
+    }
 
     private void Forward(NodeId leader, ForwardedWrite copy)
     {
@@ -303,27 +480,98 @@ public sealed class WriteSchedulerTests
         _scheduler.Enqueue(copy);
     }
 
-    private void Lead(NodeId leader, Term? term = null)
+    private void Lead(NodeId leader, Term? term = null, LogIndex termStart = default)
     {
-        var isSelf = leader == _self;
-        Leadership leadership = new(term ?? _term, leader, isSelf ? Role.Leader : Role.Follower, default, false);
+        Leadership leadership = new(term ?? _term, leader, leader == _self ? Role.Leader : Role.Follower, termStart, false);
         _scheduler.LeadershipChanged(leadership);
         _pending.LeadershipChanged(leadership);
     }
 
-    private Task<WriteResult> Submit(bool isQueued = false) =>
-        _pending.SubmitAsync(new(), _time.DeadlineAfter(TimeSpan.FromHours(1)), isQueued: isQueued);
+    private Task<WriteResult> Submit(string database = "a", bool isQueued = false, Operation? operation = null) =>
+        _pending.SubmitAsync(
+            new() { Database = database, Operation = operation },
+            _time.DeadlineAfter(TimeSpan.FromHours(1)),
+            isQueued: isQueued
+        );
 
-    /// <summary>As the leader, executes a write as entry 11.</summary>
+    private Entry Append(EntryScope? scope, Term? term = null, LogIndex? index = null)
+    {
+        var entry = new Entry(index ?? _log.LastIndex.Next, term ?? _term, EntryKind.Command, default);
+        _scopes[(entry.Index, entry.Term)] = scope;
+        _log.Write(null, [entry]);
+        return entry;
+    }
+
+    /// <summary>As the leader, executes the next write.</summary>
+    private OpenEntry Execute(Worker worker, bool mayRejectCommit = false)
+    {
+        var step = Next(worker).Should().BeOfType<WriteStep.Execute>().Which;
+        var batch = new ExecutedBatch(step.Scope!, _term, 0);
+        batch.Succeeded.Add((_queue.Take(step.Scope!.Lane, null, _term, out _).Single(), new WriteOutcome.Succeeded([], default)));
+        var entry = batch.ToEntry(_self, mayRejectCommit);
+        _scheduler.Opened(worker, entry);
+        return entry;
+    }
+
+    /// <summary>As the leader, executes a write to <c>a</c>, and appends its entry.</summary>
     private (Task<WriteResult> Write, OpenEntry Entry) Propose(bool mayRejectCommit = false)
     {
         Lead(_self);
         var write = Submit();
-        Next().Should().Be(new WriteStep.Execute(_term));
-        var batch = new ExecutedBatch(_writer.Applied.Next, _term, 0);
-        batch.Succeeded.Add((_queue.TakeBatch(_term, out _).Single(), new WriteOutcome.Succeeded([], default)));
-        var entry = batch.ToEntry(_self, mayRejectCommit);
-        _scheduler.Opened(entry);
+        var entry = Execute(_first, mayRejectCommit);
+        _scheduler.Proposed(entry, Append(entry.Scope).Index);
         return (write, entry);
+    }
+
+    private void Commit(OpenEntry entry)
+    {
+        Next().Should().Be(new WriteStep.Commit(entry));
+        _scheduler.Applied(_first, entry);
+    }
+
+    /// <summary>Opens and commits all entries of a step. Returns the last one.</summary>
+    private LogIndex Apply(WriteStep.Replay step)
+    {
+        var entry = new OpenEntry(step.Scope!, step.Entries[^1].Index, step.Entries[^1].Term, []) { IsFromLog = true };
+        _scheduler.Opened(_first, entry);
+        Commit(entry);
+        return entry.Index;
+    }
+
+    /// <summary>Applies and records entries of databases that are named by their numbers.</summary>
+    private void ApplyAll(int entryCount, int databaseCount)
+    {
+        for (var i = 0; i < entryCount; i++)
+        {
+            Append(new($"{i % databaseCount}"));
+        }
+
+        _scheduler.Committed(_log.LastIndex);
+        _scheduler.Sweep(0);
+        Drain(_first);
+    }
+
+    /// <summary>Performs steps without writes until there are none, and returns them.</summary>
+    private List<WriteStep> Drain(Worker worker)
+    {
+        List<WriteStep> steps = [];
+        while (Next(worker) is var step and not (WriteStep.Sleep or WriteStep.Stop))
+        {
+            steps.Add(step);
+            if (step is WriteStep.Replay replay)
+            {
+                Apply(replay);
+            }
+            else if (step is WriteStep.Record(_, var last))
+            {
+                _scheduler.Recorded(worker, last);
+            }
+            else if (step is WriteStep.Compact)
+            {
+                _scheduler.Compacted(worker, isBusy: false);
+            }
+        }
+
+        return steps;
     }
 }

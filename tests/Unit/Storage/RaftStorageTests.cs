@@ -314,11 +314,11 @@ public sealed class RaftStorageTests : IDisposable
     {
         _storage.Dispose();
         var bytes = File.ReadAllBytes(FilePath);
-        bytes[16] = 6;
+        bytes[16] = 7;
         BitConverter.GetBytes(XxHash3.HashToUInt64(bytes.AsSpan(0, 56))).CopyTo(bytes, 56);
         File.WriteAllBytes(FilePath, bytes);
 
-        this.Invoking(_ => Open()).Should().Throw<RaftStorageException>().WithMessage("*has format 6*reads format 5*");
+        this.Invoking(_ => Open()).Should().Throw<RaftStorageException>().WithMessage("*has format 7*reads format 6*");
     }
 
     [Fact]

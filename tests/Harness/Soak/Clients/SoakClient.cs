@@ -160,13 +160,15 @@ internal sealed class SoakClient(string name, SoakContext context, bool isLossy,
             _connections[node] = connection = new(context.Arena.PortOf(node, isLossy));
         }
 
-        var begin = context.Watch.Begin(node);
+        // Creating or dropping a database is not a write to the one that the request names.
+        var database = request.Statements[0].Query.Contains(" DATABASE ", StringComparison.Ordinal) ? "" : request.Database;
+        var begin = context.Watch.Begin(node, database);
         var body = request.Body(
             context.Options.Sabotage == SoakSabotage.RetriesWithoutId && !request.IsSchema ? null : id,
             isStrong && context.Options.Sabotage != SoakSabotage.LocalReads
         );
         var reply = await connection.PostAsync(body, _timeout);
-        if (reply.Answer is { IsOk: true } answer && !context.Watch.End(node, begin, answer.Index, request.IsRead))
+        if (reply.Answer is { IsOk: true } answer && !context.Watch.End(node, database, begin, answer.Index, request.IsRead))
         {
             context.Findings.Add(
                 FindingKind.LocalRead,

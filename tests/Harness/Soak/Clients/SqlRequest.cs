@@ -21,6 +21,9 @@ internal sealed record SqlRequest(bool IsRead, params IReadOnlyList<(string Quer
     /// <summary>Whether the request changes the schema or the databases, which requires the master.</summary>
     public bool IsSchema { get; init; }
 
+    /// <summary>The time limit to ask for with a single statement; null for the node's.</summary>
+    public TimeSpan? Timeout { get; init; }
+
     /// <summary>Creates the body of the request.</summary>
     /// <param name="id">The idempotency key of a write, or null.</param>
     /// <param name="isStrong">Whether a read is linearizable.</param>
@@ -34,6 +37,7 @@ internal sealed record SqlRequest(bool IsRead, params IReadOnlyList<(string Quer
                     query = Statements[0].Query,
                     @params = Statements[0].Params,
                     consistency = isStrong ? "strong" : null,
+                    timeout_ms = (long?)Timeout?.TotalMilliseconds,
                     id,
                 },
                 _json

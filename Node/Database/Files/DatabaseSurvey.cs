@@ -1,0 +1,106 @@
+using DistDb.Node.Commands;
+
+namespace DistDb.Node.Database.Files;
+
+/// <summary>
+/// Finds out, when a folder is opened, which databases exist and which entries they have. It reads only the files that may have changed
+/// since the last checkpoint; <see cref="DatabaseCache"/> checks the others when they are first used.
+/// </summary>
+internal sealed class DatabaseSurvey(DatabaseCache databases, DatabaseList list, CheckpointFile checkpoint)
+{
+    private static readonly string _mainName = DatabaseName.Main.Value;
+    private static readonly string _historyName = DatabaseName.HistoryQuery.Value;
+
+    /// <summary>The last entry that all files include.</summary>
+    public long Index { get; private set; } = checkpoint.Index;
+
+    /// <summary>The latest time of all entries in the files, in milliseconds since 1970 UTC.</summary>
+    public long TimeMs { get; private set; } = checkpoint.TimeMs;
+
+    /// <summary>Whether the query history was missing, and was created again.</summary>
+    public bool IsHistoryRenewed { get; private set; }
+
+    /// <summary>
+    /// Fills the list, deletes the files of dropped databases, and creates built-in ones. Only the cluster's file is open.
+    /// </summary>
+    /// <inheritdoc cref="DatabaseSet.Open" path="/param"/>
+    /// <exception cref="StorageFailedException">A file is missing, too old, or cannot be read.</exception>
+    public void Run(long baseIndex, bool mayRenewHistory, Func<long, IReadOnlySet<string>?>? findChanged)
+    {
+        var cluster = databases.Cluster;
+        var registered = cluster.Cluster!.Registry.Read();
+        list.Reset(registered);
+        // If a file is damaged, this tells how new its replacement must be.
+        foreach (var (name, synced) in checkpoint.Positions.Where(file => list.HasFile(file.Key)))
+        {
+            list.SetPosition(name, synced);
+        }
+
+        Note(DatabaseName.Cluster, (cluster.AppliedIndex, cluster.AppliedTimeMs));
+        var files = Directory.EnumerateFiles(databases.Folder).Select(Path.GetFileName).ToHashSet();
+        foreach (var (name, isDropped, _) in registered)
+        {
+            var file = name + DatabaseFile.Extension;
+            if (isDropped && files.Overlaps([file, file + "-wal", file + "-shm"]))
+            {
+                // The last process may have ended before the drop was on disk.
+                DatabaseFile.FlushLog(cluster.Path);
+                databases.Delete(name);
+            }
+            else if (!isDropped && !files.Contains(file))
+            {
+                CreateMissing(name, baseIndex, mayRenewHistory);
+            }
+        }
+
+        var changed = Index < baseIndex ? null : findChanged?.Invoke(Index);
+        foreach (var name in list.Names.Where(name => databases.Find(name) is null))
+        {
+            var isUnchanged = checkpoint.Positions.TryGetValue(name, out var synced) && changed?.Contains(name) == false;
+            Note(name, isUnchanged && name != _mainName && name != _historyName ? (synced, 0) : databases.ReadPosition(name));
+        }
+
+        // The checkpoint was lost. The log is truncated only up to a checkpoint, so files that are not older than the log have passed one.
+        if (checkpoint is { Index: 0, Positions.Count: 0 } && list.Names.Any(name => list.PositionOf(name) >= baseIndex))
+        {
+            Index = baseIndex;
+        }
+    }
+
+    private void CreateMissing(string name, long baseIndex, bool mayRenewHistory)
+    {
+        var isNew = (name == _mainName || name == _historyName) && databases.Cluster.AppliedIndex == 0;
+        if (!isNew && !(name == _historyName && mayRenewHistory))
+        {
+            throw DatabaseFile.Damaged(databases.PathOf(name), "the file is missing");
+        }
+
+        if (!isNew)
+        {
+            (IsHistoryRenewed, Index) = (true, Math.Min(Index, baseIndex));
+            // Otherwise the next start would take the new file for an old copy, or skip the entries that it lacks.
+            new CheckpointFile(Index, TimeMs, new Dictionary<string, long>(checkpoint.Positions) { [name] = 0 }).Write(databases.Folder);
+        }
+
+        databases.Create(name, entry: null);
+        list.SetPosition(name, 0);
+        list.SetSynced(name, 0);
+    }
+
+    private void Note(string name, (long Index, long TimeMs) position)
+    {
+        var isKnown = checkpoint.Positions.TryGetValue(name, out var synced);
+        if (position.Index < synced)
+        {
+            throw DatabaseFile.TooOld(databases.PathOf(name), synced);
+        }
+
+        TimeMs = Math.Max(TimeMs, position.TimeMs);
+        list.SetPosition(name, position.Index);
+        if (isKnown || position.Index <= checkpoint.Index)
+        {
+            // Later entries may be in the operating system's cache only.
+            list.SetSynced(name, position.Index <= checkpoint.Index ? position.Index : synced);
+        }
+    }
+}

@@ -1,0 +1,159 @@
+using DistDb.Node.Commands;
+
+namespace DistDb.Node.Database.Writes;
+
+/// <summary>
+/// What belongs to the cluster and to no database. It has its own file (<see cref="DatabaseName.Cluster"/>). The setters change it as part
+/// of the open entry; the properties are as of the last commit. Each method throws a <see cref="StorageFailedException"/> if the storage
+/// fails.
+/// </summary>
+internal sealed class ClusterState(Connection connection) : IDisposable
+{
+    /// <summary>Creates missing tables.</summary>
+    public static readonly IReadOnlyList<string> Create =
+    [
+        // The cluster's id, master and schema policy. Without a row, a setting has its default.
+        "CREATE TABLE IF NOT EXISTS _distdb_settings(name TEXT PRIMARY KEY, value NOT NULL) WITHOUT ROWID",
+        // The members in the log's format, so that snapshots contain them.
+        "CREATE TABLE IF NOT EXISTS _distdb_membership(id INTEGER PRIMARY KEY CHECK (id = 1), members BLOB NOT NULL)",
+        // See DatabaseRegistry.
+        "CREATE TABLE IF NOT EXISTS _distdb_databases(name TEXT PRIMARY KEY, dropped INTEGER, foreign_keys INTEGER NOT NULL) WITHOUT ROWID",
+        "INSERT OR IGNORE INTO _distdb_databases VALUES ('history_query', NULL, 1), ('main', NULL, 1)",
+        // The SQLite that executes entries from "since" on, and the previous one; see SqliteSelector.
+        "CREATE TABLE IF NOT EXISTS _distdb_sqlite(id INTEGER PRIMARY KEY CHECK (id = 1), library TEXT NOT NULL, "
+            + "since INTEGER NOT NULL, previous TEXT)",
+        // See TokenTable.
+        """
+            CREATE TABLE IF NOT EXISTS _distdb_tokens(
+                name TEXT PRIMARY KEY,
+                hash BLOB NOT NULL,
+                role INTEGER NOT NULL,
+                databases TEXT,
+                created_ms INTEGER NOT NULL,
+                expires_ms INTEGER) WITHOUT ROWID
+            """,
+        // See SavedQueryTable.
+        """
+            CREATE TABLE IF NOT EXISTS _distdb_queries(
+                database TEXT NOT NULL,
+                name TEXT NOT NULL,
+                sql TEXT NOT NULL,
+                PRIMARY KEY (database, name)) WITHOUT ROWID
+            """,
+        // Entries whose effect differs from the leader's record, because a majority saw another one (an EffectDigest).
+        "CREATE TABLE IF NOT EXISTS _distdb_overruled(entry INTEGER PRIMARY KEY, observation INTEGER NOT NULL)",
+    ];
+
+    private bool _hasChanged;
+
+    /// <summary>The cluster's id; null before the entry that sets it.</summary>
+    public Guid? Id { get; private set; }
+
+    /// <summary>The master.</summary>
+    public int MasterNode { get; private set; }
+
+    /// <summary>Which nodes accept schema changes.</summary>
+    public SchemaPolicy SchemaPolicy { get; private set; }
+
+    /// <summary>The list of databases.</summary>
+    public DatabaseRegistry Registry { get; } = new(connection);
+
+    /// <summary>The tokens of clients.</summary>
+    public TokenTable Tokens { get; } = new(connection);
+
+    /// <summary>The saved queries of all databases.</summary>
+    public SavedQueryTable Queries { get; } = new(connection);
+
+    /// <summary>Reads the properties when the file was opened.</summary>
+    public void Read()
+    {
+        ReadSettings();
+        Tokens.Read();
+        Queries.Read();
+    }
+
+    /// <summary>Ends an entry. If it was committed, reads again what it may have changed.</summary>
+    public void EndEntry(bool isCommitted)
+    {
+        if (isCommitted && _hasChanged)
+        {
+            ReadSettings();
+        }
+
+        Tokens.EndEntry(isCommitted);
+        Queries.EndEntry(isCommitted);
+    }
+
+    public void SetId(Guid id) => Set("id", value => value.Bind(2, id.ToByteArray()));
+
+    public void SetMaster(int node) => Set("master", value => value.Bind(2, node));
+
+    public void SetSchemaPolicy(SchemaPolicy policy) => Set("schema_changes", value => value.Bind(2, (long)policy));
+
+    /// <param name="membership">The members in the log's format.</param>
+    public void SetMembership(ReadOnlySpan<byte> membership)
+    {
+        using var statement = connection.CreateInternal("INSERT OR REPLACE INTO _distdb_membership VALUES (1, ?1)");
+        statement.Bind(1, membership).Run();
+    }
+
+    /// <param name="fingerprint">The library's <see cref="SqliteLibrary.Fingerprint"/>.</param>
+    /// <param name="since">The first entry that it executes.</param>
+    public void SetSqlite(string fingerprint, long since)
+    {
+        using var statement = connection.CreateInternal(
+            "INSERT OR REPLACE INTO _distdb_sqlite SELECT 1, ?1, ?2, (SELECT library FROM _distdb_sqlite)"
+        );
+        statement.Bind(1, fingerprint).Bind(2, since).Run();
+    }
+
+    /// <summary>Stores that an entry's effect differs from the leader's record.</summary>
+    public void SetOverruled(long entry, ulong effect)
+    {
+        using var statement = connection.CreateInternal("INSERT OR REPLACE INTO _distdb_overruled VALUES (?1, ?2)");
+        statement.Bind(1, entry).Bind(2, unchecked((long)effect)).Run();
+    }
+
+    /// <summary>The entries whose effect differs from the leader's record, with that effect.</summary>
+    public Dictionary<long, ulong> ReadOverruled()
+    {
+        using var statement = connection.CreateInternal("SELECT entry, observation FROM _distdb_overruled");
+        var overruled = new Dictionary<long, ulong>();
+        while (statement.Step())
+        {
+            overruled.Add(statement.Integer(0), unchecked((ulong)statement.Integer(1)));
+        }
+
+        return overruled;
+    }
+
+    public void Dispose()
+    {
+        Registry.Dispose();
+        Tokens.Dispose();
+        Queries.Dispose();
+    }
+
+    private void Set(string name, Func<InternalStatement, InternalStatement> bindValue)
+    {
+        using var statement = connection.CreateInternal("INSERT OR REPLACE INTO _distdb_settings VALUES (?1, ?2)");
+        bindValue(statement.Bind(1, name)).Run();
+        _hasChanged = true;
+    }
+
+    private void ReadSettings()
+    {
+        using var read = connection.CreateInternal(
+            """
+            SELECT max(value) FILTER (WHERE name = 'id'), max(value) FILTER (WHERE name = 'master'),
+                max(value) FILTER (WHERE name = 'schema_changes')
+            FROM _distdb_settings
+            """
+        );
+        _ = read.Step();
+        Id = read.Blob(0) is { Length: 16 } id ? new Guid(id) : null;
+        MasterNode = (int)read.Integer(1);
+        SchemaPolicy = (SchemaPolicy)read.Integer(2);
+        _hasChanged = false;
+    }
+}

@@ -1,0 +1,88 @@
+using DistDb.Node.Raft;
+
+namespace DistDb.Node.Replication.Writes;
+
+/// <summary>
+/// Decides when the changed files are synced, one at a time. Such a checkpoint lets the log be truncated, and leaves few files to examine
+/// at a start. Part of the <see cref="WriteScheduler"/>; not thread safe.
+/// </summary>
+/// <param name="log">How much the log may grow between two checkpoints.</param>
+/// <param name="changedMax">How many files may change between two checkpoints.</param>
+/// <param name="time">The clock.</param>
+internal sealed class CheckpointSchedule(LogOptions log, int changedMax, TimeProvider time)
+{
+    /// <summary>An idle node syncs its files if more than this many have changed.</summary>
+    public const int IdleChangedMax = 16;
+
+    /// <summary>A node is idle after this time without a change.</summary>
+    public static readonly TimeSpan IdleTime = TimeSpan.FromSeconds(2);
+
+    /// <summary>
+    /// Each file costs syncs. So for this many changed files, a checkpoint waits for the usual number of entries once more.
+    /// </summary>
+    private const int FilesPerInterval = 10;
+
+    // The files that were changed since the last checkpoint began, and those that it has not synced yet.
+    private readonly HashSet<string> _changed = [];
+    private readonly Queue<string> _remaining = new();
+    private long _changedAt;
+
+    // The last checkpoint, and the smallest size of the log since it began.
+    private LogIndex _index;
+    private bool _isRunning;
+    private bool _isInStep;
+    private long _logBytesMin;
+
+    /// <summary>Notes that a file has applied entries, or skipped them: after a crash, it may have them only in memory.</summary>
+    public void NoteChanged(string name)
+    {
+        _changed.Add(name);
+        _changedAt = time.GetTimestamp();
+    }
+
+    /// <summary>Begins a checkpoint if one is due.</summary>
+    /// <param name="applied">The last entry that all files have.</param>
+    /// <param name="logBytes">The size of the entries in the log.</param>
+    public void Sweep(LogIndex applied, long logBytes)
+    {
+        _logBytesMin = Math.Min(_logBytesMin, logBytes);
+        var entryCount = applied - _index;
+        var isDue =
+            entryCount >= Math.Max(1, Math.Min(log.CheckpointEntries, log.TailEntriesMax)) * Math.Max(1L, _changed.Count / FilesPerInterval)
+            || logBytes - _logBytesMin >= LogOptions.CheckpointBytes
+            || _changed.Count > Math.Max(IdleChangedMax, time.GetElapsedTime(_changedAt) >= IdleTime ? 0 : changedMax);
+        if (_isRunning || entryCount <= 0 || !isDue)
+        {
+            return;
+        }
+
+        (_index, _logBytesMin, _isRunning) = (applied, logBytes, true);
+        foreach (var name in _changed)
+        {
+            _remaining.Enqueue(name);
+        }
+
+        _changed.Clear();
+    }
+
+    /// <summary>The next step of the checkpoint, or null.</summary>
+    /// <param name="isFree">Whether a step can have a file's lane now.</param>
+    public WriteStep? Peek(Func<string, bool> isFree) =>
+        !_isRunning || _isInStep ? null
+        : _remaining.TryPeek(out var name) ? new WriteStep.Sync(name, isFree(name))
+        : new WriteStep.Checkpoint(_index);
+
+    /// <summary>That step begins.</summary>
+    public void BeginStep() => _isInStep = true;
+
+    /// <summary>That step has ended. If it has failed, the node stops or <see cref="Restart"/> follows.</summary>
+    public void EndStep() => (_isInStep, _isRunning) = (false, _remaining.TryDequeue(out _));
+
+    /// <summary>The files were opened, and have this entry on disk.</summary>
+    public void Restart(LogIndex index)
+    {
+        (_index, _isRunning) = (index, false);
+        _changed.Clear();
+        _remaining.Clear();
+    }
+}

@@ -1,0 +1,26 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Raft;
+
+namespace DistDb.Node.Replication.Writes;
+
+/// <summary>
+/// What the <see cref="WriteScheduler"/> needs from the <see cref="WriteLoop"/>, or from the simulator. It calls these members under its
+/// lock, so they must neither wait nor call it.
+/// </summary>
+internal interface ILaneHost
+{
+    /// <summary>Whether the cluster has no id yet, which a leader must propose.</summary>
+    bool IsUnformed { get; }
+
+    /// <summary>The names of all databases.</summary>
+    IReadOnlySet<string> Databases { get; }
+
+    /// <summary>The lanes that an entry needs; null if it changes no file.</summary>
+    EntryScope? ScopeOf(Entry entry);
+
+    /// <summary>An entry of the cluster's lane is committed. No lane has committed a later one to its file.</summary>
+    void Dispatching(Entry entry);
+
+    /// <summary>Starts a thread that performs steps as a new <see cref="Worker"/>.</summary>
+    void StartWorker();
+}

@@ -1,0 +1,83 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Raft;
+
+namespace DistDb.Node.Replication.Writes;
+
+/// <summary>A committed entry that waits in its lanes. Its data stays in the log.</summary>
+/// <param name="DispatchedAt">When it was found to be committed, as a timestamp.</param>
+internal readonly record struct LaneEntry(LogIndex Index, Term Term, EntryScope Scope, long DispatchedAt);
+
+/// <summary>The committed entries that a lane has not applied and answered yet.</summary>
+/// <param name="IsSlow">Whether the first of them takes so long that the lane's clients would time out.</param>
+internal readonly record struct LaneBacklog(LogIndex First, LogIndex Last, bool IsSlow);
+
+/// <summary>
+/// The write state of one database, or of the cluster's file. It exists only while it has work. Part of the <see cref="WriteScheduler"/>;
+/// not thread safe.
+/// </summary>
+internal sealed class Lane(string name, TimeProvider time)
+{
+    /// <summary>More entries than these rarely fit into one commit.</summary>
+    private const int SharedMax = 128;
+
+    public string Name { get; } = name;
+
+    /// <summary>The scope of its own entries.</summary>
+    public EntryScope Scope { get; } = new(name);
+
+    /// <summary>Its committed entries that are not applied, in the order of the log. An open one is the first.</summary>
+    public Queue<LaneEntry> Backlog { get; } = new();
+
+    /// <summary>The last entry that was added to the backlog.</summary>
+    public LogIndex Last { get; set; }
+
+    /// <summary>The worker that has it for a step, or null.</summary>
+    public Worker? Worker { get; set; }
+
+    /// <summary>Its entry that was executed but is not in the file yet, or null.</summary>
+    public OpenEntry? Open { get; set; }
+
+    /// <summary>On a follower, an entry that clients may wait for, and that is not committed yet.</summary>
+    public Entry? Received { get; set; }
+
+    /// <summary>Whether its next entry has another effect here than recorded.</summary>
+    public bool HasDiverged { get; set; }
+
+    /// <summary>Whether the voters have confirmed that effect.</summary>
+    public bool MayOverrule { get; set; }
+
+    /// <summary>Entries up to this one share no commit, because it has an unexpected effect.</summary>
+    public LogIndex AloneUpTo { get; set; }
+
+    /// <summary>Whether its interactive transaction has a request, or has ended.</summary>
+    public bool HasTransactionWork { get; set; }
+
+    /// <summary>Whether it may still have to answer clients for entries of an earlier term than the last committed one.</summary>
+    public bool OwesTerm { get; set; }
+
+    /// <summary>When to look for free pages; null if it was not changed since the last look.</summary>
+    public Deadline? CompactAt { get; set; }
+
+    public BatchPacer Pacer { get; } = new(time);
+
+    /// <summary>For the pacer: the number of writes that waited when the open entry was committed.</summary>
+    public int WaitingCount { get; set; }
+
+    /// <summary>Its place among the lanes that may have a step, or null.</summary>
+    public LinkedListNode<Lane>? Turn { get; set; }
+
+    /// <summary>Whether a step may begin an entry in it, or sync it.</summary>
+    public bool IsFree => Worker is null && Open is null;
+
+    /// <summary>Whether it has applied all committed entries, and is doing nothing.</summary>
+    public bool IsDrained => IsFree && Backlog.Count == 0;
+
+    /// <summary>Whether it would be the same if it were created again, apart from its pacer.</summary>
+    public bool IsIdle => IsDrained && Turn is null && CompactAt is null && !OwesTerm;
+
+    /// <summary>The next entry of the backlog, and those that may share its commit.</summary>
+    public List<LaneEntry> NextEntries() =>
+        Backlog.Peek() is var first && (first.Index <= AloneUpTo || Name == DatabaseName.Cluster)
+            ? [first]
+            : [.. Backlog.Take(SharedMax).TakeWhile(entry => entry.Scope.Lane == Name)];
+}

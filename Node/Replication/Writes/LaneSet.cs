@@ -1,0 +1,200 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Raft;
+
+namespace DistDb.Node.Replication.Writes;
+
+/// <summary>
+/// The lanes, and how far the committed log was handed to them. It keeps the <see cref="ReplicaPosition"/> up to date. Part of the
+/// <see cref="WriteScheduler"/>; not thread safe.
+/// </summary>
+internal sealed class LaneSet
+{
+    private readonly ReplicaPosition _position;
+    private readonly TimeProvider _time;
+    private readonly Dictionary<string, Lane> _lanes = [];
+    private bool _hasTermChanged;
+
+    public LaneSet(ReplicaPosition position, TimeProvider time)
+    {
+        (_position, _time) = (position, time);
+        (Cluster, History) = (this[DatabaseName.Cluster], this[DatabaseName.HistoryQuery.Value]);
+    }
+
+    /// <summary>The lane of the cluster's file. It also applies the entries that need several lanes.</summary>
+    public Lane Cluster { get; }
+
+    /// <summary>The lane of the query history. It has no backlog, because it reads all entries (<see cref="Recorded"/>).</summary>
+    public Lane History { get; }
+
+    public IReadOnlyCollection<Lane> All => _lanes.Values;
+
+    /// <summary>The lanes of databases that may have a step, in the order in which they get one.</summary>
+    public LinkedList<Lane> Candidates { get; } = new();
+
+    /// <summary>All entries up to this one are applied, or in the backlog of their lanes.</summary>
+    public LogIndex Dispatched { get; private set; }
+
+    /// <summary>The term of that entry.</summary>
+    public Term Term { get; private set; }
+
+    /// <summary>Whether the next entry needs all lanes. It is in the cluster's backlog, and later entries wait in the log.</summary>
+    public bool HasBarrier { get; private set; }
+
+    /// <summary>The query history has all entries up to this one.</summary>
+    public LogIndex Recorded
+    {
+        get;
+        set => _position.Record(field = value);
+    }
+
+    /// <summary>The last entry that all files have, including the query history.</summary>
+    public LogIndex Applied =>
+        _lanes.Values.Aggregate(Recorded, (min, lane) => lane.Backlog.TryPeek(out var next) ? LogIndex.Min(min, next.Index.Previous) : min);
+
+    /// <summary>A lane, which is created if necessary.</summary>
+    public Lane this[string name] => Find(name) ?? (_lanes[name] = new(name, _time));
+
+    public Lane? Find(string name) => _lanes.GetValueOrDefault(name);
+
+    /// <summary>The lanes that a scope names, which are not all that an exclusive one needs.</summary>
+    public IEnumerable<Lane> Of(EntryScope scope) =>
+        scope.Others.Count == 0 ? [this[scope.Lane]] : [this[scope.Lane], .. scope.Others.Select(n => this[n])];
+
+    /// <summary>Makes a lane a candidate, because something has changed for it.</summary>
+    public void Touch(Lane lane) => lane.Turn ??= lane == Cluster ? null : Candidates.AddLast(lane);
+
+    /// <summary>Ends a lane's candidacy until the next <see cref="Touch"/>.</summary>
+    public void Skip(Lane lane)
+    {
+        if (lane.Turn is { } turn)
+        {
+            Candidates.Remove(turn);
+            lane.Turn = null;
+        }
+    }
+
+    public void TouchAll()
+    {
+        foreach (var lane in _lanes.Values)
+        {
+            Touch(lane);
+        }
+    }
+
+    /// <summary>Hands the next committed entry to its lanes.</summary>
+    /// <param name="entry">The entry after <see cref="Dispatched"/>.</param>
+    /// <param name="scope">Its lanes; null for none.</param>
+    public void Dispatch(Entry entry, EntryScope? scope)
+    {
+        Invariant.Check(entry.Index == Dispatched.Next && !HasBarrier, "entries are dispatched in order");
+        BeginTerm(entry.Term);
+        foreach (var lane in scope is null ? [] : Of(scope))
+        {
+            // Its own scope is shared by all its entries, of which there may be millions.
+            lane.Backlog.Enqueue(new(entry.Index, entry.Term, lane.Scope == scope ? lane.Scope : scope!, _time.GetTimestamp()));
+            lane.Last = entry.Index;
+            Touch(lane);
+            if (lane.Backlog.Count == 1)
+            {
+                _position.SetBacklog(lane.Name, entry.Index);
+            }
+        }
+
+        HasBarrier = scope is { IsExclusive: true };
+        if (HasBarrier)
+        {
+            TouchAll();
+            return;
+        }
+
+        _position.Dispatch(Dispatched = entry.Index);
+    }
+
+    /// <summary>Removes the entries of a scope up to an index from its lanes, because they are in the files.</summary>
+    public void Advance(EntryScope scope, LogIndex index)
+    {
+        foreach (var lane in Of(scope))
+        {
+            Invariant.Check(lane.Backlog.Count > 0 && index <= lane.Last, "only committed entries are applied");
+            while (lane.Backlog.TryPeek(out var entry) && entry.Index <= index)
+            {
+                lane.Backlog.Dequeue();
+            }
+
+            _position.SetBacklog(lane.Name, lane.Backlog.TryPeek(out var next) ? next.Index : null);
+        }
+
+        if (scope.IsExclusive)
+        {
+            HasBarrier = false;
+            _position.Dispatch(Dispatched = index);
+        }
+    }
+
+    /// <summary>A lane's step has ended, and has answered its clients.</summary>
+    public void Release(Lane lane)
+    {
+        lane.Worker = null;
+        Touch(lane);
+        if (lane.OwesTerm && !(lane.Backlog.TryPeek(out var next) && next.Term < Term))
+        {
+            (lane.OwesTerm, _hasTermChanged) = (false, true);
+        }
+    }
+
+    /// <summary>The arguments for <see cref="PendingWrites.AppliedTerm"/>, if they have changed.</summary>
+    public (Term Term, IReadOnlySet<string> Behind)? TakeTerm()
+    {
+        if (!_hasTermChanged)
+        {
+            return null;
+        }
+
+        _hasTermChanged = false;
+        return (Term, _lanes.Values.Where(lane => lane.OwesTerm).Select(lane => lane.Name).ToHashSet());
+    }
+
+    /// <summary>Removes the lanes without work.</summary>
+    public void Retire()
+    {
+        foreach (var lane in _lanes.Values)
+        {
+            if (lane.IsIdle && lane != Cluster && lane != History)
+            {
+                _lanes.Remove(lane.Name);
+            }
+        }
+    }
+
+    /// <summary>The files were opened, and have all entries up to this one. No entry is open.</summary>
+    public void Restart(LogIndex index, Term term)
+    {
+        foreach (var lane in _lanes.Values)
+        {
+            Invariant.Check(lane.Open is null, "files are not replaced while an entry is open");
+            lane.Backlog.Clear();
+            (lane.HasDiverged, lane.MayOverrule, lane.OwesTerm, lane.AloneUpTo) = (false, false, false, LogIndex.Zero);
+            Touch(lane);
+        }
+
+        _position.Restart(index);
+        (Dispatched, Recorded, Term, HasBarrier, _hasTermChanged) = (index, index, term, false, true);
+    }
+
+    private void BeginTerm(Term term)
+    {
+        if (term == Term)
+        {
+            return;
+        }
+
+        (Term, _hasTermChanged) = (term, true);
+        foreach (var lane in _lanes.Values)
+        {
+            // A worker may have applied its entry without having answered yet.
+            lane.OwesTerm = lane.Backlog.Count > 0 || lane.Worker is not null;
+            // An open entry of an earlier term will never be committed.
+            Touch(lane);
+        }
+    }
+}
