@@ -56,6 +56,7 @@ internal static class Program
             CompareCommand.Create(),
             GrowCommand.Create(),
             BulkCommand.Create(),
+            LanesCommand.Create(),
             InProcessCommand.Create(),
         };
         root.SetTool(

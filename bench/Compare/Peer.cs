@@ -21,7 +21,7 @@ internal enum Job
 internal abstract class Peer(int nodeCount = Peer.ComparedNodeCount) : IAsyncDisposable
 {
     /// <summary>Number of nodes of each compared system.</summary>
-    protected const int ComparedNodeCount = 3;
+    public const int ComparedNodeCount = 3;
 
     /// <summary>The name in the results.</summary>
     public abstract string Name { get; }

@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Globalization;
 using DistDb.Bench.Compare;
 using DistDb.Tools;
 using DistDb.Tools.Client;
@@ -10,9 +9,6 @@ namespace DistDb.Bench.Growth;
 /// <summary><c>distdb-bench bulk</c>: measures the processor time and memory of statements that process a large table.</summary>
 internal static class BulkCommand
 {
-    /// <summary>So that 2 GB are 15 million rows.</summary>
-    private const int RowsPerMegabyte = 7500;
-
     private const string UpdateAll = "UPDATE grown SET client = client + 1";
 
     /// <summary>Fails for every row of the table.</summary>
@@ -36,7 +32,7 @@ internal static class BulkCommand
                 var folder = Directory.CreateTempSubdirectory("distdb-bulk-");
                 try
                 {
-                    await RunAsync(folder.FullName, (long)parsed.GetValue(megabytes) * RowsPerMegabyte, cancellation).ConfigureAwait(false);
+                    await RunAsync(folder.FullName, parsed.GetValue(megabytes), cancellation).ConfigureAwait(false);
                     return ExitCode.Success;
                 }
                 finally
@@ -49,16 +45,9 @@ internal static class BulkCommand
     }
 
     /// <summary>The cases in their order. Each is one transaction.</summary>
-    private static (string Name, string[] Statements)[] CasesOf(long rows)
-    {
-        var fill = string.Create(
-            CultureInfo.InvariantCulture,
-            $"WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < {rows}) "
-                + $"INSERT INTO grown SELECT i, i * 7919 % 1000003, printf('%0120d', i) FROM n"
-        );
-        return
+    private static (string Name, string[] Statements)[] CasesOf(int megabytes) =>
         [
-            ("INSERT", [fill]),
+            ("INSERT", [GrowthTable.FillMegabytes(megabytes)]),
             ("UPDATE of 1 row in 8", [$"{UpdateAll} WHERE id % 8 = 0"]),
             ("UPDATE of all rows", [UpdateAll]),
             ("UPDATE, rolled back", [UpdateAll, Failing]),
@@ -68,11 +57,10 @@ internal static class BulkCommand
             ("CREATE INDEX", ["CREATE INDEX by_client ON grown (client)"]),
             ("DROP TABLE", ["DROP TABLE grown"]),
         ];
-    }
 
-    private static async Task RunAsync(string folder, long rows, CancellationToken cancellation)
+    private static async Task RunAsync(string folder, int megabytes, CancellationToken cancellation)
     {
-        var cases = CasesOf(rows);
+        var cases = CasesOf(megabytes);
         var (plain, overwriting) = (MeasureAlone(folder, cases, "OFF"), MeasureAlone(folder, cases, "ON"));
         var table = new ToolTable("case", "DistDb s", "SQLite s", "ratio", "with secure_delete s", "ratio", "DistDb MiB");
 
