@@ -46,7 +46,7 @@ internal static class Duration
     }
 
     private static string Describe(TimeSpan time) =>
-        time.TotalDays >= 1 ? $"{time.TotalDays} days"
+        time.TotalDays > 1 ? $"{time.TotalDays} days"
         : time.TotalHours >= 1 ? $"{time.TotalHours} h"
         : time.TotalSeconds >= 1 ? $"{time.TotalSeconds} s"
         : $"{time.TotalMilliseconds} ms";
