@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using DistDb.Node.Database;
+using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Native;
 
 namespace DistDb.Tests.Support;
@@ -24,6 +25,7 @@ internal static unsafe class FaultVfs
 #pragma warning restore CA2255
     public static void Register()
     {
+        DatabaseFile.LogFlushed += DiskFault.Synced;
         var sqlite = SqliteLibrary.Bundled.Api;
         _original = sqlite.sqlite3_vfs_find(null);
         _methods = (IoMethods*)NativeMemory.AllocZeroed((nuint)sizeof(IoMethods));

@@ -17,6 +17,9 @@ internal static class DatabaseFile
 
     private static readonly string[] _suffixes = ["", "-wal", "-shm"];
 
+    /// <summary>Reports the path of each file that <see cref="FlushLog"/> has synced, so that a simulated power failure keeps it.</summary>
+    internal static event Action<string>? LogFlushed;
+
     /// <summary>The path of a database's file in a folder.</summary>
     public static string PathIn(string folder, string name) => Path.Combine(folder, name + Extension);
 
@@ -158,6 +161,7 @@ internal static class DatabaseFile
             // SQLite holds no locks on this file that closing it would release.
             using var log = File.OpenHandle(path + "-wal", FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite | FileShare.Delete);
             FileSync.Sync(log, path + "-wal");
+            LogFlushed?.Invoke(path + "-wal");
         }
         catch (IOException e) when (e is FileNotFoundException or DirectoryNotFoundException)
         {
