@@ -38,6 +38,9 @@ internal sealed class SimulatedWriter : ILaneHost
     private readonly LogIndex _restartedAt;
     private bool _awaitsSnapshot;
 
+    // The last operation that this node has proposed. Its lanes wait until the log has decided.
+    private OpenEntry? _operation;
+
     public SimulatedWriter(
         SimulatedNode node,
         SimulatedProcess process,
@@ -119,7 +122,8 @@ internal sealed class SimulatedWriter : ILaneHost
             || waiting.Exists(e => e.Batch.Scope.IsExclusive);
         mayExecute &=
             _queue.PeekOperations().Count == 0
-            && !IsInUse(DatabaseName.Cluster)
+            && !_threads.Exists(t => t.Step?.Scope?.Lane == DatabaseName.Cluster)
+            && !_open.ContainsKey(DatabaseName.Cluster)
             && !waiting.Exists(e => e.Batch.Scope.Lane == DatabaseName.Cluster);
         foreach (var lane in SimulatedFiles.Lanes.Append(SimulatedFiles.History))
         {
@@ -187,7 +191,10 @@ internal sealed class SimulatedWriter : ILaneHost
         }
     }
 
-    private bool IsInUse(string lane) => _open.ContainsKey(lane) || _threads.Exists(t => t.Step?.Scope?.Lane == lane);
+    private bool IsInUse(string lane) =>
+        _open.ContainsKey(lane)
+        || (_operation is { Stage: EntryStage.Executed } && _operation.Scope.Includes(lane))
+        || _threads.Exists(t => t.Step?.Scope?.Lane == lane);
 
     /// <summary>Lets the node's state machine follow the lanes, so that the checks of the Raft core apply.</summary>
     private void Follow()
@@ -296,6 +303,10 @@ internal sealed class SimulatedWriter : ILaneHost
         if (scope.Lane != DatabaseName.Cluster)
         {
             _open[scope.Lane] = [(entry, default, content)];
+        }
+        else
+        {
+            _operation = entry;
         }
 
         Scheduler.Opened(worker, entry);
