@@ -293,7 +293,7 @@ public sealed class AttackTests(ApiCluster api)
     {
         var answer = await Node.PostAsync($$"""{"command":"{{command}}","query":"{{query}}","database":"_distdb_cluster"}""");
 
-        answer.Status.Should().Be(400, answer.Text);
+        answer.Code.Should().Be("no_such_database", answer.Text);
     }
 
     [Fact]

@@ -46,7 +46,7 @@ public sealed class VerificationTests(ITestOutputHelper output)
         await FindAndHealAsync(cluster, victim, Harm.OverwrittenPage, "node 2 is damaged", "id = ");
         await FindAndHealAsync(cluster, victim, Harm.TruncatedFile, "damaged", "Repair: requesting a copy");
         await FindAndHealAsync(cluster, victim, Harm.OlderCopy, "older copy", "Repair: requesting a copy");
-        await FindAndHealAsync(cluster, victim, Harm.DeletedFile, "is missing", "cannot be rebuilt");
+        await FindAndHealAsync(cluster, victim, Harm.DeletedFile, "is missing", "Repair: requesting a copy");
         await FindAndHealAsync(cluster, victim, Harm.NoDatabase, "not a database", "is damaged");
     }
 
