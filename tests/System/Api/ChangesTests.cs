@@ -51,7 +51,7 @@ public sealed class ChangesTests(ApiCluster api)
         var made = await DoAsync("now", "CREATE TABLE a (x)");
 
         // The stream starts at the node's current index, so wait until the node has applied the table.
-        (await Cluster[1].PostAsync($$"""{"command":"query","database":"main","query":"SELECT 1","min_index":{{made}}}"""))
+        (await Cluster[1].PostAsync($$"""{"command":"query","database":"now","query":"SELECT 1","min_index":{{made}}}"""))
             .IsOk.Should()
             .BeTrue();
         using var stream = await OpenAsync(Cluster[1], "/changes?database=now");
