@@ -9,6 +9,7 @@ internal sealed class PeerProcess : IDisposable
 {
     private readonly Process _process;
     private readonly StreamWriter _log;
+    private readonly Lock _reading = new();
 
     private PeerProcess(Process process, string logPath)
     {
@@ -30,10 +31,10 @@ internal sealed class PeerProcess : IDisposable
     public long MemoryBytes => ChildrenAndSelf(_process.Id).Sum(MemoryOf);
 
     /// <summary>Memory use in bytes, with all shared pages (RSS). Cheaper to read than <see cref="MemoryBytes"/>.</summary>
-    public long ResidentBytes => Refreshed.WorkingSet64;
+    public long ResidentBytes => Read(process => process.WorkingSet64);
 
     /// <summary>The processor time that it has used.</summary>
-    public TimeSpan ProcessorTime => Refreshed.TotalProcessorTime;
+    public TimeSpan ProcessorTime => Read(process => process.TotalProcessorTime);
 
     /// <summary>The number of its file handles, including sockets.</summary>
     public long OpenFileCount => Handles.Count();
@@ -41,18 +42,7 @@ internal sealed class PeerProcess : IDisposable
     /// <summary>Bytes of the files that it has open although they are deleted, such as SQLite's temporary files.</summary>
     public long DeletedFileBytes => Handles.Sum(DeletedBytesOf);
 
-    private IEnumerable<string> Handles => Directory.EnumerateFileSystemEntries($"/proc/{Refreshed.Id}/fd");
-
-    private Process Refreshed
-    {
-        get
-        {
-            _process.Refresh();
-            return HasExited
-                ? throw new ToolException($"A node has exited: {File.ReadLines(LogPath).LastOrDefault()}", ExitCode.Failure)
-                : _process;
-        }
-    }
+    private IEnumerable<string> Handles => Directory.EnumerateFileSystemEntries($"/proc/{Read(process => process.Id)}/fd");
 
     /// <summary>Starts a process.</summary>
     /// <param name="logPath">The file for its output.</param>
@@ -178,6 +168,18 @@ internal sealed class PeerProcess : IDisposable
     {
         var line = File.ReadLines($"/proc/{id}/smaps_rollup").First(line => line.StartsWith("Pss:", StringComparison.Ordinal));
         return 1024 * long.Parse(line.Split(' ', StringSplitOptions.RemoveEmptyEntries)[1], CultureInfo.InvariantCulture);
+    }
+
+    /// <summary>Reads a current value. A refresh by another thread would make the process appear to have exited.</summary>
+    private T Read<T>(Func<Process, T> value)
+    {
+        lock (_reading)
+        {
+            _process.Refresh();
+            return HasExited
+                ? throw new ToolException($"A node has exited: {File.ReadLines(LogPath).LastOrDefault()}", ExitCode.Failure)
+                : value(_process);
+        }
     }
 
     private void Keep(string? line)

@@ -110,12 +110,17 @@ internal static class LanesCommand
                 )
                 .ConfigureAwait(false);
             await migration.ConfigureAwait(false);
-            table.Add([
+            string[] row =
+            [
                 name,
                 Report.Number(Stopwatch.GetElapsedTime(started).TotalSeconds, "0"),
                 .. longest.Select(ms => Report.Number(ms, "N0")),
                 Report.Number(peak >> 20, "N0"),
-            ]);
+            ];
+            table.Add([.. row]);
+
+            // The whole run takes many minutes.
+            await Console.Error.WriteLineAsync(string.Join("  ", row)).ConfigureAwait(false);
 
             async Task<double> LongestAsync(Func<Task> send)
             {
