@@ -33,9 +33,10 @@ internal sealed class InProcessConnection : ConnectionContext, IDuplexPipe
     public Stream OpenClient() => new ClientStream(this);
 
     /// <summary>Ends Kestrel's pending read and write. Thread safe.</summary>
-    public override void Abort(ConnectionAbortedException abortReason)
+    /// <param name="abortReason">Null if the client has disconnected (findings/kestrel-aborts-with-null-reason.sh).</param>
+    public override void Abort(ConnectionAbortedException? abortReason)
     {
-        _requests.Writer.Complete(new ConnectionResetException(abortReason.Message));
+        _requests.Writer.Complete(new ConnectionResetException(abortReason?.Message ?? "The client has disconnected."));
         Output.CancelPendingFlush();
         _ = _closed.CancelAsync();
     }

@@ -379,6 +379,28 @@ public sealed class EmbeddedNodeTests : IDisposable
         _log.Collector.GetSnapshot().Should().NotContain(record => record.Level >= LogLevel.Error);
     }
 
+    /// <summary>Kestrel 10.0.12 then aborts the connection without a reason (findings/kestrel-aborts-with-null-reason.sh).</summary>
+    [Fact]
+    public async Task Cancelling_a_statement_of_a_transaction_ends_it_on_the_node()
+    {
+        using var app = await StartAsync(0, 1);
+        await using var connection = await OpenAsync(app);
+        await RunAsync(connection, "CREATE TABLE t(a)");
+        await using (await connection.BeginTransactionAsync())
+        {
+            await RunAsync(connection, "INSERT INTO t VALUES (1)");
+            await using var command = connection.CreateCommand();
+            command.CommandText = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n";
+            command.CommandTimeout = 3600;
+            using var timeout = new CancellationTokenSource(500);
+            await command.Awaiting(c => c.ExecuteScalarAsync(timeout.Token)).Should().ThrowAsync<OperationCanceledException>();
+        }
+
+        await RunAsync(connection, "INSERT INTO t VALUES (2)");
+
+        (await ReadAsync(connection, "SELECT sum(a) FROM t")).Should().Be(2L);
+    }
+
     [Fact]
     public async Task The_node_can_be_added_twice()
     {
