@@ -40,7 +40,9 @@ public sealed class DatabasesTests(ApiCluster api)
         var index = await DoAsync("listed", "CREATE VIEW shown AS SELECT b, b + 1 AS more FROM pairs");
         foreach (var node in Cluster.Nodes)
         {
-            (await node.PostAsync($$"""{"command":"query","query":"SELECT 1","min_index":{{index}}}""")).IsOk.Should().BeTrue();
+            (await node.PostAsync($$"""{"command":"query","database":"listed","query":"SELECT 1","min_index":{{index}}}"""))
+                .IsOk.Should()
+                .BeTrue();
             var answer = await node.GetAsync("/databases");
             answer.Status.Should().Be(200, answer.Text);
             answer.Index.Should().BeGreaterThanOrEqualTo(index);

@@ -107,9 +107,9 @@ public sealed class SavedQueryTests(ApiCluster api)
     }
 
     /// <summary>Waits until a node has applied a change.</summary>
-    private static Task<Answer> SeeAsync(ProcessNode node, Answer change) =>
-        DoneAsync(
-            node.PostAsync($$"""{"command":"query","query":"SELECT 1","min_index":{{change.Json.GetProperty("index").GetInt64()}}}""")
+    private static Task SeeAsync(ProcessNode node, Answer change) =>
+        Wait.UntilAsync("the node has applied the change", async () =>
+            (await node.GetAsync("/status")).Json.GetProperty("applied_index").GetInt64() >= change.Json.GetProperty("index").GetInt64()
         );
 
     private static async Task<List<(string? Database, string? Name, string? Query)>> ListAsync(ProcessNode node) =>

@@ -70,7 +70,7 @@ export function CsvForm(props: ImportFormProps) {
       definition: existing ? null : definitionOf(columns.map(c => ({ name: c.name, type: typeOf(c) })), key),
     }
     const { count, index } = await importCsv(connection, master, file, separator!, target, onProgress, signal)
-    await onDone(`${rowsText(count)} imported into ${target.table}`, index, hrefOf('data', database, target.table))
+    await onDone(`${rowsText(count)} imported into ${target.table}`, database, index, hrefOf('data', database, target.table))
   }
   return (
     <ImportFrame

@@ -34,7 +34,8 @@ export function DatabaseForm({ kind, ...props }: ImportFormProps & { kind: 'sqli
       : kind === 'sql'
         ? await importSql(connection, master, file, name, onProgress, signal)
         : await restore(`/restore/${encodeURIComponent(name)}${isReplacing ? '?replace' : ''}`, onProgress, signal)
-    await onDone(isAdding ? `File imported into ${existing.name}` : `Database "${name}" imported`, index, hrefOf('data', name))
+    const message = isAdding ? `File imported into ${existing.name}` : `Database "${name}" imported`
+    await onDone(message, name, index, hrefOf('data', name))
   }
   const restore = async (path: string, onProgress: (bytes: number) => void, signal: AbortSignal) => {
     try {

@@ -38,8 +38,8 @@ export default function ImportDialog({ file, onClose }: { file: File; onClose: (
     databases: data?.databases ?? [],
     onBusy: setBusy,
     onCancel: onClose,
-    onDone: async (message: string, index: number, href: string) => {
-      await showSchemaChange(connection, index)
+    onDone: async (message: string, database: string, index: number, href: string) => {
+      await showSchemaChange(connection, database, index)
       notifications.show({ color: 'green', message })
       onClose()
       follow(href)

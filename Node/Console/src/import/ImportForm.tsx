@@ -15,7 +15,7 @@ export interface ImportFormProps {
   onBusy: (isBusy: boolean) => void
   onCancel: () => void
   /** Shows a message and opens the imported data, once the connected node has applied the log up to this index. */
-  onDone: (message: string, index: number, href: string) => Promise<void>
+  onDone: (message: string, database: string, index: number, href: string) => Promise<void>
 }
 
 interface ImportFrameProps extends Pick<ImportFormProps, 'file' | 'onBusy' | 'onCancel'> {

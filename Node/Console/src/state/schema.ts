@@ -1,5 +1,6 @@
 import { useSyncExternalStore } from 'react'
-import type { Connection } from '../api/connection'
+import { type Connection, longTimeoutMs } from '../api/connection'
+import { ApiError } from '../api/errors'
 
 let round = 0
 const listeners = new Set<() => void>()
@@ -11,8 +12,18 @@ export function reloadSchema(): void {
 }
 
 /** Reloads them once the connected node, which may not be the master, has applied a schema change. */
-export async function showSchemaChange(connection: Connection, index: number): Promise<void> {
-  await connection.request('/query', { method: 'POST', body: { command: 'query', query: 'SELECT 1', min_index: index } })
+export async function showSchemaChange(connection: Connection, database: string, index: number): Promise<void> {
+  try {
+    // A read waits only for the entries of its own database.
+    await connection.request('/query', {
+      method: 'POST',
+      body: { command: 'query', database, query: 'SELECT 1', min_index: index, timeout_ms: longTimeoutMs },
+      isLong: true,
+    })
+  } catch (error) {
+    // That is how a drop looks once it is applied.
+    if (!(error instanceof ApiError && error.code === 'no_such_database')) throw error
+  }
   reloadSchema()
 }
 

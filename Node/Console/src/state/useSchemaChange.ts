@@ -21,6 +21,6 @@ export function useSchemaChange(database: string): (statements: readonly string[
       },
       isLong: true,
     })
-    await showSchemaChange(connection, index)
+    await showSchemaChange(connection, database, index)
   }
 }

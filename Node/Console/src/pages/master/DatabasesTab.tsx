@@ -42,7 +42,7 @@ export function DatabasesTab() {
       ...(master !== null && { base: master }),
       body: { command, database, id: newId() },
     })
-    await showSchemaChange(connection, index)
+    await showSchemaChange(connection, database, index)
     notifications.show({ message: `Database "${database}" ${command === 'create_db' ? 'created' : 'dropped'}` })
   }
   const create = async (event: FormEvent) => {
