@@ -8,6 +8,11 @@ internal abstract class DestructiveFault : Fault
 {
     public override bool NeedsPeers => true;
 
+    /// <summary>
+    /// Whether only a comparison of all nodes finds the damage. If one of them needed a copy first, an operator would have to decide (ADR 9).
+    /// </summary>
+    protected virtual bool NeedsComparison => false;
+
     public override async Task<bool> RunAsync(Arena arena, Random random, TimeSpan hold, Findings findings, CancellationToken end)
     {
         if (arena.TryClaimDestruction() is not { } right)
@@ -19,6 +24,14 @@ internal abstract class DestructiveFault : Fault
         {
             if (await Victim.Any.TryClaimAsync(arena, random) is not var (node, claim))
             {
+                return false;
+            }
+
+            int[] witnesses = NeedsComparison ? [.. Enumerable.Range(0, arena.NodeCount).Where(other => other != node)] : [];
+            using var spared = arena.TryClaim(witnesses);
+            if (spared is null || (NeedsComparison && !await arena.IsEqualAsync()))
+            {
+                claim.Dispose();
                 return false;
             }
 

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text.Json;
+using DistDb.Node.Commands;
 using DistDb.Tests.Harness.Soak.Clients;
 using Microsoft.Data.Sqlite;
 
@@ -11,6 +12,8 @@ namespace DistDb.Tests.Harness.Soak.Faults;
 internal sealed class ForeignChangeFault : DestructiveFault
 {
     public override string Kind => "change a file by hand";
+
+    protected override bool NeedsComparison => true;
 
     protected override Func<Task<bool>> Destroy(Arena arena, Random random, int node)
     {
@@ -30,6 +33,12 @@ internal sealed class ForeignChangeFault : DestructiveFault
         if (!await arena.Cluster[node].IsReadyAsync())
         {
             return false;
+        }
+
+        if (database == DatabaseName.Cluster)
+        {
+            // Clients cannot read it.
+            return await arena.IsEqualAsync();
         }
 
         try
