@@ -4,6 +4,7 @@ using DistDb.Node.Raft;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
+using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Snapshots;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Transport;
@@ -13,7 +14,7 @@ using DistDb.Tests.Support;
 namespace DistDb.Tests.Unit.Replication;
 
 /// <summary>The priorities of the workers, one at a time. The simulator combines them.</summary>
-public sealed class WriteSchedulerTests : ILaneHost
+public sealed class WriteSchedulerTests : ILaneHost, IAvailability
 {
     private static readonly NodeId _self = new(0);
     private static readonly Term _term = new(2);
@@ -46,6 +47,14 @@ public sealed class WriteSchedulerTests : ILaneHost
     bool ILaneHost.IsUnformed => false;
 
     IReadOnlySet<string> ILaneHost.Databases { get; } = new HashSet<string> { "a", "b" };
+
+    CancellationToken IAvailability.Stopped => default;
+
+    Failure? IAvailability.Refusal() => null;
+
+    Failure IAvailability.Unavailable() => throw new NotSupportedException();
+
+    string IAvailability.DescribeQuorum() => "";
 
     EntryScope? ILaneHost.ScopeOf(Entry entry) => _scopes[(entry.Index, entry.Term)];
 
@@ -295,6 +304,55 @@ public sealed class WriteSchedulerTests : ILaneHost
 
         Commit(entry);
         Drain(_first).Should().Equal(new WriteStep.Record(entry.Index, entry.Index.Next));
+    }
+
+    [Fact]
+    public void A_stop_begins_no_committed_entry()
+    {
+        Lead(new(1));
+        _scheduler.Committed(Append(new("a")).Index);
+
+        _scheduler.Stop();
+
+        Drain(_first).Should().NotContain(step => step is WriteStep.Replay);
+    }
+
+    [Fact]
+    public async Task A_reader_of_the_history_does_not_wait_until_its_rows_are_due()
+    {
+        var entry = Append(new("a"));
+        _scheduler.Committed(entry.Index);
+        Drain(_first).Should().NotContain(step => step is WriteStep.Record);
+
+        var read = _position.WaitForAsync(DatabaseName.HistoryQuery.Value, entry.Index, default);
+
+        Drain(_first).Should().Equal(new WriteStep.Record(entry.Index, entry.Index));
+        await read;
+    }
+
+    [Fact]
+    public async Task A_local_read_sees_the_entries_that_a_follower_has_delayed()
+    {
+        Lead(new(1));
+        ApplyAll(ApplyPacer.StreakMin, databaseCount: 1);
+        _scheduler.Committed(Append(new("a")).Index);
+        Drain(_first).Should().BeEmpty();
+        var barrier = new ReadBarrier(
+            _scheduler,
+            _position,
+            _health,
+            this,
+            _ => throw new NotSupportedException(),
+            () => null,
+            default,
+            _time
+        );
+
+        var read = barrier.WaitAsync("a", default, _time.DeadlineAfter(TimeSpan.FromHours(1)), default);
+
+        read.IsCompleted.Should().BeFalse();
+        Drain(_first).Should().ContainSingle().Which.Should().BeOfType<WriteStep.Replay>();
+        (await read).Should().BeNull();
     }
 
     [Fact]
