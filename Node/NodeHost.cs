@@ -425,6 +425,8 @@ internal static partial class NodeHost
             provider.GetRequiredService<ILogger<ClusterNode>>(),
             provider.GetRequiredService<MetricStore>().Instruments
         ));
+        services.AddSingleton(provider => provider.GetRequiredService<ClusterNode>().Reads);
+        services.AddSingleton(provider => provider.GetRequiredService<ClusterNode>().Writes);
         services.AddSingleton<ClusterOrigins>();
         services.AddSingleton<BrowserGuard>();
         services.AddSingleton(provider => new ConnectionLimit(

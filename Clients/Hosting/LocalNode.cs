@@ -30,7 +30,9 @@ internal sealed class LocalNode(Func<ClusterNode?> find) : ILocalNode
         var time = node.TimeoutOf(timeout == Timeout.InfiniteTimeSpan ? TimeSpan.MaxValue : timeout, token: null);
         var query = new Statement(statement.Sql, StatementParameters.FromPositional(statement.Values)) { Counters = counters };
         switch (
-            await node.QueryAsync(database, query, new(isStrong, new(minIndex)), new ReadLimits(time), cancellation).ConfigureAwait(false)
+            await node
+                .Reads.QueryAsync(database, query, new(isStrong, new(minIndex)), new ReadLimits(time), cancellation)
+                .ConfigureAwait(false)
         )
         {
             case QueryResult.Done { Index: var index, Rows: var rows }:

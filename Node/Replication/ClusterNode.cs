@@ -1,8 +1,5 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
-using DistDb.Node.Database.Changes;
-using DistDb.Node.Database.Reads;
-using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Integrity;
@@ -27,8 +24,6 @@ internal sealed class ClusterNode : BackgroundService
     private readonly RequestMeter _meter;
     private readonly Replica _replica;
     private readonly ReplicaLoops _loops;
-    private readonly ReadService _reads;
-    private readonly WriteService _writer;
     private readonly TokenDirectory _tokens;
     private readonly TransactionRegistry _transactions;
     private readonly NodeReadiness _readiness;
@@ -36,7 +31,6 @@ internal sealed class ClusterNode : BackgroundService
     private readonly MasterRole _masterRole;
     private readonly TableStatistics _statistics;
     private readonly ReadRecorder? _recorder;
-    private readonly ILogger _logger;
 
     /// <summary>Opens this node's files. Nothing runs until the service starts.</summary>
     /// <exception cref="NodeLockedException">Another process uses the folder.</exception>
@@ -54,7 +48,6 @@ internal sealed class ClusterNode : BackgroundService
     )
     {
         instruments ??= new();
-        _logger = logger;
         (_options, _transport, _isReadReplica, _meter) = (
             options,
             transport,
@@ -67,7 +60,7 @@ internal sealed class ClusterNode : BackgroundService
         var (raft, writes, position, barrier) = (replica.Raft, replica.Writes, replica.Position, replica.Barrier);
         var resultBytesMax = databaseOptions.ResultBytesMax;
 
-        _reads = new(
+        Reads = new(
             RequestTimeout,
             options.Writes.ChangesBytesMax,
             databases,
@@ -81,21 +74,34 @@ internal sealed class ClusterNode : BackgroundService
             Time,
             _meter
         );
-        _writer = new(Id, RequestTimeout, resultBytesMax, replica.Pending, raft, writes, barrier, position, availability, Time, _meter);
-        _tokens = new(RequestTimeout, Time, cluster, writes, _writer, barrier, raft, health, availability, logger);
+        Writes = new(
+            Id,
+            RequestTimeout,
+            resultBytesMax,
+            replica.Pending,
+            raft,
+            writes,
+            barrier,
+            position,
+            availability,
+            Time,
+            _meter,
+            logger
+        );
+        _tokens = new(RequestTimeout, Time, cluster, writes, Writes, barrier, raft, health, availability, logger);
         _transactions = new(
             options.Transactions,
             databases,
             replica.LeaderCalls,
-            _reads,
+            Reads,
             barrier,
-            _writer,
+            Writes,
             position,
             _tokens,
             availability,
             Time
         );
-        _recorder = options.Writes.RecordsReads ? new(_writer, Time, logger) : null;
+        _recorder = options.Writes.RecordsReads ? new(Writes, Time, logger) : null;
         _readiness = new(
             databases,
             raft,
@@ -117,7 +123,7 @@ internal sealed class ClusterNode : BackgroundService
             databases,
             replica.Pinner,
             raft,
-            _writer,
+            Writes,
             health,
             replica.Directory,
             transport,
@@ -125,8 +131,8 @@ internal sealed class ClusterNode : BackgroundService
             logger
         );
         databases.LibraryChanged += _sqlite.Changed;
-        _masterRole = new(Id, options.Maintenance, raft, writes.Applied, _writer, logger);
-        _statistics = new(options.Maintenance, RequestTimeout, databases, position, _reads, _writer, Time, logger);
+        _masterRole = new(Id, options.Maintenance, raft, writes.Applied, Writes, logger);
+        _statistics = new(options.Maintenance, RequestTimeout, databases, position, Reads, Writes, Time, logger);
         Transfers = new(
             folder,
             RequestTimeout,
@@ -136,7 +142,7 @@ internal sealed class ClusterNode : BackgroundService
             replica.Pending,
             writes,
             barrier,
-            _writer,
+            Writes,
             _sqlite,
             availability,
             Time,
@@ -145,6 +151,12 @@ internal sealed class ClusterNode : BackgroundService
     }
 
     public NodeId Id => _replica.Id;
+
+    /// <inheritdoc cref="ReadService"/>
+    public ReadService Reads { get; }
+
+    /// <inheritdoc cref="WriteService"/>
+    public WriteService Writes { get; }
 
     /// <summary>The node's clock.</summary>
     public TimeProvider Time => _options.TimeProvider;
@@ -313,32 +325,6 @@ internal sealed class ClusterNode : BackgroundService
         }
     }
 
-    /// <inheritdoc cref="WriteService.WriteAsync"/>
-    public Task<WriteResult> WriteAsync(
-        WriteCommand write,
-        TimeSpan timeout,
-        MemoryReservation? memory,
-        CancellationToken cancellationToken
-    ) => _writer.WriteAsync(write, timeout, memory, cancellationToken);
-
-    /// <inheritdoc cref="WriteService.QueueAsync"/>
-    public Task<WriteResult> QueueAsync(WriteCommand write, TimeSpan timeout)
-    {
-        // The client may never request the result.
-        var result = _writer.QueueAsync(write, timeout);
-        _ = result.LogFailureAsync(_logger, "A queued write");
-        return result;
-    }
-
-    /// <inheritdoc cref="ReadService.QueryAsync"/>
-    public Task<QueryResult> QueryAsync(
-        string database,
-        Statement statement,
-        ReadConsistency consistency,
-        ReadLimits limits,
-        CancellationToken cancellationToken
-    ) => _reads.QueryAsync(database, statement, consistency, limits, cancellationToken);
-
     /// <summary>Completes when the database may have new changes.</summary>
     public Task NextChanges(string database) => _replica.Databases.ChangeNotifier.Next(database);
 
@@ -352,21 +338,6 @@ internal sealed class ClusterNode : BackgroundService
 
     /// <inheritdoc cref="ReadBarrier"/>
     public ReadBarrier Barrier => _replica.Barrier;
-
-    /// <inheritdoc cref="ReadService.FindBeyondLogAsync"/>
-    public Task<ChangesResult.Gone?> FindBeyondLogAsync(ChangePosition position, CancellationToken cancellationToken) =>
-        _reads.FindBeyondLogAsync(position, cancellationToken);
-
-    /// <inheritdoc cref="ReadService.ReadChangesAsync"/>
-    public Task<ChangesResult> ReadChangesAsync(string database, ChangePosition after, CancellationToken cancellationToken) =>
-        _reads.ReadChangesAsync(database, after, cancellationToken);
-
-    /// <inheritdoc cref="ReadService.DescribeAsync"/>
-    public Task<(StatementDescription? Description, Failure? Failure)> DescribeAsync(
-        string database,
-        string sql,
-        CancellationToken cancellationToken
-    ) => _reads.DescribeAsync(database, sql, Time.DeadlineAfter(RequestTimeout), cancellationToken);
 
     /// <inheritdoc cref="TransactionRegistry.Open"/>
     public Transaction? OpenTransaction(TransactionOptions options, out Failure? failure) => _transactions.Open(options, out failure);
@@ -416,12 +387,6 @@ internal sealed class ClusterNode : BackgroundService
         }
     }
 
-    /// <summary>Makes another node the master.</summary>
-    /// <param name="node">The new master, a voting member.</param>
-    /// <param name="cancellationToken">Cancels the wait, not the operation.</param>
-    public Task<WriteResult> PromoteAsync(NodeId node, CancellationToken cancellationToken) =>
-        _writer.SubmitAsync(new PromoteOperation(node.Value), cancellationToken);
-
     /// <summary>The time limit of a request. A wish above the client's maximum is reduced, because clients cannot know that.</summary>
     /// <param name="wanted">The limit that the client asks for, or null.</param>
     /// <param name="token">The client's token; null if it needs none.</param>
@@ -431,17 +396,6 @@ internal sealed class ClusterNode : BackgroundService
         var max = mayTakeLong && _options.RequestTimeoutMax > RequestTimeout ? _options.RequestTimeoutMax : RequestTimeout;
         return wanted > max ? max : wanted ?? RequestTimeout;
     }
-
-    /// <summary>Changes which nodes accept schema changes.</summary>
-    /// <param name="cancellationToken">Cancels the wait, not the operation.</param>
-    public Task<WriteResult> SetSchemaPolicyAsync(SchemaPolicy policy, CancellationToken cancellationToken) =>
-        _writer.SubmitAsync(new SetSchemaPolicyOperation(policy), cancellationToken);
-
-    /// <summary>Saves or deletes a query for all users of its database.</summary>
-    /// <param name="operation">A <see cref="SaveQueryOperation"/> or a <see cref="DeleteQueryOperation"/>.</param>
-    /// <param name="cancellationToken">Cancels the wait, not the operation.</param>
-    public Task<WriteResult> ChangeSavedQueriesAsync(Operation operation, CancellationToken cancellationToken) =>
-        _writer.SubmitAsync(operation, cancellationToken);
 
     /// <summary>Removes a member permanently. Returns null when that is committed, otherwise the reason for the failure.</summary>
     /// <param name="cancellationToken">Cancels the wait, not the change.</param>
@@ -454,14 +408,14 @@ internal sealed class ClusterNode : BackgroundService
     public Task<Failure?> MoveMemberAsync(NodeId node, string address, CancellationToken cancellationToken) =>
         _replica.Members.ChangeAsync(new AddressChange(node, address), cancellationToken);
 
-    /// <inheritdoc cref="ReplicaLoops.HasFailed"/>
-    public bool HasFailed => _loops.HasFailed;
+    /// <inheritdoc cref="NodeState.HasFailed"/>
+    public bool HasFailed => _replica.State.HasFailed;
 
     /// <summary>Prepares an orderly stop: transfers leadership and gives requests in progress a moment to finish.</summary>
     public Task DrainAsync() => ExecuteTask is { IsCompleted: false } ? _loops.DrainAsync() : Task.CompletedTask;
 
-    /// <inheritdoc cref="Replica.StopRequests"/>
-    public void StopRequests() => _replica.StopRequests();
+    /// <inheritdoc cref="NodeState.Stop"/>
+    public void StopRequests() => _replica.State.Stop();
 
     /// <summary>Stops the loops if they still run, waits for them, and closes the files.</summary>
     public override void Dispose()

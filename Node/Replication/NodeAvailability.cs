@@ -1,4 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
 using DistDb.Node.Commands;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
@@ -11,9 +10,9 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication;
 
 /// <summary>Whether this node serves clients, and the error message if it does not. Thread safe.</summary>
-[SuppressMessage("Design", "CA1001", Justification = "The source needs no disposal.")]
 internal sealed class NodeAvailability(
     NodeId self,
+    NodeState state,
     ClusterSettings cluster,
     RaftStorage storage,
     MemberDirectory directory,
@@ -24,9 +23,6 @@ internal sealed class NodeAvailability(
     Func<ClusterPhase> phase
 ) : IAvailability
 {
-    // Never disposed: it has no timer, and requests may use it at any time.
-    private readonly CancellationTokenSource _stopping = new();
-
     /// <summary>The error while <see cref="IsStopping"/>.</summary>
     public static Failure Stopping { get; } = new(FailureCode.NoQuorum, "This node is stopping. Nothing was done; use another node.");
 
@@ -43,13 +39,10 @@ internal sealed class NodeAvailability(
     /// <summary>Whether this node asks an existing cluster to add it.</summary>
     public bool IsJoining => !IsMember && (cluster.IsJoining || (cluster.HasSeeds && storage.IsVotingSuspended && transport.HasMetCluster));
 
-    /// <summary>Whether <see cref="Stop"/> was called.</summary>
-    public bool IsStopping => _stopping.IsCancellationRequested;
+    /// <inheritdoc cref="NodeState.IsStopping"/>
+    public bool IsStopping => state.IsStopping;
 
-    public CancellationToken Stopped => _stopping.Token;
-
-    /// <summary>Ends the waits of requests, now and later, because the node stops.</summary>
-    public void Stop() => _stopping.Cancel();
+    public CancellationToken Stopped => state.Stopping;
 
     public Failure? Refusal() =>
         !health.Current.CanServe ? Unavailable()
@@ -82,9 +75,9 @@ internal sealed class NodeAvailability(
         }
 
         string[] missing = [.. directory.Peers.Where(p => !transport.StateOf(p).IsReachable).Select(p => $"node {p}")];
-        var state = raft.Leadership.Leader is null ? "no leader could be elected" : "the leader did not respond in time";
+        var cause = raft.Leadership.Leader is null ? "no leader could be elected" : "the leader did not respond in time";
         return missing.Length == 0
-            ? $"{state}, although all nodes can be reached."
-            : $"{state}; this node cannot reach {string.Join(" and ", missing)}.";
+            ? $"{cause}, although all nodes can be reached."
+            : $"{cause}; this node cannot reach {string.Join(" and ", missing)}.";
     }
 }

@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
+using DistDb.Node.Database.Comparison;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
@@ -17,10 +18,10 @@ namespace DistDb.Node.Replication;
 
 /// <summary>
 /// The log and the databases of this node, and the components that replicate them. The constructor creates the components in the order of
-/// their dependencies and connects them. Events of the two loops are passed on here, because the components that handle them depend on the
-/// loops. <see cref="ReplicaLoops"/> runs the loops.
+/// their dependencies and connects them. Events of the two loops and of the verifier are passed on here, because their handlers depend on
+/// their sources. <see cref="ReplicaLoops"/> runs the loops.
 /// </summary>
-internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
+internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerificationEvents, IDisposable
 {
     private readonly ReplicationOptions _options;
     private readonly IPeerTransport _transport;
@@ -71,7 +72,20 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
             Raft = new(core, Log, transport, options, preference, this);
             var applied = new AppliedState(Databases);
             applied.ClusterIdChanged += Raft.SetClusterId;
-            Availability = new(Id, cluster, Log, Directory, transport, Health, Raft, options.StartsFromBackup, () => applied.Rules.Phase);
+            Availability = new(Id, State, cluster, Log, Directory, transport, Health, Raft, options.StartsFromBackup, () =>
+                applied.Rules.Phase
+            );
+
+            // Requests to the leader
+            var incarnation = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8));
+            Pending = new(Id, incarnation, options.Writes, time)
+            {
+                Forward = Forward,
+                DescribeQuorum = Availability.DescribeQuorum,
+                RefusalOf = Directory.RefusalOf,
+                LeaderlessMax = options.RequestTimeout,
+            };
+            LeaderCalls = new(options.Writes.ResendInterval, State, time, Forward);
 
             // Content
             Verifier = new(
@@ -80,16 +94,13 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
                 Databases,
                 () => Directory.Membership,
                 Position,
-                database => Repair!.FindObstacle(database),
-                operation => Pending!.SubmitAsync(new() { Operation = operation }, time.DeadlineAfter(options.RequestTimeout)),
+                this,
+                operation => Pending.SubmitAsync(new() { Operation = operation }, time.DeadlineAfter(options.RequestTimeout)),
                 transport,
                 LogVerifyProblem,
                 time,
                 logger
-            )
-            {
-                Finished = (result, isOfContent) => Repair!.OnVerified(result, isOfContent),
-            };
+            );
             Damage = new(Id, Databases, Verifier, Directory, transport, Reports, time);
             var replayed = new LocalReplayResults(Position);
             var resolver = new DivergenceResolver(Id, replayed, () => Directory.Membership, () => Directory.Peers, transport.Send, Health);
@@ -98,7 +109,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
                 folder.SnapshotPath,
                 Databases,
                 Position,
-                database => Pinner!.PinAsync(database, hasInternals: true, CancellationToken.None),
+                PinAsync,
                 Log.TermAt,
                 () => Raft.Leadership.Term,
                 transport.Send,
@@ -110,15 +121,6 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
             _sender.Clear();
 
             // Writes
-            var incarnation = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8));
-            Pending = new(Id, incarnation, options.Writes, time)
-            {
-                Forward = Forward,
-                DescribeQuorum = Availability.DescribeQuorum,
-                RefusalOf = Directory.RefusalOf,
-                LeaderlessMax = options.RequestTimeout,
-            };
-            LeaderCalls = new(options.Writes.ResendInterval, time, Forward);
             var clock = new EntryClock(Id, Directory, transport, time);
             var retention = new LogRetention(_sender, Archiver, Log);
             Writes = new(
@@ -248,6 +250,12 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
             );
             transport.Introduce(introduction.Create, router.Receive);
             transport.Expelled = Members.Expel;
+            State.Stopping.Register(() =>
+            {
+                Pending.Stop();
+                LeaderCalls.Stop();
+                Verifier.Stop();
+            });
             Directory.Update(core.Membership, core.MembershipIndex <= core.CommitIndex, isNew: false);
         }
         catch
@@ -258,6 +266,8 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
     }
 
     public NodeId Id { get; }
+
+    public NodeState State { get; } = new();
 
     public NodeFiles Files { get; }
 
@@ -314,15 +324,6 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
         Receiver.Sweep();
         _sender.Sweep();
         Repair.Sweep(isUpToDate);
-    }
-
-    /// <summary>Ends the requests that wait for the cluster with what is known about them, and rejects later ones. Thread safe.</summary>
-    public void StopRequests()
-    {
-        Availability.Stop();
-        Pending.Stop();
-        LeaderCalls.Stop();
-        Verifier.Stop();
     }
 
     /// <summary>Closes the files. The loops must have ended.</summary>
@@ -384,6 +385,12 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IDisposable
     }
 
     void IWriteEvents.TransactionAnswered(TransactionReply reply) => LeaderCalls.Answered(reply);
+
+    string? IVerificationEvents.FindObstacle(string? database) => Repair.FindObstacle(database);
+
+    void IVerificationEvents.Finished(VerificationResult result, bool isOfContent) => Repair.OnVerified(result, isOfContent);
+
+    private Task<ContentSnapshot?> PinAsync(string? database) => Pinner.PinAsync(database, hasInternals: true, CancellationToken.None);
 
     /// <summary>Creates the Raft core with the state in the log.</summary>
     /// <param name="cluster">The settings from the command line.</param>

@@ -18,11 +18,6 @@ internal sealed partial class ReplicaLoops(
 {
     private static readonly TimeSpan _sweepInterval = TimeSpan.FromMilliseconds(50);
 
-    private volatile bool _hasFailed;
-
-    /// <summary>Whether the node stops because of an error, or because it must leave the cluster.</summary>
-    public bool HasFailed => _hasFailed;
-
     /// <summary>Runs until cancelled, until a loop fails, or until this node must leave the cluster. Does not throw.</summary>
     /// <param name="sweep">The periodic work, called every few dozen milliseconds.</param>
     public async Task RunAsync(Action sweep, CancellationToken stoppingToken)
@@ -43,7 +38,7 @@ internal sealed partial class ReplicaLoops(
         await stop.CancelAsync().ConfigureAwait(false);
         replica.Writes.Stop();
         replica.Raft.Stop();
-        replica.StopRequests();
+        replica.State.Stop();
         try
         {
             await Task.WhenAll(all).ConfigureAwait(false);
@@ -54,7 +49,7 @@ internal sealed partial class ReplicaLoops(
 
             if (removed.IsCompleted)
             {
-                _hasFailed = true;
+                replica.State.Fail();
                 var reason = await removed.ConfigureAwait(false);
                 LogStopped(reason);
                 lifetime.StopApplication();
@@ -62,7 +57,7 @@ internal sealed partial class ReplicaLoops(
         }
         catch (Exception e)
         {
-            _hasFailed = true;
+            replica.State.Fail();
             if (
                 e
                 is NodeLockedException

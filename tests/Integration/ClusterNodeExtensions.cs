@@ -17,7 +17,7 @@ internal static class ClusterNodeExtensions
         string? idempotencyKey,
         CancellationToken cancellationToken
     ) =>
-        node.WriteAsync(
+        node.Writes.WriteAsync(
             new WriteCommand
             {
                 Database = database,
@@ -38,5 +38,5 @@ internal static class ClusterNodeExtensions
         bool isStrong,
         LogIndex minIndex,
         CancellationToken cancellationToken
-    ) => node.QueryAsync(database, statement, new(isStrong, minIndex), new(node.RequestTimeout), cancellationToken);
+    ) => node.Reads.QueryAsync(database, statement, new(isStrong, minIndex), new(node.RequestTimeout), cancellationToken);
 }

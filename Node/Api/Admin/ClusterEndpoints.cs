@@ -34,8 +34,9 @@ internal static class ClusterEndpoints
     private static async Task<IResult> PromoteAsync(HttpContext context, ClusterNode node)
     {
         var request = await JsonBody.ReadAsync(context, ApiJsonContext.Default.PromoteRequest, """{"id": 2}""").ConfigureAwait(false);
-        return Answer(await node.PromoteAsync(new(request.Id), context.RequestAborted).ConfigureAwait(false), index =>
-            Results.Json(new PromoteAnswer(request.Id, index.Value, node.Id.Value), ApiJsonContext.Default.PromoteAnswer)
+        return Answer(
+            await node.Writes.SubmitAsync(new PromoteOperation(request.Id), context.RequestAborted).ConfigureAwait(false),
+            index => Results.Json(new PromoteAnswer(request.Id, index.Value, node.Id.Value), ApiJsonContext.Default.PromoteAnswer)
         );
     }
 
@@ -95,8 +96,9 @@ internal static class ClusterEndpoints
                 $"\"schema_changes\" must be \"master\" or \"forward\", not \"{other}\". Nothing was changed."
             ),
         };
-        return Answer(await node.SetSchemaPolicyAsync(policy, context.RequestAborted).ConfigureAwait(false), _ =>
-            Results.Json(Settings(policy), ApiJsonContext.Default.SharedSettings)
+        return Answer(
+            await node.Writes.SubmitAsync(new SetSchemaPolicyOperation(policy), context.RequestAborted).ConfigureAwait(false),
+            _ => Results.Json(Settings(policy), ApiJsonContext.Default.SharedSettings)
         );
     }
 

@@ -124,7 +124,7 @@ internal sealed class DatabaseCatalog(ClusterNode node)
 
             // With a row limit, all rows are buffered.
             var limits = new ReadLimits(share.Remaining) { RowsMax = long.MaxValue, Memory = memory };
-            return await node.QueryAsync(database, statement, default, limits, cancellationToken).ConfigureAwait(false) switch
+            return await node.Reads.QueryAsync(database, statement, default, limits, cancellationToken).ConfigureAwait(false) switch
             {
                 QueryResult.Done { Rows: var all } => (all.Rows, null),
                 QueryResult.NotDone { Failure: var failure } => ([], failure),

@@ -86,7 +86,7 @@ internal static class SavedQueryEndpoints
         string database,
         string name
     ) =>
-        ClusterEndpoints.Answer(await node.ChangeSavedQueriesAsync(operation, context.RequestAborted).ConfigureAwait(false), index =>
+        ClusterEndpoints.Answer(await node.Writes.SubmitAsync(operation, context.RequestAborted).ConfigureAwait(false), index =>
             Results.Json(
                 new SavedQueryChangeAnswer(name, database, index.Value, node.Id.Value),
                 ApiJsonContext.Default.SavedQueryChangeAnswer

@@ -82,7 +82,7 @@ internal static class ChangesEndpoint
             }
 
             _position = request.From ?? new(node.AcknowledgedOf(_database).Value);
-            if (await node.FindBeyondLogAsync(_position, end).ConfigureAwait(false) is { } beyond)
+            if (await node.Reads.FindBeyondLogAsync(_position, end).ConfigureAwait(false) is { } beyond)
             {
                 await RefuseAsync(beyond.Failure, beyond.Oldest).ConfigureAwait(false);
                 return;
@@ -171,7 +171,7 @@ internal static class ChangesEndpoint
         /// </summary>
         private async Task<ChangesResult> ReadAsync()
         {
-            var result = await node.ReadChangesAsync(_database, _position, end).ConfigureAwait(false);
+            var result = await node.Reads.ReadChangesAsync(_database, _position, end).ConfigureAwait(false);
             var pieces = request.Tables.Count > 0 && result is ChangesResult.Read read ? read.Pieces : [];
             for (var i = 0; i < pieces.Count; i++)
             {

@@ -209,7 +209,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
 
         return await (
             _transaction is null
-                ? node.DescribeAsync(Database.Value, sql, request.Cancellation)
+                ? node.Reads.DescribeAsync(Database.Value, sql, node.Time.DeadlineAfter(node.RequestTimeout), request.Cancellation)
                 : _transaction.DescribeAsync(new(sql, StatementParameters.None), node.RequestTimeout, request.Cancellation)
         ).ConfigureAwait(false);
     }
@@ -408,7 +408,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
     private async Task<(StatementResult? Result, Failure? Failure)> RunAloneAsync(Statement statement, HranaRequest request)
     {
         var limits = new ReadLimits(node.RequestTimeout) { RowsMax = long.MaxValue, Memory = request.Memory };
-        switch (await node.QueryAsync(Database.Value, statement, default, limits, request.Cancellation).ConfigureAwait(false))
+        switch (await node.Reads.QueryAsync(Database.Value, statement, default, limits, request.Cancellation).ConfigureAwait(false))
         {
             case QueryResult.Done { Rows: var rows }:
                 if (node.RecordsReads)
@@ -445,7 +445,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
 
     private async Task<WriteResult> WriteAsync(WriteCommand write, HranaRequest request)
     {
-        var result = await node.WriteAsync(write, node.RequestTimeout, request.Memory, request.Cancellation).ConfigureAwait(false);
+        var result = await node.Writes.WriteAsync(write, node.RequestTimeout, request.Memory, request.Cancellation).ConfigureAwait(false);
         _counters = result switch
         {
             WriteResult.Done { Results: var results } => StatementResult.CountersAfter(results) ?? _counters,

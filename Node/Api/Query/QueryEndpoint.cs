@@ -19,6 +19,8 @@ namespace DistDb.Node.Api.Query;
 /// </summary>
 internal sealed class QueryEndpoint(
     ClusterNode node,
+    ReadService reads,
+    WriteService writes,
     SchemaGate schema,
     Gates gates,
     MemoryBudget budget,
@@ -108,7 +110,8 @@ internal sealed class QueryEndpoint(
             RowsMax = request.RowsMax,
             Memory = memory,
         };
-        var read = await node.QueryAsync(
+        var read = await reads
+            .QueryAsync(
                 request.Database.Value,
                 request.Statements[0],
                 new(request.IsStrong, new(request.MinIndex), request.StalenessMax),
@@ -192,7 +195,7 @@ internal sealed class QueryEndpoint(
         var timeout = node.TimeoutOf(request.Timeout, access.Token);
         if (request.IsQueued)
         {
-            var added = queued.Add(request.Id ?? Guid.NewGuid().ToString("N"), request, node.QueueAsync(write, timeout));
+            var added = queued.Add(request.Id ?? Guid.NewGuid().ToString("N"), request, writes.QueueAsync(write, timeout));
             if (write.Operation is not null)
             {
                 // It is in another lane than the later writes to its database, so only this keeps their order.
@@ -203,7 +206,7 @@ internal sealed class QueryEndpoint(
             return;
         }
 
-        var result = await node.WriteAsync(write, timeout, memory, context.RequestAborted).ConfigureAwait(false);
+        var result = await writes.WriteAsync(write, timeout, memory, context.RequestAborted).ConfigureAwait(false);
         await AnswerAsync(context, request, result, started).ConfigureAwait(false);
     }
 

@@ -22,6 +22,7 @@ internal sealed class ReplicaVerifier : IDisposable
     private readonly IPeerTransport _transport;
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
+    private readonly IVerificationEvents _events;
     private readonly LocalComparisons _local;
     private readonly ComparisonClient _client;
     private readonly SemaphoreSlim _operatorTurn = new(1);
@@ -43,7 +44,7 @@ internal sealed class ReplicaVerifier : IDisposable
     /// <param name="databases">This node's databases.</param>
     /// <param name="members">Returns the members.</param>
     /// <param name="position">How far they have applied the log.</param>
-    /// <param name="findObstacle">See <see cref="LocalComparisons"/>.</param>
+    /// <param name="events">Receives the results.</param>
     /// <param name="submit">Appends a comparison to the log.</param>
     /// <param name="transport">Reaches the peers.</param>
     /// <param name="problem">Called with problems that an operator should know about.</param>
@@ -55,7 +56,7 @@ internal sealed class ReplicaVerifier : IDisposable
         DatabaseSet databases,
         Func<Membership> members,
         ReplicaPosition position,
-        Func<string?, string?> findObstacle,
+        IVerificationEvents events,
         Func<CompareOperation, Task<WriteResult>> submit,
         IPeerTransport transport,
         Action<string> problem,
@@ -72,17 +73,11 @@ internal sealed class ReplicaVerifier : IDisposable
             transport,
             logger
         );
-        _time = time;
+        (_time, _events) = (time, events);
         _schedule = new(self, options, _time.GetTickMs(), _time.GetUtcNow());
-        _local = new(databases, position, findObstacle, Send, time, problem);
+        _local = new(databases, position, events.FindObstacle, Send, time, problem);
         _client = new(node => node == self || transport.StateOf(node).IsConnected, Send, time);
     }
-
-    /// <summary>
-    /// Called with the result for a single database, and with that of a whole verification. The flag says whether it is about this node's
-    /// current content.
-    /// </summary>
-    public required Action<VerificationResult, bool> Finished { get; init; }
 
     /// <summary>The last verification, or a later comparison that found something; null if there was none.</summary>
     public VerificationResult? Last => _last;
@@ -336,7 +331,7 @@ internal sealed class ReplicaVerifier : IDisposable
             _last = result.Database is null || result.HasFindings ? result : _last;
         }
 
-        Finished(result, isOfContent);
+        _events.Finished(result, isOfContent);
     }
 
     private VerificationPlan PlanOne(string name, bool checksIndexes) =>

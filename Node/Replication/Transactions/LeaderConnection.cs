@@ -10,7 +10,7 @@ namespace DistDb.Node.Replication.Transactions;
 /// </summary>
 /// <param name="resendInterval">A request without a response is sent again after this time.</param>
 /// <param name="send">Sends a request to the leader, which may be this node.</param>
-internal sealed class LeaderConnection(TimeSpan resendInterval, TimeProvider time, Action<NodeId, TransactionRequest> send)
+internal sealed class LeaderConnection(TimeSpan resendInterval, NodeState state, TimeProvider time, Action<NodeId, TransactionRequest> send)
 {
     // The leader enforces the client's time limit. This much later, no response will come.
     private static readonly TimeSpan _grace = TimeSpan.FromSeconds(1);
@@ -19,7 +19,6 @@ internal sealed class LeaderConnection(TimeSpan resendInterval, TimeProvider tim
     private readonly Dictionary<Guid, Call> _calls = [];
     private TaskCompletionSource _leaderChanged = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Leadership? _leadership;
-    private bool _stopped;
 
     /// <summary>Returns the leader; waits until it is known.</summary>
     /// <param name="deadline">The end of the wait.</param>
@@ -32,7 +31,7 @@ internal sealed class LeaderConnection(TimeSpan resendInterval, TimeProvider tim
             Task changed;
             lock (_lock)
             {
-                if (_stopped)
+                if (state.IsStopping)
                 {
                     return null;
                 }
@@ -64,7 +63,7 @@ internal sealed class LeaderConnection(TimeSpan resendInterval, TimeProvider tim
         var call = new Call(leader, request, time.DeadlineAfter(TimeSpan.FromMilliseconds(request.RemainingMs) + _grace), time.GetTickMs());
         lock (_lock)
         {
-            if (_stopped || !IsCurrent(call))
+            if (state.IsStopping || !IsCurrent(call))
             {
                 return Task.FromResult<TransactionReply?>(null);
             }
@@ -134,12 +133,11 @@ internal sealed class LeaderConnection(TimeSpan resendInterval, TimeProvider tim
         due.ForEach(c => send(c.Leader, c.Request));
     }
 
-    /// <summary>Cancels all requests, because the node stops.</summary>
+    /// <summary>Cancels all requests, once the node is stopping.</summary>
     public void Stop()
     {
         lock (_lock)
         {
-            _stopped = true;
             _leaderChanged.TrySetResult();
         }
 

@@ -21,7 +21,8 @@ internal sealed class WriteService(
     ReplicaPosition position,
     NodeAvailability availability,
     TimeProvider time,
-    RequestMeter meter
+    RequestMeter meter,
+    ILogger logger
 )
 {
     /// <summary>Bytes of result rows that need no memory reservation. With the maximum number of requests, that is 64 MiB.</summary>
@@ -48,8 +49,13 @@ internal sealed class WriteService(
     /// </summary>
     /// <param name="write">The write; its <see cref="WriteCommand.Id"/> is assigned here.</param>
     /// <param name="timeout">The leader does not execute the write after this time.</param>
-    public Task<WriteResult> QueueAsync(WriteCommand write, TimeSpan timeout) =>
-        ReplicateAsync(write, timeout, memory: null, isQueued: true, CancellationToken.None);
+    public Task<WriteResult> QueueAsync(WriteCommand write, TimeSpan timeout)
+    {
+        // The client may never request the result.
+        var result = ReplicateAsync(write, timeout, memory: null, isQueued: true, CancellationToken.None);
+        _ = result.LogFailureAsync(logger, "A queued write");
+        return result;
+    }
 
     private async Task<WriteResult> ReplicateAsync(
         WriteCommand write,
@@ -111,6 +117,7 @@ internal sealed class WriteService(
     }
 
     /// <summary>Replicates an operation.</summary>
+    /// <param name="cancellationToken">Cancels the wait, not the operation.</param>
     public async Task<WriteResult> SubmitAsync(Operation operation, CancellationToken cancellationToken) =>
         await pending
             .SubmitAsync(new WriteCommand { Operation = operation }, time.DeadlineAfter(requestTimeout), abandoned: CancellationToken.None)

@@ -72,11 +72,11 @@ public sealed class ChangeFeedTests
     {
         await using var cluster = await InProcessCluster.StartAsync();
         var end = cluster[0].AcknowledgedIndex.Value;
-        (await cluster[1].FindBeyondLogAsync(new(end), default)).Should().BeNull();
-        (await cluster[1].FindBeyondLogAsync(new(end + 1000), default))!.Failure.Code.Should().Be(FailureCode.ChangesGone);
+        (await cluster[1].Reads.FindBeyondLogAsync(new(end), default)).Should().BeNull();
+        (await cluster[1].Reads.FindBeyondLogAsync(new(end + 1000), default))!.Failure.Code.Should().Be(FailureCode.ChangesGone);
         await cluster.CrashAsync(0);
         await cluster.CrashAsync(2);
-        (await cluster[1].FindBeyondLogAsync(new(end + 1000), default)).Should().BeNull("no majority confirms the end of the log");
+        (await cluster[1].Reads.FindBeyondLogAsync(new(end + 1000), default)).Should().BeNull("no majority confirms the end of the log");
     }
 
     [Fact]
@@ -86,7 +86,7 @@ public sealed class ChangeFeedTests
             _ => InProcessCluster.Options with { Writes = InProcessCluster.Options.Writes with { ChangesBytesMax = 0 } },
             size: 1
         );
-        (await cluster[0].ReadChangesAsync("main", new(cluster[0].AcknowledgedIndex.Value), default))
+        (await cluster[0].Reads.ReadChangesAsync("main", new(cluster[0].AcknowledgedIndex.Value), default))
             .Should()
             .BeOfType<ChangesResult.NotDone>()
             .Which.Failure.Detail.Should()
@@ -113,7 +113,7 @@ public sealed class ChangeFeedTests
         {
             await node.WaitForAsync(null, new(_position.Index), default).WaitAsync(TimeSpan.FromSeconds(60));
             while (
-                (await node.ReadChangesAsync("main", _position, default)).Should().BeOfType<ChangesResult.Read>().Subject.Pieces
+                (await node.Reads.ReadChangesAsync("main", _position, default)).Should().BeOfType<ChangesResult.Read>().Subject.Pieces
                     is { Count: > 0 } pieces
             )
             {

@@ -54,7 +54,7 @@ public sealed class DivergenceTests
     {
         await using var cluster = await StartWithRowsAsync();
         var create = new WriteCommand { Operation = new CreateDatabaseOperation("other", IfNotExists: false) };
-        (await cluster[0].WriteAsync(create, cluster[0].RequestTimeout, null, default)).Should().BeOfType<WriteResult.Done>();
+        (await cluster[0].Writes.WriteAsync(create, cluster[0].RequestTimeout, null, default)).Should().BeOfType<WriteResult.Done>();
         await WriteOtherAsync("CREATE TABLE t AS SELECT 1 AS a");
         await cluster.SettleAsync();
         await RestartTamperedAsync(cluster, bad, "DELETE FROM w WHERE token = 'x1'");

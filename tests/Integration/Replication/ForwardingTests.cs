@@ -46,7 +46,7 @@ public sealed class ForwardingTests
         var rejected = QueueAsync(cluster, "('b', 1)");
         Done(
             await cluster[2]
-                .QueueAsync(new() { Statements = [InProcessCluster.Sql("DELETE FROM w")] }, InProcessCluster.Options.RequestTimeout)
+                .Writes.QueueAsync(new() { Statements = [InProcessCluster.Sql("DELETE FROM w")] }, InProcessCluster.Options.RequestTimeout)
         );
         await cluster.ElectAsync(1);
         (await rejected).Should().BeOfType<WriteResult.NotDone>().Which.Failure.Code.Should().Be(FailureCode.Conflict);
@@ -56,7 +56,7 @@ public sealed class ForwardingTests
 
     private static Task<WriteResult> QueueAsync(InProcessCluster cluster, string row) =>
         cluster[2]
-            .QueueAsync(
+            .Writes.QueueAsync(
                 new() { Statements = [InProcessCluster.Sql($"INSERT INTO w(token, k) VALUES {row}")] },
                 InProcessCluster.Options.RequestTimeout
             );

@@ -1,4 +1,6 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Integrity;
@@ -88,7 +90,7 @@ public sealed class LaneTests
 
             await DoAsync(cluster[2], new() { Database = Other, Statements = [Sql("INSERT INTO t VALUES (1)")] });
             var waiting = await cluster[2]
-                .WriteAsync(new() { Statements = [Sql("DELETE FROM w")] }, TimeSpan.FromSeconds(2), null, default);
+                .Writes.WriteAsync(new() { Statements = [Sql("DELETE FROM w")] }, TimeSpan.FromSeconds(2), null, default);
 
             waiting
                 .Should()
@@ -132,7 +134,7 @@ public sealed class LaneTests
             await DoAsync(cluster[1], new() { Database = Other, Statements = [Sql("INSERT INTO t VALUES (1)")] });
             var node = cluster[1];
             crash = cluster.CrashAsync(1);
-            await cluster.UntilAsync(() => node.QueueAsync(new(), _minute).IsCompleted, "the node stops");
+            await cluster.UntilAsync(() => node.Writes.QueueAsync(new(), _minute).IsCompleted, "the node stops");
         }
 
         await crash;
@@ -218,12 +220,38 @@ public sealed class LaneTests
     public async Task Dropping_a_database_interrupts_its_long_write()
     {
         await using var cluster = await StartAsync();
-        var write = cluster[0].WriteAsync(new() { Database = Other, Statements = [Sql(Endless)] }, TimeSpan.FromHours(1), null, default);
+        var write = cluster[0]
+            .Writes.WriteAsync(new() { Database = Other, Statements = [Sql(Endless)] }, TimeSpan.FromHours(1), null, default);
         await cluster.UntilAsync(() => cluster[0].Queue is { PendingWrites: 1, LeaderWrites: 0 }, "the write runs");
 
         await DoAsync(cluster[0], new() { Operation = new DropDatabaseOperation(Other, IfExists: false) });
 
         (await write).Should().BeOfType<WriteResult.NotDone>().Which.Failure.Detail.Should().Contain("is being dropped or restored");
+        await cluster.CheckAsync();
+    }
+
+    [Fact]
+    public async Task A_long_write_that_a_restore_interrupts_is_not_executed_on_the_restored_data()
+    {
+        await using var cluster = await StartAsync();
+        var path = Path.Combine(Directory.CreateDirectory(cluster[0].Transfers.Folder).FullName, "restored.db");
+        using (var connection = PlainSqlite.Open(path))
+        {
+            // On this table, the statement would succeed at once.
+            PlainSqlite.Run(connection, "CREATE TABLE t AS SELECT 1 AS a");
+        }
+
+        ImportedFile.Prepare(path, foreignKeys: true, SqliteExtensions.None, [], default).Should().BeNull();
+        var whileEmpty = Sql(Endless.Replace("FROM c)", "FROM c WHERE NOT EXISTS (SELECT * FROM t))", StringComparison.Ordinal));
+        var write = cluster[0]
+            .Writes.WriteAsync(new() { Database = Other, Statements = [whileEmpty] }, TimeSpan.FromHours(1), null, default);
+        await cluster.UntilAsync(() => cluster[0].Queue is { PendingWrites: 1, LeaderWrites: 0 }, "the write runs");
+
+        var restored = await cluster[0].Transfers.LoadAsync(path, Other, replaces: true, foreignKeys: true, "127.0.0.1", null, default);
+
+        restored.Should().BeOfType<WriteResult.Done>();
+        (await write).Should().BeOfType<WriteResult.NotDone>().Which.Failure.Code.Should().Be(FailureCode.Conflict);
+        (await ReadAsync(cluster[0], Other, "SELECT count(*) FROM t")).Should().Be(1);
         await cluster.CheckAsync();
     }
 
@@ -239,7 +267,7 @@ public sealed class LaneTests
         await transaction.BeginAsync(_minute, default);
         var statement = transaction.RunAsync(Sql(Endless), TimeSpan.FromHours(1), default);
 
-        var rejected = await cluster[1].WriteAsync(drop with { IdempotencyKey = null, Client = "::1" }, _minute, null, default);
+        var rejected = await cluster[1].Writes.WriteAsync(drop with { IdempotencyKey = null, Client = "::1" }, _minute, null, default);
         await DoAsync(cluster[0], drop);
 
         rejected.Should().BeOfType<WriteResult.NotDone>().Which.Failure.Code.Should().Be(FailureCode.NotMaster);
@@ -264,7 +292,7 @@ public sealed class LaneTests
             await DoAsync(cluster[0], new() { Operation = Token("app", 2) with { Role = TokenRole.Read, Databases = ["main"] } });
             var revoked = await DoAsync(cluster[0], new() { Operation = new RevokeTokenOperation("old") });
 
-            await cluster[1].QueryAsync("main", Sql("SELECT 1"), new(MinIndex: revoked.Index), new(_minute), default);
+            await cluster[1].Reads.QueryAsync("main", Sql("SELECT 1"), new(MinIndex: revoked.Index), new(_minute), default);
             cluster[1].Tokens!.All.Select(token => token.Name).Should().Equal("new");
             await cluster.CrashAsync(0);
             await cluster.ElectAsync(1);
@@ -320,7 +348,7 @@ public sealed class LaneTests
         await transaction.BeginAsync(_minute, default);
         var statement = transaction.RunAsync(Sql(Endless), TimeSpan.FromHours(1), default);
         var waiting = await cluster[0]
-            .WriteAsync(new() { Database = Other, Statements = [Sql("DELETE FROM t")] }, TimeSpan.FromSeconds(1), null, default);
+            .Writes.WriteAsync(new() { Database = Other, Statements = [Sql("DELETE FROM t")] }, TimeSpan.FromSeconds(1), null, default);
         waiting.Should().BeOfType<WriteResult.NotDone>();
 
         transaction.Dispose();
@@ -361,10 +389,10 @@ public sealed class LaneTests
     }
 
     private static async Task<WriteResult.Done> DoAsync(ClusterNode node, WriteCommand write) =>
-        (await node.WriteAsync(write, _minute, null, default)).Should().BeOfType<WriteResult.Done>().Which;
+        (await node.Writes.WriteAsync(write, _minute, null, default)).Should().BeOfType<WriteResult.Done>().Which;
 
     private static async Task<long> ReadAsync(ClusterNode node, string database, string sql) =>
-        (await node.QueryAsync(database, Sql(sql), new(IsStrong: true), new(_minute), default))
+        (await node.Reads.QueryAsync(database, Sql(sql), new(IsStrong: true), new(_minute), default))
             .Should()
             .BeOfType<QueryResult.Done>()
             .Which.Rows.Rows[0][0]
@@ -378,7 +406,7 @@ public sealed class LaneTests
     )
     {
         var hold = DiskFault.Hold(cluster.FolderOf(node).DatabasePath("main") + "-wal", FaultyCall.Write);
-        var write = cluster[0].WriteAsync(command ?? new() { Statements = [Sql(LargeInsert)] }, _minute, null, default);
+        var write = cluster[0].Writes.WriteAsync(command ?? new() { Statements = [Sql(LargeInsert)] }, _minute, null, default);
         await cluster.UntilAsync(() => hold.HeldCount > 0, "the node executes the write");
 
         return (write, hold);

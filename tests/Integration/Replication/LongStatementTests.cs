@@ -36,7 +36,7 @@ public sealed class LongStatementTests
         await cluster.SettleAsync();
         var before = cluster[0].AppliedIndex;
         var endless = new WriteCommand { Statements = [InProcessCluster.Sql($"{Endless} INSERT INTO w SELECT i, i FROM n WHERE i < 0")] };
-        var write = cluster[2].WriteAsync(endless, _hour, null, default);
+        var write = cluster[2].Writes.WriteAsync(endless, _hour, null, default);
         await UntilReceivedAsync(0);
 
         await cluster.ElectAsync(1);

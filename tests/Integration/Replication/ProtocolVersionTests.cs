@@ -10,7 +10,8 @@ public sealed class ProtocolVersionTests
     {
         await using var cluster = await InProcessCluster.StartAsync();
 
-        var result = await cluster[0].WriteAsync(new() { Operation = new FutureOperation() }, TimeSpan.FromMinutes(1), null, default);
+        var result = await cluster[0]
+            .Writes.WriteAsync(new() { Operation = new FutureOperation() }, TimeSpan.FromMinutes(1), null, default);
 
         result.Should().BeOfType<WriteResult.NotDone>().Which.Failure.Detail.Should().Contain("node 1 is older");
     }

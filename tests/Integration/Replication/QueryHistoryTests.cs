@@ -180,11 +180,17 @@ public sealed class QueryHistoryTests
             await DoAsync(node, "main", "INSERT INTO t VALUES (1)");
         }
 
-        var write = node.WriteAsync(new() { Statements = [TestDatabase.Sql(Slow)] }, TimeSpan.FromSeconds(3), memory: null, default);
+        var write = node.Writes.WriteAsync(new() { Statements = [TestDatabase.Sql(Slow)] }, TimeSpan.FromSeconds(3), memory: null, default);
         await cluster.UntilAsync(() => node.Queue.LeaderWrites == 0, "the write is being executed");
 
         var query = TestDatabase.Sql("SELECT 1 FROM queries");
-        var result = await node.QueryAsync("history_query", query, new(IsStrong: false, default), new(TimeSpan.FromSeconds(0.1)), default);
+        var result = await node.Reads.QueryAsync(
+            "history_query",
+            query,
+            new(IsStrong: false, default),
+            new(TimeSpan.FromSeconds(0.1)),
+            default
+        );
         using var transaction = node.OpenTransaction(new() { Database = "history_query", Mode = TransactionMode.ReadOnly }, out _)!;
         var refusal = await transaction.BeginAsync(TimeSpan.FromSeconds(0.1), default);
 

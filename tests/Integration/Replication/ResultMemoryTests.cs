@@ -44,7 +44,7 @@ public sealed class ResultMemoryTests
         (await WriteAsync(cluster, node, fourth, "c")).Should().BeOfType<WriteResult.Done>("there is room again");
         (await cluster.TokensAsync(node, isStrong: true)).Should().Equal("a", "b", "c", "small");
         var tooMuch = await cluster[node]
-            .WriteAsync(
+            .Writes.WriteAsync(
                 new() { Statements = [InProcessCluster.Sql("DELETE FROM w RETURNING token, zeroblob(100000)")] },
                 InProcessCluster.Options.RequestTimeout,
                 budget.Open(),
@@ -79,7 +79,7 @@ public sealed class ResultMemoryTests
         {
             for (var i = 0; i < 2; i++)
             {
-                var done = (await cluster[2].WriteAsync(write, InProcessCluster.Options.RequestTimeout, share, default))
+                var done = (await cluster[2].Writes.WriteAsync(write, InProcessCluster.Options.RequestTimeout, share, default))
                     .Should()
                     .BeOfType<WriteResult.Done>()
                     .Subject;
@@ -87,7 +87,7 @@ public sealed class ResultMemoryTests
                 if (i == 0)
                 {
                     budget.Taken.Should().BeInRange(2 * RowBytes, (2 * RowBytes) + 200);
-                    (await cluster[2].WriteAsync(write, InProcessCluster.Options.RequestTimeout, budget.Open(), default))
+                    (await cluster[2].Writes.WriteAsync(write, InProcessCluster.Options.RequestTimeout, budget.Open(), default))
                         .Should()
                         .BeOfType<WriteResult.NotDone>()
                         .Which.Failure.Code.Should()
@@ -109,7 +109,7 @@ public sealed class ResultMemoryTests
         string sql = Insert
     ) =>
         cluster[node]
-            .WriteAsync(
+            .Writes.WriteAsync(
                 new() { Statements = [InProcessCluster.Sql(sql, SqlValue.From(token))] },
                 InProcessCluster.Options.RequestTimeout,
                 memory,

@@ -45,9 +45,12 @@ public sealed class TokenTests
             Statements = [TestDatabase.Sql("INSERT INTO w(token) VALUES ('x')")],
             Client = "127.0.0.1",
         };
-        var refused = await cluster[2].WriteAsync(write, InProcessCluster.Options.RequestTimeout, null, CancellationToken.None);
+        var refused = await cluster[2].Writes.WriteAsync(write, InProcessCluster.Options.RequestTimeout, null, CancellationToken.None);
         refused.Should().BeOfType<WriteResult.NotDone>().Which.Failure.Code.Should().Be(FailureCode.Unauthorized);
-        (await cluster[2].WriteAsync(write with { Token = "admin" }, InProcessCluster.Options.RequestTimeout, null, CancellationToken.None))
+        (
+            await cluster[2]
+                .Writes.WriteAsync(write with { Token = "admin" }, InProcessCluster.Options.RequestTimeout, null, CancellationToken.None)
+        )
             .Should()
             .BeOfType<WriteResult.Done>();
         (await cluster.TokensAsync(2)).Should().Equal("x");
@@ -106,7 +109,7 @@ public sealed class TokenTests
 
         // The database is no longer locked.
         var write = new WriteCommand { Database = "main", Statements = [TestDatabase.Sql("INSERT INTO w(token) VALUES ('x')")] };
-        (await cluster[0].WriteAsync(write, InProcessCluster.Options.RequestTimeout, null, CancellationToken.None))
+        (await cluster[0].Writes.WriteAsync(write, InProcessCluster.Options.RequestTimeout, null, CancellationToken.None))
             .Should()
             .BeOfType<WriteResult.Done>();
         other.IsOver.Should().BeFalse();
@@ -142,7 +145,7 @@ public sealed class TokenTests
         foreach (var database in (string[])["a", "b", "c"])
         {
             var create = new WriteCommand { Operation = new CreateDatabaseOperation(database, false) };
-            (await cluster[0].WriteAsync(create, InProcessCluster.Options.RequestTimeout, null, CancellationToken.None))
+            (await cluster[0].Writes.WriteAsync(create, InProcessCluster.Options.RequestTimeout, null, CancellationToken.None))
                 .Should()
                 .BeOfType<WriteResult.Done>();
         }

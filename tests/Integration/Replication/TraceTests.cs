@@ -69,7 +69,7 @@ public sealed class TraceTests : IDisposable
             (await cluster[0].WriteAsync("main", [InProcessCluster.Sql("INSERT INTO w VALUES ('traced', 1)")], false, null, default))
                 .Should()
                 .BeOfType<WriteResult.Done>();
-            (await cluster[0].QueryAsync("main", InProcessCluster.Sql("SELECT 1"), default, new(TimeSpan.FromSeconds(10)), default))
+            (await cluster[0].Reads.QueryAsync("main", InProcessCluster.Sql("SELECT 1"), default, new(TimeSpan.FromSeconds(10)), default))
                 .Should()
                 .BeOfType<QueryResult.Done>();
         }

@@ -107,7 +107,10 @@ public sealed class TransactionTests
     public async Task Transactions_are_not_affected_by_writes_to_other_databases()
     {
         await using var cluster = await InProcessCluster.StartAsync();
-        (await cluster[0].WriteAsync(new WriteCommand { Operation = new CreateDatabaseOperation("other", false) }, _limit, null, default))
+        (
+            await cluster[0]
+                .Writes.WriteAsync(new WriteCommand { Operation = new CreateDatabaseOperation("other", false) }, _limit, null, default)
+        )
             .Should()
             .BeOfType<WriteResult.Done>();
         Done(await cluster[0].WriteAsync("other", [InProcessCluster.Sql("CREATE TABLE o(a)")], false, null, default));
@@ -213,7 +216,7 @@ public sealed class TransactionTests
         );
         Done(
             await cluster[0]
-                .WriteAsync(
+                .Writes.WriteAsync(
                     new WriteCommand { Operation = new CreateDatabaseOperation("shop", false), Client = "127.0.0.1" },
                     _limit,
                     null,
@@ -466,7 +469,7 @@ public sealed class TransactionTests
     {
         await using var cluster = await InProcessCluster.StartAsync();
         var create = new WriteCommand { Operation = new CreateDatabaseOperation("other", false) };
-        Done(await cluster[0].WriteAsync(create, _limit, null, default));
+        Done(await cluster[0].Writes.WriteAsync(create, _limit, null, default));
         Done(await cluster.InsertAsync(0, "first", k: 1));
         using var reader = await BeginAsync(cluster[0], TransactionMode.Immediate, "other");
         var gate = await BatchTests.Gate.CloseAsync(cluster);

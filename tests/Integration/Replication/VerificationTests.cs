@@ -788,7 +788,7 @@ public sealed class VerificationTests
     }
 
     private static async Task ChangeAsync(InProcessCluster cluster, Operation operation) =>
-        (await cluster[0].WriteAsync(new WriteCommand { Operation = operation }, cluster[0].RequestTimeout, null, default))
+        (await cluster[0].Writes.WriteAsync(new WriteCommand { Operation = operation }, cluster[0].RequestTimeout, null, default))
             .Should()
             .BeOfType<WriteResult.Done>();
 

@@ -53,7 +53,7 @@ public sealed class WaitingWriteTests
     }
 
     private static Task<WriteResult> WriteAsync(InProcessCluster cluster, string sql, TimeSpan timeout) =>
-        cluster[0].WriteAsync(new() { Statements = [InProcessCluster.Sql(sql)] }, timeout, null, default);
+        cluster[0].Writes.WriteAsync(new() { Statements = [InProcessCluster.Sql(sql)] }, timeout, null, default);
 
     /// <summary>Keeps the leader in the execution of a write. Its row is larger than SQLite's cache, so it writes to the file.</summary>
     private static async Task<(Task<WriteResult> Write, DiskFault Hold)> HoldWriteAsync(InProcessCluster cluster)

@@ -1,0 +1,31 @@
+using System.Diagnostics.CodeAnalysis;
+
+namespace DistDb.Node.Replication;
+
+/// <summary>Whether this node runs, stops, or has failed. It never returns to an earlier state. Thread safe.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "The source needs no disposal.")]
+internal sealed class NodeState
+{
+    // Never disposed: it has no timer, and requests may use it at any time.
+    private readonly CancellationTokenSource _stopping = new();
+    private volatile bool _hasFailed;
+
+    /// <summary>Cancelled when requests must stop waiting for the cluster. Later ones are rejected.</summary>
+    public CancellationToken Stopping => _stopping.Token;
+
+    /// <summary>Whether <see cref="Stopping"/> is cancelled.</summary>
+    public bool IsStopping => _stopping.IsCancellationRequested;
+
+    /// <summary>Whether the node stops because of an error, or because it must leave the cluster.</summary>
+    public bool HasFailed => _hasFailed;
+
+    /// <summary>Ends the requests that wait for the cluster, with what is known about them.</summary>
+    public void Stop() => _stopping.Cancel();
+
+    /// <summary>Stops because of an error, or because the node must leave the cluster.</summary>
+    public void Fail()
+    {
+        _hasFailed = true;
+        Stop();
+    }
+}
