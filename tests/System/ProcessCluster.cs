@@ -182,15 +182,8 @@ internal sealed class ProcessCluster : IAsyncDisposable
                 throw new InvalidOperationException($"Node {dead.Id} has ended.\n{Logs}");
             }
 
-            foreach (var node in Nodes)
-            {
-                if (!await node.IsReadyAsync())
-                {
-                    return false;
-                }
-            }
-
-            return true;
+            // At once, because a node's first response is slow on a busy machine.
+            return (await Task.WhenAll(Nodes.Select(node => node.IsReadyAsync()))).All(isReady => isReady);
         });
 
     /// <summary>Waits until the master's archive contains a log entry.</summary>
