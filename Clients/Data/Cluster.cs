@@ -195,7 +195,7 @@ internal sealed class Cluster
                 continue;
             }
 
-            if (!failure.IsRetryable && !(request.WaitsForTurn && failure.Code == "timeout"))
+            if (!failure.IsRetryable && !(request.WaitsForTurn && failure.IsWaitOver))
             {
                 // Only these errors come after the leader has looked for the key of an earlier attempt.
                 throw Explain(request, failure, mayBeDone && failure.Code is not ("constraint" or "sql_error" or "id_reused"));
@@ -312,6 +312,7 @@ internal sealed class Cluster
             SqliteExtendedErrorCode = failure.SqliteCode,
             Statement = failure.Statement,
             Counters = outcome == DistDbOutcome.Unknown ? SessionCounters.Unknown : failure.Counters,
+            OpenTransaction = failure.TransactionState == "open" ? failure.TransactionPath : null,
             Server = failure.Server,
             WriteId = request.MayWrite ? request.Id : null,
             HttpStatus = failure.Status,

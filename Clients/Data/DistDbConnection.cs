@@ -19,6 +19,9 @@ public sealed class DistDbConnection : DbConnection
     /// <summary>A week. Longer timeouts count as unlimited, because timers do not support multiples of them.</summary>
     private const int TimeoutSecondsMax = 7 * 24 * 3600;
 
+    /// <summary>After this many conflicts in a row, the next transaction is immediate, so that retries cannot starve.</summary>
+    private const int ConflictsMax = 3;
+
     private DistDbConnectionStringBuilder _settings = [];
     private string _connectionString = "";
     private string _database = "main";
@@ -106,6 +109,9 @@ public sealed class DistDbConnection : DbConnection
     /// </summary>
     internal SessionCounters Counters { get; private set; } = SessionCounters.Initial;
 
+    /// <summary>The transactions that have failed with <c>busy</c> since the last commit.</summary>
+    internal int ConflictCount { get; set; }
+
     /// <summary>The open transaction, or null.</summary>
     internal DistDbTransaction? Transaction { get; set; }
 
@@ -191,43 +197,118 @@ public sealed class DistDbConnection : DbConnection
             : throw new InvalidOperationException("The database cannot be changed within a transaction; commit or roll back first.");
     }
 
-    /// <summary>Begins a transaction and waits for the database's write lock.</summary>
-    /// <exception cref="DistDbException">No node responded, or the wait timed out.</exception>
-    public new DistDbTransaction BeginTransaction() => Wait(BeginAsync(new DistDbTransactionOptions(), CancellationToken.None));
+    /// <summary>
+    /// Begins a transaction in the connection string's <see cref="DistDbConnectionStringBuilder.TransactionMode"/>. Nothing is sent until
+    /// its first command.
+    /// </summary>
+    /// <exception cref="InvalidOperationException">The connection is closed, or already has a transaction.</exception>
+    public new DistDbTransaction BeginTransaction() => BeginTransaction(_settings.TransactionMode);
 
     /// <inheritdoc cref="BeginTransaction()"/>
     /// <param name="isolationLevel">Ignored; transactions are always serializable.</param>
     public new DistDbTransaction BeginTransaction(IsolationLevel isolationLevel) =>
-        Wait(BeginAsync(isolationLevel, CancellationToken.None));
+        isolationLevel is IsolationLevel.Chaos or IsolationLevel.Snapshot
+            ? throw new ArgumentException(
+                $"The isolation level {isolationLevel} is not supported; transactions are serializable. For a read-only transaction, "
+                    + $"use {nameof(DistDbTransactionMode)}.{nameof(DistDbTransactionMode.ReadOnly)}.",
+                nameof(isolationLevel)
+            )
+            : BeginTransaction();
 
-    /// <summary>Begins a transaction.</summary>
-    /// <param name="deferred">Whether to wait for the write lock only at the first write. That write fails with <c>busy</c> if the database
-    /// has changed since the transaction began.</param>
-    /// <exception cref="DistDbException">No node responded, or the wait timed out.</exception>
+    /// <inheritdoc cref="BeginTransaction(DistDbTransactionOptions)"/>
+    /// <param name="deferred">True for <see cref="DistDbTransactionMode.Deferred"/>, false for
+    /// <see cref="DistDbTransactionMode.Immediate"/>.</param>
     public DistDbTransaction BeginTransaction(bool deferred) =>
         BeginTransaction(deferred ? DistDbTransactionMode.Deferred : DistDbTransactionMode.Immediate);
 
-    /// <inheritdoc cref="BeginTransaction()"/>
-    /// <param name="mode">Whether the transaction may write, and when it waits for the write lock.</param>
+    /// <inheritdoc cref="BeginTransaction(DistDbTransactionOptions)"/>
+    /// <param name="mode">Whether the transaction may write, and what happens if others do.</param>
     public DistDbTransaction BeginTransaction(DistDbTransactionMode mode) => BeginTransaction(new DistDbTransactionOptions { Mode = mode });
 
-    /// <inheritdoc cref="BeginTransaction()"/>
+    /// <summary>
+    /// Begins a transaction. Nothing is sent until its first command. After three conflicts in a row on this connection, one that may write
+    /// is immediate.
+    /// </summary>
     /// <param name="options">For example, whether the transaction will change the schema.</param>
-    public DistDbTransaction BeginTransaction(DistDbTransactionOptions options) => Wait(BeginAsync(options, CancellationToken.None));
+    /// <exception cref="InvalidOperationException">The connection is closed, or already has a transaction.</exception>
+    public DistDbTransaction BeginTransaction(DistDbTransactionOptions options)
+    {
+        ArgumentNullException.ThrowIfNull(options);
+        if (Transaction is not null)
+        {
+            throw new InvalidOperationException(
+                "The connection already has a transaction. Commit or roll it back first, or use a savepoint (Save)."
+            );
+        }
+
+        var isStarving = ConflictCount >= ConflictsMax && options.Mode != DistDbTransactionMode.ReadOnly;
+        return Transaction = new(this, isStarving ? options with { Mode = DistDbTransactionMode.Immediate } : options);
+    }
 
     /// <inheritdoc cref="BeginTransaction(DistDbTransactionMode)"/>
-    /// <param name="mode">Whether the transaction may write, and when it waits for the write lock.</param>
-    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <param name="mode">Whether the transaction may write, and what happens if others do.</param>
+    /// <param name="cancellationToken">If it is cancelled, no transaction begins.</param>
     public ValueTask<DistDbTransaction> BeginTransactionAsync(DistDbTransactionMode mode, CancellationToken cancellationToken = default) =>
-        BeginAsync(new DistDbTransactionOptions { Mode = mode }, cancellationToken);
+        BeginTransactionAsync(new DistDbTransactionOptions { Mode = mode }, cancellationToken);
 
     /// <inheritdoc cref="BeginTransaction(DistDbTransactionOptions)"/>
     /// <param name="options">For example, whether the transaction will change the schema.</param>
-    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <param name="cancellationToken">If it is cancelled, no transaction begins.</param>
     public ValueTask<DistDbTransaction> BeginTransactionAsync(
         DistDbTransactionOptions options,
         CancellationToken cancellationToken = default
-    ) => BeginAsync(options, cancellationToken);
+    ) =>
+        cancellationToken.IsCancellationRequested
+            ? ValueTask.FromCanceled<DistDbTransaction>(cancellationToken)
+            : new(BeginTransaction(options));
+
+    /// <summary>
+    /// Runs work in a <see cref="DistDbTransactionMode.Concurrent"/> transaction, and commits it. After a conflict or a failover, runs it
+    /// again, for up to <see cref="DefaultTimeout"/>. It is committed at most once.
+    /// </summary>
+    /// <param name="work">Executes commands in the transaction. It must have no other effects, and must not end the transaction.</param>
+    /// <param name="cancellationToken">Cancels the commit and the retries.</param>
+    /// <returns>The result of the attempt that was committed.</returns>
+    /// <exception cref="DistDbException">An error is not transient, or the time is over. See its <see cref="DistDbException.Outcome"/>.</exception>
+    public async Task<T> RunInTransactionAsync<T>(Func<DistDbTransaction, Task<T>> work, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(work);
+        var (started, limit) = (TimeProvider.System.GetTimestamp(), ToTimeout(DefaultTimeout));
+        for (var failureCount = 0; ; )
+        {
+            try
+            {
+                var transaction = await BeginTransactionAsync(DistDbTransactionMode.Concurrent, cancellationToken).ConfigureAwait(false);
+                await using (transaction.ConfigureAwait(false))
+                {
+                    var result = await work(transaction).ConfigureAwait(false);
+                    await transaction.CommitAsync(cancellationToken).ConfigureAwait(false);
+                    return result;
+                }
+            }
+            catch (DistDbException e)
+                when (e.IsTransient && (limit == Timeout.InfiniteTimeSpan || TimeProvider.System.GetElapsedTime(started) < limit))
+            {
+                // After a conflict, the leader queues the statement, so a pause would not help.
+                await Task.Delay(e.Code == "busy" ? TimeSpan.Zero : Backoff.Delay(failureCount++, TimeSpan.Zero), cancellationToken)
+                    .ConfigureAwait(false);
+            }
+        }
+    }
+
+    /// <inheritdoc cref="RunInTransactionAsync{T}" path="/*[not(self::returns)]"/>
+    public Task RunInTransactionAsync(Func<DistDbTransaction, Task> work, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(work);
+        return RunInTransactionAsync(
+            async transaction =>
+            {
+                await work(transaction).ConfigureAwait(false);
+                return true;
+            },
+            cancellationToken
+        );
+    }
 
     /// <inheritdoc cref="DbConnection.CreateCommand"/>
     public new DistDbCommand CreateCommand() =>
@@ -271,12 +352,6 @@ public sealed class DistDbConnection : DbConnection
     protected override DbTransaction BeginDbTransaction(IsolationLevel isolationLevel) => BeginTransaction(isolationLevel);
 
     /// <inheritdoc/>
-    protected override async ValueTask<DbTransaction> BeginDbTransactionAsync(
-        IsolationLevel isolationLevel,
-        CancellationToken cancellationToken
-    ) => await BeginAsync(isolationLevel, cancellationToken).ConfigureAwait(false);
-
-    /// <inheritdoc/>
     protected override void Dispose(bool disposing)
     {
         if (disposing)
@@ -305,24 +380,6 @@ public sealed class DistDbConnection : DbConnection
 
     internal static TimeSpan ToTimeout(int seconds) =>
         seconds is 0 or > TimeoutSecondsMax ? Timeout.InfiniteTimeSpan : TimeSpan.FromSeconds(seconds);
-
-    private ValueTask<DistDbTransaction> BeginAsync(IsolationLevel level, CancellationToken cancellation) =>
-        level is IsolationLevel.Chaos or IsolationLevel.Snapshot
-            ? throw new ArgumentException(
-                $"The isolation level {level} is not supported; transactions are serializable. For a read-only transaction, "
-                    + $"use {nameof(DistDbTransactionMode)}.{nameof(DistDbTransactionMode.ReadOnly)}.",
-                nameof(level)
-            )
-            : BeginAsync(new DistDbTransactionOptions(), cancellation);
-
-    private ValueTask<DistDbTransaction> BeginAsync(DistDbTransactionOptions options, CancellationToken cancellation) =>
-        Transaction is null
-            ? DistDbTransaction.BeginAsync(this, options, cancellation)
-            : throw new InvalidOperationException(
-                "The connection already has a transaction. Commit or roll it back first, or use a savepoint (Save)."
-            );
-
-    private static DistDbTransaction Wait(ValueTask<DistDbTransaction> task) => task.AsTask().GetAwaiter().GetResult();
 
     private void SetState(ConnectionState state)
     {

@@ -18,10 +18,11 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
     private const string ConsistencyKey = "Consistency";
     private const string CaKey = "Ca";
     private const string TimeoutKey = "Command Timeout";
+    private const string ModeKey = "Transaction Mode";
 
     private const int TimeoutDefault = 30;
 
-    private static readonly string[] _keys = [ServersKey, DatabaseKey, TokenKey, ConsistencyKey, CaKey, TimeoutKey];
+    private static readonly string[] _keys = [ServersKey, DatabaseKey, TokenKey, ConsistencyKey, CaKey, TimeoutKey, ModeKey];
 
     private static readonly Dictionary<string, string> _names = new(StringComparer.OrdinalIgnoreCase)
     {
@@ -37,6 +38,8 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
         [TimeoutKey] = TimeoutKey,
         ["CommandTimeout"] = TimeoutKey,
         ["Default Timeout"] = TimeoutKey,
+        [ModeKey] = ModeKey,
+        ["TransactionMode"] = ModeKey,
     };
 
     /// <summary>Creates a connection string with default values.</summary>
@@ -91,6 +94,16 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
         set => this[TimeoutKey] = value;
     }
 
+    /// <summary>
+    /// The mode of transactions that are begun without one: <see cref="DistDbTransactionMode.Immediate"/> (default) or
+    /// <see cref="DistDbTransactionMode.Concurrent"/>.
+    /// </summary>
+    public DistDbTransactionMode TransactionMode
+    {
+        get => Text(ModeKey) is { } text ? Enum.Parse<DistDbTransactionMode>(text, ignoreCase: true) : DistDbTransactionMode.Immediate;
+        set => this[ModeKey] = value.ToString();
+    }
+
     /// <inheritdoc/>
     public override ICollection Keys => _keys;
 
@@ -112,6 +125,7 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
                 TokenKey => Token!,
                 ConsistencyKey => Consistency,
                 CaKey => Ca!,
+                ModeKey => TransactionMode,
                 _ => CommandTimeout,
             };
         set
@@ -167,6 +181,8 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
                 break;
             case ConsistencyKey when !Enum.TryParse<DistDbConsistency>(text, ignoreCase: true, out var level) || !Enum.IsDefined(level):
                 throw new ArgumentException($"The connection string's \"{ConsistencyKey}\" is \"{text}\"; use local or strong.");
+            case ModeKey when text.ToUpperInvariant() is not ("IMMEDIATE" or "CONCURRENT"):
+                throw new ArgumentException($"The connection string's \"{ModeKey}\" is \"{text}\"; use immediate or concurrent.");
             case TimeoutKey when !int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out _):
                 throw new ArgumentException(
                     $"The connection string's \"{TimeoutKey}\" is \"{text}\"; use a number of seconds, or 0 for no limit."

@@ -53,6 +53,9 @@ public sealed class DistDbException : DbException
     /// <summary>The connection's new counters; null if they are unchanged.</summary>
     internal SessionCounters? Counters { get; init; }
 
+    /// <summary>The path of a transaction that the request has begun on <see cref="Server"/>, and that is still open; or null.</summary>
+    internal string? OpenTransaction { get; init; }
+
     /// <summary>The failed command of a batch.</summary>
     public new DistDbBatchCommand? BatchCommand { get; internal set; }
 

@@ -1,12 +1,11 @@
 using System.Data;
 using System.Data.Common;
-using System.Text.Json;
 using DistDb.Data.Core;
 
 namespace DistDb.Data;
 
 /// <summary>
-/// A transaction. It is committed when <see cref="CommitAsync"/> returns; otherwise it has no effect. The node at which it began manages
+/// A transaction. It is committed when <see cref="CommitAsync"/> returns; otherwise it has no effect. It begins with its first command, whose node manages
 /// it. If that node fails or the leader changes, the transaction is lost, and commands throw a transient <see cref="DistDbException"/>: run
 /// the whole transaction again. Statements in a transaction are never retried. The node rolls the transaction back after five seconds
 /// without a request (<c>--transaction-idle</c>).
@@ -24,19 +23,16 @@ public sealed class DistDbTransaction : DbTransaction
     private readonly Cluster _cluster;
     private readonly DistDbTransactionOptions _options;
     private readonly string _database;
-    private Uri _server;
-    private string _path;
+
+    // Its node and its path there; null until its first command.
+    private (Uri Server, string Path)? _place;
     private TimeSpan _statementsTime;
-    private bool _isUsed;
     private bool _mayHaveWritten;
     private DistDbConnection? _connection;
     private DistDbException? _loss;
 
-    private DistDbTransaction(DistDbConnection connection, DistDbTransactionOptions options, (Uri Server, string Path) place)
-    {
+    internal DistDbTransaction(DistDbConnection connection, DistDbTransactionOptions options) =>
         (_connection, _cluster, _options, _database) = (connection, connection.Cluster, options, connection.Database);
-        (_server, _path) = place;
-    }
 
     /// <summary>Always <see cref="IsolationLevel.Serializable"/>.</summary>
     public override IsolationLevel IsolationLevel => IsolationLevel.Serializable;
@@ -50,12 +46,6 @@ public sealed class DistDbTransaction : DbTransaction
     /// <inheritdoc/>
     protected override DbConnection? DbConnection => _connection;
 
-    internal static async ValueTask<DistDbTransaction> BeginAsync(
-        DistDbConnection connection,
-        DistDbTransactionOptions options,
-        CancellationToken cancellation
-    ) => connection.Transaction = new(connection, options, await SendBeginAsync(connection, options, cancellation).ConfigureAwait(false));
-
     /// <inheritdoc cref="CommitAsync"/>
     public override void Commit() => CommitAsync(CancellationToken.None).GetAwaiter().GetResult();
 
@@ -68,13 +58,29 @@ public sealed class DistDbTransaction : DbTransaction
     public override async Task CommitAsync(CancellationToken cancellationToken = default)
     {
         ThrowIfOver();
-        var timeout = DistDbConnection.ToTimeout(_connection!.DefaultTimeout);
+        var connection = _connection!;
+        var timeout = DistDbConnection.ToTimeout(connection.DefaultTimeout);
         timeout += timeout == Timeout.InfiniteTimeSpan ? TimeSpan.Zero : CommitTimeFactor * _statementsTime;
         try
         {
-            await new TransactionCommit(_cluster, _server, _path, _database, _mayHaveWritten, timeout)
-                .RunAsync(cancellationToken)
-                .ConfigureAwait(false);
+            if (_place is var (server, path))
+            {
+                var counters = await new TransactionCommit(_cluster, server, path, _database, _mayHaveWritten, timeout)
+                    .RunAsync(connection.Counters, cancellationToken)
+                    .ConfigureAwait(false);
+
+                // The rows of a concurrent transaction may have got other ids than at first.
+                connection.Record(
+                    counters
+                        ?? (_options.Mode == DistDbTransactionMode.Immediate ? null : connection.Counters with { LastInsertRowid = null })
+                );
+                connection.ConflictCount = 0;
+            }
+        }
+        catch (DistDbException e) when (e.Code == "busy")
+        {
+            connection.ConflictCount++;
+            throw;
         }
         catch (DistDbException e) when (e.Code == "constraint")
         {
@@ -155,9 +161,38 @@ public sealed class DistDbTransaction : DbTransaction
     {
         ThrowIfOver();
         _mayHaveWritten |= _options.Mode != DistDbTransactionMode.ReadOnly && statements.Any(statement => !statement.IsKnownRead);
-        var timeoutMs = timeout == Timeout.InfiniteTimeSpan ? int.MaxValue : (int)timeout.TotalMilliseconds;
-        var step = Step(RequestJson.Steps(statements, _connection!.Counters, timeoutMs), timeout);
         var started = TimeProvider.System.GetTimestamp();
+        try
+        {
+            var answer = await (
+                _place is { } place
+                    ? ContinueAsync(place, statements, timeout, cancellation)
+                    : BeginAsync(statements, timeout, cancellation)
+            ).ConfigureAwait(false);
+            _connection?.Record(answer.Counters);
+            return answer.Results;
+        }
+        catch (DistDbException e)
+        {
+            _connection?.Record(e.Counters);
+            _connection?.ConflictCount += e.Code == "busy" ? 1 : 0;
+            throw;
+        }
+        finally
+        {
+            _statementsTime += TimeProvider.System.GetElapsedTime(started);
+        }
+    }
+
+    private async Task<Answer> ContinueAsync(
+        (Uri Server, string Path) place,
+        IReadOnlyList<BoundStatement> statements,
+        TimeSpan timeout,
+        CancellationToken cancellation
+    )
+    {
+        var timeoutMs = timeout == Timeout.InfiniteTimeSpan ? int.MaxValue : (int)timeout.TotalMilliseconds;
+        var step = Step(place.Path, RequestJson.Steps(statements, _connection!.Counters, timeoutMs), timeout);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         if (timeout != Timeout.InfiniteTimeSpan)
         {
@@ -166,13 +201,10 @@ public sealed class DistDbTransaction : DbTransaction
 
         try
         {
-            var answer = await TryAsync(step, limit.Token).ConfigureAwait(false);
-            _connection?.Record(answer.Counters);
-            return answer.Results;
+            return await _cluster.TryAsync(place.Server, step, left: null, AnswerReader.ReadAllAsync, limit.Token).ConfigureAwait(false);
         }
         catch (NodeFailure e) when (e.Code != DistDbException.Unreachable)
         {
-            _connection?.Record(e.Counters);
             var failure = Cluster.Explain(step, e, mayBeDone: false);
             if (e.TransactionState is not (null or "open") || e.Code is "no_such_transaction" or "internal")
             {
@@ -184,7 +216,7 @@ public sealed class DistDbTransaction : DbTransaction
         catch (Exception e) when (e is NodeFailure or OperationCanceledException)
         {
             // The node may have executed the statements. Do not retry; without a commit they have no effect.
-            var why = e is NodeFailure ? e.Message : $"{_server.GetLeftPart(UriPartial.Authority)} did not respond in time.";
+            var why = e is NodeFailure ? e.Message : $"{place.Server.GetLeftPart(UriPartial.Authority)} did not respond in time.";
             _loss = new(
                 $"{why} The transaction was rolled back; run it again from the beginning.",
                 "transaction_lost",
@@ -193,79 +225,70 @@ public sealed class DistDbTransaction : DbTransaction
                 e
             )
             {
-                Server = _server,
+                Server = place.Server,
             };
             await SendRollbackAsync(CancellationToken.None).ConfigureAwait(false);
             cancellation.ThrowIfCancellationRequested();
             throw _loss;
         }
-        finally
-        {
-            // Even if a statement failed: those before it are part of the transaction.
-            _isUsed = true;
-            _statementsTime += TimeProvider.System.GetElapsedTime(started);
-        }
     }
 
     /// <summary>
-    /// Executes statements. If the first ones change the schema, the transaction begins again at the master, because libraries that create
+    /// Begins the transaction with its first statements. If they change the schema, it begins at the master, because libraries that create
     /// their tables in a transaction do not know it.
     /// </summary>
-    private async Task<Answer> TryAsync(ServerRequest step, CancellationToken timeLimit)
+    private async Task<Answer> BeginAsync(IReadOnlyList<BoundStatement> statements, TimeSpan timeout, CancellationToken cancellation)
     {
-        try
-        {
-            return await _cluster.TryAsync(_server, step, left: null, AnswerReader.ReadAllAsync, timeLimit).ConfigureAwait(false);
-        }
-        catch (NodeFailure e) when (e.Code == "not_master" && !_isUsed && !_options.Schema)
-        {
-            await SendRollbackAsync(timeLimit).ConfigureAwait(false);
-            (_server, _path) = await SendBeginAsync(_connection!, _options with { Schema = true }, timeLimit).ConfigureAwait(false);
-            return await _cluster
-                .TryAsync(_server, step with { Path = _path }, left: null, AnswerReader.ReadAllAsync, timeLimit)
-                .ConfigureAwait(false);
-        }
-    }
-
-    private static async Task<(Uri Server, string Path)> SendBeginAsync(
-        DistDbConnection connection,
-        DistDbTransactionOptions options,
-        CancellationToken cancellation
-    )
-    {
-        // An immediate transaction reads on the leader, which has all entries.
-        var minIndex = options.Mode == DistDbTransactionMode.Immediate ? 0 : connection.Cluster.Index;
+        // The others read on the leader, which has all entries. So does a concurrent one, unless its token may only read.
+        var (minIndex, counters) = (_options.Mode == DistDbTransactionMode.Immediate ? 0 : _cluster.Index, _connection!.Counters);
 
         // Safe to repeat: if the response is lost, the node rolls back the idle transaction.
         var request = new ServerRequest("/transactions")
         {
-            Body = _ => RequestJson.Begin(connection.Database, options, minIndex),
+            Body = timeoutMs => RequestJson.Begin(_database, _options, minIndex, statements, counters, timeoutMs),
             MayWrite = false,
             WaitsForTurn = true,
-            Timeout = DistDbConnection.ToTimeout(connection.DefaultTimeout),
+            Timeout = timeout,
         };
         try
         {
-            return await connection.Cluster.SendAsync(request, ReadPathAsync, cancellation).ConfigureAwait(false);
+            return await _cluster.SendAsync(request, ReadBeginAsync, cancellation).ConfigureAwait(false);
         }
-        catch (DistDbException e) when (e.Code == "timeout" && minIndex > 0)
+        catch (DistDbException e) when (e.OpenTransaction is { } path)
         {
-            await connection.Cluster.CheckIndexAsync(connection.Database, cancellation).ConfigureAwait(false);
+            _place = (e.Server!, path);
+            throw;
+        }
+        catch (DistDbException e) when (e is { Code: "too_large" or "bad_request", Statement: null })
+        {
+            // The request was rejected as a whole, so the next command can begin the transaction.
+            throw;
+        }
+        catch (Exception e) when (e is DistDbException or OperationCanceledException)
+        {
+            _loss =
+                e as DistDbException
+                ?? new(
+                    "The first command was cancelled. The transaction was rolled back; run it again from the beginning.",
+                    "transaction_lost",
+                    isTransient: true,
+                    DistDbOutcome.NotDone,
+                    e
+                );
+            await SendRollbackAsync(CancellationToken.None).ConfigureAwait(false);
+            if (_loss.Code == "timeout" && minIndex > 0)
+            {
+                await _cluster.CheckIndexAsync(_database, cancellation).ConfigureAwait(false);
+            }
+
             throw;
         }
     }
 
-    private static async Task<(Uri Server, string Path)> ReadPathAsync(
-        Uri node,
-        HttpResponseMessage response,
-        CancellationToken cancellation
-    )
+    private Task<Answer> ReadBeginAsync(Uri node, HttpResponseMessage response, CancellationToken cancellation)
     {
-        using (response)
-        {
-            using var json = JsonDocument.Parse(await response.Content.ReadAsByteArrayAsync(cancellation).ConfigureAwait(false));
-            return (node, "/transactions/" + Uri.EscapeDataString(json.RootElement.GetProperty("id").GetString()!));
-        }
+        _place = (node, response.Headers.Location?.OriginalString ?? throw new FormatException("The response names no transaction."));
+        return AnswerReader.ReadAllAsync(node, response, cancellation);
     }
 
     private async Task UndoAsync(CancellationToken cancellation)
@@ -278,12 +301,23 @@ public sealed class DistDbTransaction : DbTransaction
 
     private async Task SendRollbackAsync(CancellationToken cancellation)
     {
+        if (_place is not var (server, path))
+        {
+            return;
+        }
+
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         limit.CancelAfter(_rollbackTimeout);
         try
         {
             await _cluster
-                .TryAsync(_server, Step(RequestJson.End("rollback"), _rollbackTimeout), left: null, AnswerReader.ReadAllAsync, limit.Token)
+                .TryAsync(
+                    server,
+                    Step(path, RequestJson.End("rollback"), _rollbackTimeout),
+                    left: null,
+                    AnswerReader.ReadAllAsync,
+                    limit.Token
+                )
                 .ConfigureAwait(false);
         }
         catch (Exception e) when (e is NodeFailure || (e is OperationCanceledException && !cancellation.IsCancellationRequested))
@@ -295,8 +329,8 @@ public sealed class DistDbTransaction : DbTransaction
     private Task<IReadOnlyList<StatementResult>> RunAsync(string sql, CancellationToken cancellation) =>
         RunAsync([new(sql, [])], DistDbConnection.ToTimeout((_connection ?? throw Completed()).DefaultTimeout), cancellation);
 
-    private ServerRequest Step(ReadOnlyMemory<byte> body, TimeSpan timeout) =>
-        new(_path)
+    private static ServerRequest Step(string path, ReadOnlyMemory<byte> body, TimeSpan timeout) =>
+        new(path)
         {
             Body = _ => body,
             MayWrite = true,

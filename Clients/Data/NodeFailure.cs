@@ -36,6 +36,9 @@ internal sealed class NodeFailure(Uri server, string code, string message, Excep
     /// </summary>
     public string? TransactionState { get; init; }
 
+    /// <summary>The path of the transaction that the request has begun, or null.</summary>
+    public string? TransactionPath { get; init; }
+
     /// <summary>
     /// Whether the same request may succeed on another node or after a delay. The idempotency key ensures that it is executed only once.
     /// </summary>
@@ -48,6 +51,9 @@ internal sealed class NodeFailure(Uri server, string code, string message, Excep
                 or "overloaded"
                 or "not_ready"
                 or "repairing";
+
+    /// <summary>Whether the request has timed out while it waited, not in a statement (<c>SQLITE_INTERRUPT</c>).</summary>
+    public bool IsWaitOver => Code == "timeout" && SqliteCode != 9 && TransactionState != "open";
 
     public static NodeFailure Unreachable(Uri server, string reason, bool mayBeDone, Exception? inner = null) =>
         new(
@@ -85,6 +91,7 @@ internal sealed class NodeFailure(Uri server, string code, string message, Excep
                     Statement = Number(json.RootElement, "statement"),
                     Counters = SessionCountersJson.Read(json.RootElement),
                     TransactionState = Text(json.RootElement, "state"),
+                    TransactionPath = response.Headers.Location?.OriginalString,
                 };
             }
         }

@@ -67,8 +67,15 @@ internal static class RequestJson
             WriteTimeout(json, timeoutMs);
         });
 
-    /// <summary>Writes <c>POST /transactions</c>.</summary>
-    public static ReadOnlyMemory<byte> Begin(string database, DistDbTransactionOptions options, long minIndex) =>
+    /// <summary>Writes <c>POST /transactions</c> with the first statements.</summary>
+    public static ReadOnlyMemory<byte> Begin(
+        string database,
+        DistDbTransactionOptions options,
+        long minIndex,
+        IReadOnlyList<BoundStatement> statements,
+        SessionCounters counters,
+        int timeoutMs
+    ) =>
         Write(json =>
         {
             json.WriteString("database", database);
@@ -78,6 +85,7 @@ internal static class RequestJson
                 {
                     DistDbTransactionMode.ReadOnly => "read_only",
                     DistDbTransactionMode.Deferred => "deferred",
+                    DistDbTransactionMode.Concurrent => "concurrent",
                     _ => "immediate",
                 }
             );
@@ -91,7 +99,12 @@ internal static class RequestJson
                 json.WriteBoolean("schema", true);
             }
 
+            // Applications get ids only from queries.
+            json.WriteBoolean("last_insert_id", false);
             WriteMinIndex(json, minIndex);
+            WriteStatements(json, "statements", statements);
+            SessionCountersJson.Write(json, counters);
+            WriteTimeout(json, timeoutMs);
         });
 
     /// <summary>Writes <c>POST /transactions/{id}</c> with statements.</summary>
@@ -104,10 +117,11 @@ internal static class RequestJson
         });
 
     /// <summary>Writes <c>POST /transactions/{id}</c> with <c>commit</c> or <c>rollback</c>.</summary>
-    public static ReadOnlyMemory<byte> End(string end, string? id = null) =>
+    public static ReadOnlyMemory<byte> End(string end, string? id = null, SessionCounters? counters = null) =>
         Write(json =>
         {
             json.WriteBoolean(end, true);
+            SessionCountersJson.Write(json, counters);
             if (id is not null)
             {
                 json.WriteString("id", id);

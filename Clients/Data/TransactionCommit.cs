@@ -1,3 +1,5 @@
+using DistDb.Data.Core;
+
 namespace DistDb.Data;
 
 /// <summary>
@@ -16,13 +18,17 @@ internal sealed class TransactionCommit(Cluster cluster, Uri server, string path
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(100);
 
     private readonly string _id = Guid.NewGuid().ToString("N");
+    private SessionCounters? _committedCounters;
 
+    /// <param name="counters">The connection's counters.</param>
+    /// <param name="cancellation">Cancels the wait.</param>
+    /// <returns>The counters after the commit; null if its response was lost.</returns>
     /// <exception cref="DistDbException">The transaction was not committed, or the outcome is unknown.</exception>
-    public async Task RunAsync(CancellationToken cancellation)
+    public async Task<SessionCounters?> RunAsync(SessionCounters counters, CancellationToken cancellation)
     {
-        if (await SendAsync(cancellation).ConfigureAwait(false) is not { } failure)
+        if (await SendAsync(counters, cancellation).ConfigureAwait(false) is not { } failure)
         {
-            return;
+            return _committedCounters;
         }
 
         try
@@ -30,7 +36,7 @@ internal sealed class TransactionCommit(Cluster cluster, Uri server, string path
             cancellation.ThrowIfCancellationRequested();
             if (mayHaveWritten && await WasCommittedAsync(cancellation).ConfigureAwait(false))
             {
-                return;
+                return null;
             }
         }
         catch (Exception e) when (e is DistDbException or OperationCanceledException)
@@ -54,11 +60,11 @@ internal sealed class TransactionCommit(Cluster cluster, Uri server, string path
     /// <summary>Sends the commit to the transaction's node.</summary>
     /// <returns>Null if the transaction was committed; otherwise the failure after which the result is unknown.</returns>
     /// <exception cref="DistDbException">The transaction was not committed.</exception>
-    private async Task<Exception?> SendAsync(CancellationToken cancellation)
+    private async Task<Exception?> SendAsync(SessionCounters counters, CancellationToken cancellation)
     {
         var commit = new ServerRequest(path)
         {
-            Body = _ => RequestJson.End("commit", _id),
+            Body = _ => RequestJson.End("commit", _id, counters),
             MayWrite = true,
             Timeout = timeout,
         };
@@ -71,7 +77,10 @@ internal sealed class TransactionCommit(Cluster cluster, Uri server, string path
             {
                 try
                 {
-                    await cluster.TryAsync(server, commit, left: null, AnswerReader.ReadAllAsync, limit.Token).ConfigureAwait(false);
+                    var answer = await cluster
+                        .TryAsync(server, commit, left: null, AnswerReader.ReadAllAsync, limit.Token)
+                        .ConfigureAwait(false);
+                    _committedCounters = answer.Counters;
                     return null;
                 }
                 catch (NodeFailure e) when (mayBeDone || e.Code == "no_such_transaction")

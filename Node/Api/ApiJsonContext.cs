@@ -3,7 +3,6 @@ using System.Text.Json.Serialization;
 using DistDb.Data.Core;
 using DistDb.Node.Api.Admin;
 using DistDb.Node.Api.Query;
-using DistDb.Node.Api.Sessions;
 using DistDb.Node.Api.Status;
 using Microsoft.AspNetCore.Mvc;
 
@@ -33,8 +32,6 @@ namespace DistDb.Node.Api;
 [JsonSerializable(typeof(SavedQueriesAnswer))]
 [JsonSerializable(typeof(SavedQueryChangeAnswer))]
 [JsonSerializable(typeof(RestoreAnswer))]
-[JsonSerializable(typeof(BeginTransactionRequest))]
-[JsonSerializable(typeof(BeginTransactionAnswer))]
 [JsonSerializable(typeof(QueuedWriteAnswer))]
 [JsonSerializable(typeof(ProblemDetails))]
 [JsonSerializable(typeof(SessionCounters))]

@@ -70,9 +70,7 @@ internal enum FailureCode : byte
     /// <summary>The interactive transaction was rolled back, because it was idle or open for too long.</summary>
     TransactionTimeout = 21,
 
-    /// <summary>
-    /// A transaction that began with a read can no longer write, because other clients have written since; it was rolled back.
-    /// </summary>
+    /// <summary>Another client has changed a result that a concurrent transaction has seen; it was rolled back.</summary>
     Busy = 22,
 
     /// <summary>The transaction does not exist, or it has ended.</summary>

@@ -247,11 +247,11 @@ internal sealed class DatabaseSet : IDisposable
         return lease.Writer.Step(transaction, statement, rights, limit);
     }
 
-    /// <inheritdoc cref="DatabaseWriter.Describe(InteractiveTransaction, Statement)"/>
-    public StepOutcome Describe(string name, InteractiveTransaction transaction, Statement statement)
+    /// <inheritdoc cref="DatabaseWriter.Describe"/>
+    public StepOutcome Describe(string name, InteractiveTransaction transaction, Statement statement, WriteRights rights, TimeSpan limit)
     {
         using var lease = _databases.LeaseForWriting(name);
-        return lease.Writer.Describe(transaction, statement);
+        return lease.Writer.Describe(transaction, statement, rights, limit);
     }
 
     /// <summary>Rolls back the effects of a database's interactive transaction, if there is one.</summary>

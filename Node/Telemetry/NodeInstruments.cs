@@ -51,6 +51,7 @@ internal sealed class NodeInstruments : IDisposable
     private readonly Counter<long> _snapshotSentBytes;
     private readonly Histogram<double> _snapshotReceive;
     private readonly Counter<long> _snapshotReceivedBytes;
+    private readonly Counter<long> _conflicts;
     private readonly Counter<long> _verifications;
     private readonly Histogram<double> _verificationDuration;
     private double _logSyncMs;
@@ -126,6 +127,11 @@ internal sealed class NodeInstruments : IDisposable
             advice: _longTimes
         );
         _snapshotReceivedBytes = Meter.CreateCounter<long>("distdb.snapshot.received", "By", "Bytes of snapshots received from peers.");
+        _conflicts = Meter.CreateCounter<long>(
+            "distdb.transaction.conflicts",
+            "{conflict}",
+            "Concurrent transactions that this leader has rolled back because a result had changed, by database."
+        );
         _verifications = Meter.CreateCounter<long>(
             "distdb.verifications",
             "{verification}",
@@ -143,7 +149,7 @@ internal sealed class NodeInstruments : IDisposable
     public Meter Meter { get; }
 
     /// <summary>The instruments with labels. All others have a single series, which exists from the start.</summary>
-    internal IReadOnlyCollection<Instrument> Labelled => [_requests, _requestDuration, _verifications];
+    internal IReadOnlyCollection<Instrument> Labelled => [_requests, _requestDuration, _conflicts, _verifications];
 
     /// <summary>Records a response to a client.</summary>
     /// <param name="route">The route's pattern; empty for none.</param>
@@ -231,6 +237,9 @@ internal sealed class NodeInstruments : IDisposable
         _verifications.Add(1, Label("outcome", outcome));
         _verificationDuration.Record(duration.TotalSeconds);
     }
+
+    /// <summary>Records that a concurrent transaction has failed with <c>busy</c>.</summary>
+    public void TransactionConflicted(string database) => _conflicts.Add(1, Label(MetricFamily.DatabaseLabel, database));
 
     public void Dispose() => Meter.Dispose();
 

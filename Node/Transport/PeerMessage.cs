@@ -169,7 +169,8 @@ internal sealed record TransactionRequest(
     public bool Describes { get; init; }
 
     /// <inheritdoc/>
-    public override bool IsBulky => Statement is not null && WriteSize.Of([Statement]) > BulkyBytes;
+    public override bool IsBulky =>
+        (Statement is null ? 0 : WriteSize.Of([Statement])) + (Start?.Reads.Sum(read => WriteSize.Of([read.Statement])) ?? 0) > BulkyBytes;
 
     /// <inheritdoc/>
     public override object GetTransferKey() => (nameof(TransactionRequest), Term, Transaction, Number);
@@ -179,8 +180,7 @@ internal sealed record TransactionRequest(
 /// <param name="Client">The client's IP address.</param>
 /// <param name="Token">The name of the client's token, or null.</param>
 /// <param name="WithoutForeignKeys">Whether the transaction runs without enforcing foreign keys.</param>
-/// <param name="BasisIndex">The log index of the state that the transaction has already read, so the database must not have changed since;
-/// null if it has read nothing.</param>
+/// <param name="BasisIndex">The log index of the content that <see cref="Reads"/> have seen; null if there are none.</param>
 internal sealed record TransactionStart(
     string Database,
     TokenRole Role,
@@ -188,7 +188,17 @@ internal sealed record TransactionStart(
     string? Token,
     bool WithoutForeignKeys,
     long? BasisIndex
-);
+)
+{
+    /// <summary>Whether it runs without a turn.</summary>
+    public bool IsConcurrent { get; init; }
+
+    /// <summary>Whether its client does not learn the ids of inserted rows unless it selects them.</summary>
+    public bool HidesIds { get; init; }
+
+    /// <summary>The reads that the client's node has answered.</summary>
+    public IReadOnlyList<SeenResult> Reads { get; init; } = [];
+}
 
 /// <summary>The leader's response to a <see cref="TransactionRequest"/>.</summary>
 /// <param name="Number">The number of the request.</param>

@@ -230,6 +230,15 @@ internal static class PeerMessageCodec
             writer.WriteOptionalText(start.Token);
             writer.WriteBool(start.WithoutForeignKeys);
             writer.WriteSigned(start.BasisIndex ?? -1);
+            writer.WriteBool(start.IsConcurrent);
+            writer.WriteBool(start.HidesIds);
+            writer.WriteUnsigned((ulong)start.Reads.Count);
+            foreach (var (read, digest) in start.Reads)
+            {
+                LogCommandCodec.WriteStatement(writer, read);
+                writer.WriteUnsigned((ulong)(digest >> 64));
+                writer.WriteUnsigned((ulong)digest);
+            }
         }
 
         if (message.Statement is { } statement)
@@ -255,11 +264,28 @@ internal static class PeerMessageCodec
                     reader.ReadBool(),
                     reader.ReadSigned() is >= 0 and var basis ? basis : null
                 )
+                {
+                    IsConcurrent = reader.ReadBool(),
+                    HidesIds = reader.ReadBool(),
+                    Reads = ReadSeenResults(ref reader),
+                }
                 : null;
         return new(term, id, number, remainingMs, start, (has & 2) != 0 ? LogCommandCodec.ReadStatement(ref reader) : null)
         {
             Describes = (has & 4) != 0,
         };
+    }
+
+    private static SeenResult[] ReadSeenResults(ref WireReader reader)
+    {
+        var count = reader.ReadCount();
+        var reads = count == 0 ? [] : new SeenResult[count];
+        for (var i = 0; i < count; i++)
+        {
+            reads[i] = new(LogCommandCodec.ReadStatement(ref reader), new(reader.ReadUnsigned(), reader.ReadUnsigned()));
+        }
+
+        return reads;
     }
 
     private static void WriteTransaction(WireWriter writer, TransactionReply message)

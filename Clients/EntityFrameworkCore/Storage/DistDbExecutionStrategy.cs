@@ -6,7 +6,7 @@ using Microsoft.EntityFrameworkCore.Storage;
 namespace DistDb.EntityFrameworkCore.Storage;
 
 /// <summary>
-/// Runs a transaction again if it was lost, for example because its node failed. Single commands need no retries here, because
+/// Runs a transaction again after a conflict, or if its node has failed. Single commands need no retries here, because
 /// <see cref="DistDbConnection"/> sends them to the other nodes itself. It also finds out the result of an interrupted commit. If no node
 /// can report it, the transaction is not repeated, so nothing is applied twice.
 /// </summary>
@@ -64,6 +64,12 @@ internal sealed class DistDbExecutionStrategy(ExecutionStrategyDependencies depe
             }
         }
     }
+
+    /// <summary>After a conflict, the leader queues the statement, so a pause would not help.</summary>
+    protected override TimeSpan? GetNextDelay(Exception lastException) =>
+        base.GetNextDelay(lastException) is { } delay && lastException.GetBaseException() is not DistDbException { Code: "busy" } ? delay
+        : ExceptionsEncountered.Count <= MaxRetryCount ? TimeSpan.Zero
+        : null;
 
     /// <summary>
     /// After the command timeout, the connection has already tried all nodes repeatedly, so another attempt would fail too.

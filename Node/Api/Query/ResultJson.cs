@@ -14,10 +14,14 @@ internal static class ResultJson
     public static JsonWriterOptions Options(bool isPretty) => new() { Encoder = MinimalJsonEncoder.Instance, Indented = isPretty };
 
     /// <summary>Writes the fields of a statement's result into an open object.</summary>
-    public static void WriteResult(Utf8JsonWriter json, StatementResult result, bool asObjects)
+    public static void WriteResult(Utf8JsonWriter json, StatementResult result, bool asObjects, bool hidesId = false)
     {
         json.WriteNumber("rows_affected"u8, result.RowsAffected);
-        json.WriteNumber("last_insert_id"u8, result.LastInsertId);
+        if (!hidesId)
+        {
+            json.WriteNumber("last_insert_id"u8, result.LastInsertId);
+        }
+
         if (result.Rows is { } rows)
         {
             WriteRows(json, rows, asObjects);

@@ -26,106 +26,95 @@ internal static class TransactionEndpoints
         routes.MapPost("/transactions/{id}", ContinueAsync).Needs(TokenRole.Read);
     }
 
-    private static async Task<IResult> BeginAsync(
+    private static async Task BeginAsync(
         HttpContext context,
         ClusterNode node,
         SchemaGate schema,
         StreamStore store,
         StreamTokenSigner seal,
-        Gates gates
+        Gates gates,
+        MemoryBudget budget
     )
     {
         using var slot = gates.Requests.Enter(context);
-        Transaction? transaction = null;
+        using var memory = budget.Open(ClientAccess.Of(context).Share);
+        var steps = await RequestBody
+            .ReadAsync(context, node.RequestTimeout, memory, TransactionStepsParser.ParseBegin)
+            .ConfigureAwait(false);
+        var options = OptionsOf(context, steps.Begin!);
+        if (steps.Begin!.Schema && !schema.IsOpenTo(options.Client!))
+        {
+            var detail =
+                $"A transaction that changes the schema must begin on the master: node {node.Master} at "
+                + $"{schema.MasterAddress}. Nothing was done; send the request there.";
+            await Problem
+                .ToResult(new(FailureCode.NotMaster, detail), [new("master", schema.MasterAddress)])
+                .ExecuteAsync(context)
+                .ConfigureAwait(false);
+            return;
+        }
+
+        var transaction = node.OpenTransaction(options, out var failure) ?? throw new RequestRejectedException(failure!);
+        var isAnswered = false;
         try
         {
-            var request = await JsonBody
-                .ReadAsync(
-                    context,
-                    ApiJsonContext.Default.BeginTransactionRequest,
-                    """{"database":"main","mode":"immediate"}""",
-                    ifEmpty: new()
-                )
+            var limit = node.TimeoutOf(steps.Timeout, options.Token);
+            failure = await transaction
+                .BeginAsync(limit, isStatementNext: steps.Statements.Count > 0, context.RequestAborted)
                 .ConfigureAwait(false);
-            var access = ClientAccess.Of(context);
-            if (!DatabaseName.TryParse(request.Database ?? DatabaseName.Main.Value, out var database))
-            {
-                throw new RequestRejectedException(
-                    FailureCode.BadRequest,
-                    $"\"{request.Database}\" is not a valid database name. Nothing was done."
-                );
-            }
-
-            access.Require(database);
-            var mode = request.Mode switch
-            {
-                null or "deferred" => TransactionMode.Deferred,
-                "immediate" => TransactionMode.Immediate,
-                "read_only" => TransactionMode.ReadOnly,
-                var other => throw new RequestRejectedException(
-                    FailureCode.BadRequest,
-                    $"Unknown mode \"{other}\"; use deferred, immediate or read_only. Nothing was done."
-                ),
-            };
-            if (mode == TransactionMode.ReadOnly && (request.Schema || !request.ForeignKeys))
-            {
-                throw new RequestRejectedException(
-                    FailureCode.BadRequest,
-                    "\"schema\": true and \"foreign_keys\": false are valid only for transactions that can write, not for "
-                        + "the mode read_only. Nothing was done."
-                );
-            }
-
-            if (request.Schema && !schema.IsOpenTo(QueryEndpoint.ClientOf(context)))
-            {
-                return Problem.ToResult(
-                    new(
-                        FailureCode.NotMaster,
-                        $"A transaction that changes the schema must begin on the master: node {node.Master} at "
-                            + $"{schema.MasterAddress}. Nothing was done; send the request there."
-                    ),
-                    [new("master", schema.MasterAddress)]
-                );
-            }
-
-            transaction = node.OpenTransaction(
-                new()
-                {
-                    Database = database.Value,
-                    Mode = mode,
-                    WithoutForeignKeys = !request.ForeignKeys,
-                    MinIndex = request.MinIndex >= 0 ? new(request.MinIndex) : throw StrictJson.Bad("\"min_index\" cannot be negative."),
-                    Client = QueryEndpoint.ClientOf(context),
-                    Token = access.Token,
-                },
-                out var failure
-            );
-            failure ??= await transaction!.BeginAsync(node.RequestTimeout, context.RequestAborted).ConfigureAwait(false);
             if (failure is not null)
             {
-                return Problem.ToResult(failure);
+                throw new RequestRejectedException(failure);
             }
 
-            var native = new HttpTransaction(transaction!);
+            var native = new HttpTransaction(transaction);
+            var id = seal.Write(new(node.Id, native.Id, 0));
+            context.Response.Headers.Location = $"/transactions/{id}";
             store.Keep(native);
-            transaction = null;
-            return Results.Json(
-                new BeginTransactionAnswer(
-                    seal.Write(new(node.Id, native.Id, 0)),
-                    database.Value,
-                    request.Mode ?? "deferred",
-                    node.Id.Value,
-                    (long)node.TransactionIdle.TotalMilliseconds,
-                    (long)node.TransactionTimeout.TotalMilliseconds
-                ),
-                ApiJsonContext.Default.BeginTransactionAnswer
-            );
+            await RunAloneAsync(context, node, schema, native, steps, id).ConfigureAwait(false);
+            isAnswered = !context.RequestAborted.IsCancellationRequested;
         }
         finally
         {
-            // Also if the client disconnected before it received the transaction's id.
-            transaction?.Dispose();
+            // Without the id, the client cannot end it.
+            if (!isAnswered)
+            {
+                transaction.Dispose();
+            }
         }
+    }
+
+    private static TransactionOptions OptionsOf(HttpContext context, BeginTransactionRequest request)
+    {
+        var access = ClientAccess.Of(context);
+        if (!DatabaseName.TryParse(request.Database ?? DatabaseName.Main.Value, out var database))
+        {
+            throw StrictJson.Bad($"\"{request.Database}\" is not a valid database name. Nothing was done.");
+        }
+
+        access.Require(database);
+        var mode = request.Mode
+            ?? throw StrictJson.Bad(
+                $"Unknown mode \"{request.ModeName}\"; use deferred, concurrent, immediate or read_only. Nothing was done."
+            );
+        if (mode == TransactionMode.ReadOnly && (request.Schema || !request.ForeignKeys))
+        {
+            throw StrictJson.Bad(
+                "\"schema\": true and \"foreign_keys\": false are valid only for transactions that can write, not for "
+                    + "the mode read_only. Nothing was done."
+            );
+        }
+
+        return new()
+        {
+            Database = database.Value,
+            Mode = mode,
+            WithoutForeignKeys = !request.ForeignKeys,
+            HidesIds = !request.LastInsertId,
+            MinIndex = new(request.MinIndex),
+            Client = QueryEndpoint.ClientOf(context),
+            Token = access.Token,
+        };
     }
 
     private static async Task ContinueAsync(
@@ -172,10 +161,23 @@ internal static class TransactionEndpoints
             );
         }
 
+        await RunAloneAsync(context, node, schema, native, steps, id).ConfigureAwait(false);
+    }
+
+    /// <summary>Waits for the transaction's earlier requests, executes this one, and answers it.</summary>
+    private static async Task RunAloneAsync(
+        HttpContext context,
+        ClusterNode node,
+        SchemaGate schema,
+        HttpTransaction native,
+        TransactionSteps steps,
+        string id
+    )
+    {
         await native.Gate.WaitAsync(context.RequestAborted).ConfigureAwait(false);
         try
         {
-            await RunAsync(context, node, schema, native, steps).ConfigureAwait(false);
+            await RunAsync(context, node, schema, native, steps, id).ConfigureAwait(false);
         }
         finally
         {
@@ -189,7 +191,8 @@ internal static class TransactionEndpoints
         ClusterNode node,
         SchemaGate schema,
         HttpTransaction native,
-        TransactionSteps steps
+        TransactionSteps steps,
+        string id
     )
     {
         var started = Stopwatch.GetTimestamp();
@@ -247,6 +250,12 @@ internal static class TransactionEndpoints
                 native.Counters = outcome.Result?.Counters ?? outcome.Failure?.Counters ?? native.Counters;
                 if (outcome.Failure is { } failure)
                 {
+                    if (steps.Begin is not null && IsWorthRepeating(failure))
+                    {
+                        // The client sends the whole request again, and this transaction must not keep the turn meanwhile.
+                        transaction.Dispose();
+                    }
+
                     native.IsRolledBack = transaction.IsOver;
                     await FailAsync(
                             context,
@@ -275,8 +284,14 @@ internal static class TransactionEndpoints
                 // Wait even if the client disconnects, because a repeated commit must get this result.
                 switch (await transaction.CommitAsync(steps.Id, limit, CancellationToken.None).ConfigureAwait(false))
                 {
-                    case WriteResult.Done { Index: var index }:
+                    case WriteResult.Done { Index: var index, Results: var committed }:
                         native.CommittedIndex = index.Value;
+                        if (transaction.Options.HidesIds && StatementResult.CountersAfter(committed) is { } final)
+                        {
+                            // Its rows may have got other ids than at first.
+                            native.Counters = native.Counters with { LastInsertRowid = final.LastInsertRowid };
+                        }
+
                         break;
                     case WriteResult.NotDone { Failure: var failure }:
                         native.IsRolledBack = transaction.IsOver && failure.Code != FailureCode.OutcomeUnknown;
@@ -302,11 +317,20 @@ internal static class TransactionEndpoints
         await using (json.ConfigureAwait(false))
         {
             json.WriteStartObject();
+            if (steps.Begin is { } begin)
+            {
+                json.WriteString("id"u8, id);
+                json.WriteString("database"u8, transaction.Options.Database);
+                json.WriteString("mode"u8, begin.ModeName);
+                json.WriteNumber("idle_ms"u8, (long)node.TransactionIdle.TotalMilliseconds);
+                json.WriteNumber("timeout_ms"u8, (long)node.TransactionTimeout.TotalMilliseconds);
+            }
+
             json.WriteStartArray("results"u8);
             foreach (var result in results)
             {
                 json.WriteStartObject();
-                ResultJson.WriteResult(json, result, asObjects);
+                ResultJson.WriteResult(json, result, asObjects, transaction.Options.HidesIds);
                 json.WriteEndObject();
             }
 
@@ -324,6 +348,14 @@ internal static class TransactionEndpoints
 
         await context.Response.BodyWriter.FlushAsync(context.RequestAborted).ConfigureAwait(false);
     }
+
+    private static bool IsWorthRepeating(Failure failure) =>
+        failure.Code
+            is FailureCode.NotMaster
+                or FailureCode.Overloaded
+                or FailureCode.NoQuorum
+                or FailureCode.NotReady
+                or FailureCode.Repairing;
 
     /// <summary>Reports that the transaction's node cannot be reached. It may have executed a commit before it failed.</summary>
     private static Task FailWithoutOwnerAsync(HttpContext context, SchemaGate schema, TransactionSteps steps, string why)

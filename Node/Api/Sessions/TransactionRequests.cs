@@ -1,24 +1,36 @@
-using System.Text.Json.Serialization;
+using DistDb.Node.Database.Statements;
 
 namespace DistDb.Node.Api.Sessions;
 
-/// <summary>The body of <c>POST /transactions</c>.</summary>
-/// <param name="Database">The database; null for <c>main</c>.</param>
-/// <param name="Mode"><c>deferred</c>, <c>immediate</c> or <c>read_only</c>; null for <c>deferred</c>.</param>
-/// <param name="ForeignKeys">Whether foreign keys are enforced.</param>
-/// <param name="Schema">Whether the transaction must begin on the master, because it will change the schema.</param>
-/// <param name="MinIndex">The minimum log index that its reads must see; zero for any.</param>
-[JsonUnmappedMemberHandling(JsonUnmappedMemberHandling.Disallow)]
-internal sealed record BeginTransactionRequest(
-    string? Database = null,
-    string? Mode = null,
-    bool ForeignKeys = true,
-    bool Schema = false,
-    long MinIndex = 0
-);
+/// <summary>The options in the body of <c>POST /transactions</c>.</summary>
+internal sealed record BeginTransactionRequest
+{
+    private static readonly (string Name, TransactionMode Mode)[] _modes =
+    [
+        ("deferred", TransactionMode.Deferred),
+        ("concurrent", TransactionMode.Concurrent),
+        ("immediate", TransactionMode.Immediate),
+        ("read_only", TransactionMode.ReadOnly),
+    ];
 
-/// <summary>The response of <c>POST /transactions</c>.</summary>
-/// <param name="Id">The id for <c>POST /transactions/{id}</c>, on any node.</param>
-/// <param name="Node">The node that owns it.</param>
-/// <param name="IdleMs">It is rolled back if the client sends nothing for this long.</param>
-internal sealed record BeginTransactionAnswer(string Id, string Database, string Mode, int Node, long IdleMs, long TimeoutMs);
+    /// <summary>The database; null for <c>main</c>.</summary>
+    public string? Database { get; init; }
+
+    /// <summary>The name of its mode.</summary>
+    public string ModeName { get; init; } = "deferred";
+
+    /// <summary>Its mode; null if the name is unknown.</summary>
+    public TransactionMode? Mode => _modes.Where(m => m.Name == ModeName).Select(m => (TransactionMode?)m.Mode).FirstOrDefault();
+
+    /// <summary>Whether foreign keys are enforced.</summary>
+    public bool ForeignKeys { get; init; } = true;
+
+    /// <summary>Whether the transaction must begin on the master, because it will change the schema.</summary>
+    public bool Schema { get; init; }
+
+    /// <summary>Whether its results have <c>last_insert_id</c>.</summary>
+    public bool LastInsertId { get; init; } = true;
+
+    /// <summary>The minimum log index that its reads must see; zero for any.</summary>
+    public long MinIndex { get; init; }
+}

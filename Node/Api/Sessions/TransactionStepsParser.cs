@@ -20,15 +20,24 @@ internal sealed record TransactionSteps(
     string? Id,
     SessionCounters? Counters,
     TimeSpan? Timeout
-);
+)
+{
+    /// <summary>The transaction's options if this request begins it; otherwise null.</summary>
+    public BeginTransactionRequest? Begin { get; init; }
+}
 
-/// <summary>Parses the body of <c>POST /transactions/{id}</c>, as strictly as <see cref="QueryRequestParser"/>.</summary>
+/// <summary>Parses the bodies of <c>POST /transactions</c> and <c>/transactions/{id}</c>, as strictly as <see cref="QueryRequestParser"/>.</summary>
 internal static class TransactionStepsParser
 {
     /// <exception cref="RequestRejectedException">The request is invalid.</exception>
-    public static TransactionSteps Parse(ReadOnlySpan<byte> body) => StrictJson.ReadBody(body, Read);
+    public static TransactionSteps Parse(ReadOnlySpan<byte> body) => StrictJson.ReadBody(body, json => Read(json, begin: null));
 
-    private static TransactionSteps Read(ReadOnlySpan<byte> body)
+    /// <summary>Parses the request that begins a transaction. It may be empty.</summary>
+    /// <exception cref="RequestRejectedException">The request is invalid.</exception>
+    public static TransactionSteps ParseBegin(ReadOnlySpan<byte> body) =>
+        StrictJson.ReadBody(body.IsEmpty ? "{}"u8 : body, json => Read(json, new()));
+
+    private static TransactionSteps Read(ReadOnlySpan<byte> body, BeginTransactionRequest? begin)
     {
         var reader = new Utf8JsonReader(body, StrictJson.Options);
         reader.Read();
@@ -36,12 +45,15 @@ internal static class TransactionStepsParser
             ref reader,
             JsonTokenType.StartObject,
             "The body",
-            "an object such as {\"statements\":[{\"query\":\"SELECT 1\"}],\"commit\":true}"
+            begin is null
+                ? "an object such as {\"statements\":[{\"query\":\"SELECT 1\"}],\"commit\":true}"
+                : "an object such as {\"database\":\"main\",\"mode\":\"immediate\"}"
         );
         IReadOnlyList<Statement>? statements = null;
         string? id = null;
         SessionCounters? counters = null;
         long? timeoutMs = null;
+        HashSet<string> names = [];
         bool? commit = null,
             rollback = null;
         while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
@@ -50,26 +62,29 @@ internal static class TransactionStepsParser
             reader.Read();
             switch (name)
             {
-                case "statements" when statements is null:
+                case var _ when !names.Add(name):
+                    throw StrictJson.Bad($"The field \"{name}\" is given twice.");
+                case "statements":
                     statements = QueryRequestParser.ReadStatements(ref reader, name);
                     break;
-                case "commit" when commit is null:
-                    commit = StrictJson.ReadFlag(ref reader, name);
-                    break;
-                case "rollback" when rollback is null:
-                    rollback = StrictJson.ReadFlag(ref reader, name);
-                    break;
-                case "id" when id is null:
-                    id = StrictJson.ReadOptionalText(ref reader, name);
-                    break;
-                case SessionCountersJson.Name when counters is null:
+                case SessionCountersJson.Name:
                     counters = QueryRequestParser.ReadCounters(ref reader);
                     break;
-                case "timeout_ms" when timeoutMs is null:
+                case "timeout_ms":
                     timeoutMs = StrictJson.ReadPositive(ref reader, name, int.MaxValue, "milliseconds");
                     break;
-                case "statements" or "commit" or "rollback" or "id" or "timeout_ms" or SessionCountersJson.Name:
-                    throw StrictJson.Bad($"The field \"{name}\" is given twice.");
+                case var _ when begin is not null:
+                    begin = ReadOption(ref reader, name, begin);
+                    break;
+                case "commit":
+                    commit = StrictJson.ReadFlag(ref reader, name);
+                    break;
+                case "rollback":
+                    rollback = StrictJson.ReadFlag(ref reader, name);
+                    break;
+                case "id":
+                    id = StrictJson.ReadOptionalText(ref reader, name);
+                    break;
                 default:
                     throw StrictJson.Bad(
                         $"Unknown field \"{name}\". Known fields: statements, commit, rollback, id, counters, timeout_ms."
@@ -81,7 +96,7 @@ internal static class TransactionStepsParser
         return (statements, commit, rollback) switch
         {
             (_, true, true) => throw StrictJson.Bad("\"commit\" and \"rollback\" cannot both be true."),
-            (null, not true, not true) => throw StrictJson.Bad(
+            (null, not true, not true) when begin is null => throw StrictJson.Bad(
                 "The body must contain \"statements\", \"commit\": true or \"rollback\": true."
             ),
             (_, not true, _) when id is not null => throw StrictJson.Bad("\"id\" is valid only with \"commit\": true."),
@@ -95,7 +110,28 @@ internal static class TransactionStepsParser
                 id,
                 counters,
                 timeoutMs is { } ms ? TimeSpan.FromMilliseconds(ms) : null
-            ),
+            )
+            {
+                Begin = begin,
+            },
         };
     }
+
+    private static BeginTransactionRequest ReadOption(ref Utf8JsonReader reader, string name, BeginTransactionRequest begin) =>
+        name switch
+        {
+            "database" => begin with { Database = StrictJson.ReadOptionalText(ref reader, name) },
+            "mode" => begin with { ModeName = StrictJson.ReadOptionalText(ref reader, name) ?? begin.ModeName },
+            "foreign_keys" => begin with { ForeignKeys = reader.TokenType == JsonTokenType.Null || StrictJson.ReadFlag(ref reader, name) },
+            "last_insert_id" => begin with
+            {
+                LastInsertId = reader.TokenType == JsonTokenType.Null || StrictJson.ReadFlag(ref reader, name),
+            },
+            "schema" => begin with { Schema = StrictJson.ReadFlag(ref reader, name) },
+            "min_index" => begin with { MinIndex = StrictJson.ReadCount(ref reader, name, "a log index") ?? 0 },
+            _ => throw StrictJson.Bad(
+                $"Unknown field \"{name}\". Known fields: database, mode, foreign_keys, last_insert_id, schema, min_index, statements, "
+                    + "counters, timeout_ms."
+            ),
+        };
 }

@@ -18,8 +18,11 @@ internal enum TransactionVerb
 /// <summary>When a transaction takes the write lock.</summary>
 internal enum TransactionMode
 {
-    /// <summary>At its first write.</summary>
+    /// <summary>At its commit. Until its first write, it reads a snapshot on the client's node.</summary>
     Deferred,
+
+    /// <summary>At its commit. All its statements run on the leader.</summary>
+    Concurrent,
 
     /// <summary>At its beginning.</summary>
     Immediate,
@@ -33,7 +36,7 @@ internal enum TransactionMode
 /// in a transaction.
 /// </summary>
 /// <param name="Verb">The kind of statement.</param>
-/// <param name="Mode">For <c>BEGIN</c>; includes libSQL's <c>BEGIN READONLY</c>.</param>
+/// <param name="Mode">For <c>BEGIN</c>; includes <c>CONCURRENT</c>, and libSQL's <c>READONLY</c>.</param>
 internal sealed record TransactionControl(TransactionVerb Verb, TransactionMode Mode = TransactionMode.Deferred, string Name = "")
 {
     private static readonly string[] _firstWords = ["BEGIN", "COMMIT", "END", "ROLLBACK", "SAVEPOINT", "RELEASE"];
@@ -95,6 +98,7 @@ internal sealed record TransactionControl(TransactionVerb Verb, TransactionMode 
             TransactionMode? mode =
                 tokens.TakeKeyword("IMMEDIATE") || tokens.TakeKeyword("EXCLUSIVE") ? TransactionMode.Immediate
                 : tokens.TakeKeyword("READONLY") ? TransactionMode.ReadOnly
+                : tokens.TakeKeyword("CONCURRENT") ? TransactionMode.Concurrent
                 : tokens.TakeKeyword("DEFERRED") ? TransactionMode.Deferred
                 : null;
 

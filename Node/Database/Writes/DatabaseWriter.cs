@@ -10,13 +10,19 @@ namespace DistDb.Node.Database.Writes;
 /// <see cref="Begin"/>, then <see cref="Execute"/> (on the leader) or <see cref="Replay"/> for each write, and finally <see cref="Commit"/>
 /// or <see cref="Rollback"/>.
 /// <para>Between entries it holds the file's write lock (<see cref="WriterTransaction"/>). On the leader, the effects of one interactive
-/// transaction may be present then (<see cref="InteractiveSession"/>).</para>
+/// transaction may be present then, or on top of a proposed entry (<see cref="InteractiveSession"/>).</para>
 /// <para>Its parts have no locks of their own, so only the writer may use them.</para>
 /// </summary>
 internal sealed class DatabaseWriter : IDisposable
 {
     /// <summary>The last time that SQLite's date functions support: the end of the year 9999.</summary>
     internal const long TimeMsMax = 253_402_300_799_999;
+
+    /// <summary>A statement on top of an entry delays the entry's commit, so a slower one waits for that.</summary>
+    private static readonly TimeSpan _onEntryMax = TimeSpan.FromMilliseconds(50);
+
+    // Shared by all writers, so that a file that is opened again has a new version.
+    private static long _lastVersion;
 
     private readonly Connection _connection;
     private readonly ReplicaState _state;
@@ -30,6 +36,14 @@ internal sealed class DatabaseWriter : IDisposable
     private readonly InteractiveStatementExecutor _interactive;
     private readonly InteractiveSession _session;
     private readonly WriteExecutor _writes;
+
+    // The writes that the leader has executed in the open entry. They are repeated if an interactive statement rolls them back.
+    private readonly List<LoggedWrite> _executed = [];
+
+    // Identify the content: the current one, that before the open entry, and the last one that was rolled back or may have been.
+    private long _version = Interlocked.Increment(ref _lastVersion);
+    private long _committedVersion;
+    private long _discardedVersion = Interlocked.Read(ref _lastVersion) - 1;
 
     private EntryContext _entry;
     private bool _begun;
@@ -176,8 +190,8 @@ internal sealed class DatabaseWriter : IDisposable
             );
         }
 
-        (_previousIndex, _entry) = (AppliedIndex, entry);
-        _begun = true;
+        (_previousIndex, _entry, _committedVersion) = (AppliedIndex, entry, _version);
+        (_begun, _session.HasRolledBackAll) = (true, false);
         _changeLog.HasChanges = false;
         BeginChanges();
     }
@@ -197,9 +211,11 @@ internal sealed class DatabaseWriter : IDisposable
 
     /// <summary>Gives the open entry its position in the log, which the leader learns only after the execution.</summary>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
+    /// <exception cref="ReplayMismatchException">The entry had to be executed again, and had another effect.</exception>
     internal void Renumber(long index)
     {
         RequireEntry();
+        Restore(index);
         if (index != _entry.Index)
         {
             RequireValid(_entry with { Index = index }, _previousIndex);
@@ -218,7 +234,46 @@ internal sealed class DatabaseWriter : IDisposable
     public WriteOutcome Execute(WriteCommand command, int ordinal, WriteRights rights, TimeSpan limit)
     {
         RequireEntry();
-        return _writes.Execute(_entry, command, ordinal, rights, limit);
+        var outcome = _writes.Execute(_entry, command, ordinal, rights, limit);
+        if (outcome is WriteOutcome.Succeeded { Effect: var effect })
+        {
+            _executed.Add(new(command, effect));
+            NoteChange();
+        }
+
+        return outcome;
+    }
+
+    /// <summary>
+    /// On the leader, checks that an interactive transaction has the results that its client saw, if it is the open entry's next write.
+    /// </summary>
+    /// <param name="transaction">The transaction. Its statements for the log are updated.</param>
+    /// <param name="rights">Has the interruption, and the limit of result bytes for each statement.</param>
+    /// <param name="limit">The time limit for all statements together.</param>
+    /// <returns>Why it cannot be committed, or null. After a failure, check <see cref="TransactionLost"/>.</returns>
+    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
+    public Failure? Confirm(InteractiveTransaction transaction, WriteRights rights, TimeSpan limit)
+    {
+        RequireEntry();
+
+        // Without writes, it takes effect at its last statement, unless what it saw then was never committed.
+        if (transaction.Version == _version || (!transaction.HasWritten && transaction.Version > _discardedVersion))
+        {
+            return null;
+        }
+
+        var failure = _session.Resume(transaction, _version, rights, limit);
+        try
+        {
+            Restore(_entry.Index);
+            return failure;
+        }
+        catch (ReplayMismatchException)
+        {
+            // Nothing was proposed yet, so the caller can execute the other writes again.
+            _transaction.Rollback();
+            return InteractiveTransaction.Irreproducible;
+        }
     }
 
     /// <summary>Executes a write from the log.</summary>
@@ -271,6 +326,7 @@ internal sealed class DatabaseWriter : IDisposable
     {
         RequireEntry();
         var outcome = _writes.Replay(_entry, write, ordinal, collectRows, interruption);
+        NoteChange();
         interruption.ThrowIfCancellationRequested();
         return outcome;
     }
@@ -294,6 +350,7 @@ internal sealed class DatabaseWriter : IDisposable
         RequireEntry();
         var content = new ComputedContent(_connection);
         var report = content.Recompute();
+        NoteChange();
         if (content.HasStoredColumns())
         {
             // These changes were not captured.
@@ -313,6 +370,8 @@ internal sealed class DatabaseWriter : IDisposable
     public void Commit()
     {
         RequireEntry();
+        Restore(_entry.Index);
+        _executed.Clear();
         _changeLog.End(_entry, isNew: IsCreatedByEntry);
         _state.StoreApplied(_entry);
         _transaction.Commit();
@@ -334,7 +393,10 @@ internal sealed class DatabaseWriter : IDisposable
             return;
         }
 
+        Suspend();
         _transaction.Rollback();
+        _executed.Clear();
+        (_discardedVersion, _version) = (_version == _committedVersion ? _discardedVersion : _version, _committedVersion);
         _begun = false;
         Cluster?.EndEntry(isCommitted: false);
         _changeLog.Ended(isCommitted: false);
@@ -403,32 +465,23 @@ internal sealed class DatabaseWriter : IDisposable
     }
 
     /// <summary>
-    /// On the leader, executes a statement of an interactive transaction, so that its client sees the result. No other client sees it.
+    /// On the leader, executes a statement of an interactive transaction, so that its client sees the result. No other client sees it. If an
+    /// entry is open, the statement sees its writes, and may be <see cref="StepOutcome.IsPostponed"/>.
     /// </summary>
-    /// <param name="transaction">The database's only interactive transaction. Nothing else was written to the database since its first
-    /// statement.</param>
+    /// <param name="transaction">The transaction. It is over if one of its earlier results has changed.</param>
     /// <param name="statement">A single statement other than BEGIN, COMMIT and ROLLBACK.</param>
     /// <param name="rights">The client's permissions, and its limit of result bytes.</param>
     /// <param name="limit">The time limit of the statement.</param>
-    /// <exception cref="InvalidOperationException">An entry is open.</exception>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public StepOutcome Step(InteractiveTransaction transaction, Statement statement, WriteRights rights, TimeSpan limit)
-    {
-        RequireNoEntry();
-        return _session.Step(transaction, statement, rights, limit);
-    }
+    public StepOutcome Step(InteractiveTransaction transaction, Statement statement, WriteRights rights, TimeSpan limit) =>
+        Resume(transaction, rights, limit) ?? _session.Step(statement, rights, _begun ? _onEntryMax : limit, _begun);
 
     /// <summary>On the leader, returns the parameters and columns of a statement without executing it.</summary>
-    /// <param name="transaction">As for <see cref="Step"/>.</param>
-    /// <param name="statement">A single statement other than transaction control.</param>
     /// <returns>The result is a <see cref="StatementDescription"/>.</returns>
-    /// <exception cref="InvalidOperationException">An entry is open.</exception>
+    /// <inheritdoc cref="Step" path="/param"/>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public StepOutcome Describe(InteractiveTransaction transaction, Statement statement)
-    {
-        RequireNoEntry();
-        return _session.Describe(transaction, statement);
-    }
+    public StepOutcome Describe(InteractiveTransaction transaction, Statement statement, WriteRights rights, TimeSpan limit) =>
+        Resume(transaction, rights, limit) ?? _session.Describe(statement);
 
     /// <summary>Rolls back the effects of the current interactive transaction, if there is one, until it continues.</summary>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
@@ -475,6 +528,58 @@ internal sealed class DatabaseWriter : IDisposable
         _state.Read();
         Cluster?.Read();
     }
+
+    /// <summary>Makes the effects of a transaction present. Returns null, or the outcome of its request if that is not possible.</summary>
+    private StepOutcome? Resume(InteractiveTransaction transaction, WriteRights rights, TimeSpan limit)
+    {
+        if (!_session.IsPresent(transaction))
+        {
+            // First, because it may roll back the entry.
+            Suspend();
+        }
+
+        if (_begun && _session.HasRolledBackAll)
+        {
+            return new() { IsPostponed = true };
+        }
+
+        if (!_begun && transaction.Version == 0 && AppliedIndex <= transaction.BasisIndex)
+        {
+            transaction.Version = _version;
+        }
+
+        return _session.Resume(transaction, _version, rights, _begun ? _onEntryMax : limit) switch
+        {
+            null => null,
+            { Code: FailureCode.Timeout } when _begun => new() { IsPostponed = true },
+            var failure => new(null, failure, IsOver: true),
+        };
+    }
+
+    /// <summary>Removes an interactive transaction from the open entry. If one has rolled the entry back, executes it again.</summary>
+    /// <param name="index">The entry's index in that case.</param>
+    /// <exception cref="ReplayMismatchException">The entry has another effect now. The caller rolls back.</exception>
+    private void Restore(long index)
+    {
+        Suspend();
+        if (!_session.HasRolledBackAll)
+        {
+            return;
+        }
+
+        var (writes, version, discardedVersion) = (_executed.ToArray(), _version, _discardedVersion);
+        Rollback();
+        Begin(_entry with { Index = index });
+        foreach (var (ordinal, write) in writes.Index())
+        {
+            Replay(write, ordinal, collectRows: false);
+        }
+
+        _executed.AddRange(writes);
+        (_version, _discardedVersion) = (version, discardedVersion);
+    }
+
+    private void NoteChange() => _version = Interlocked.Increment(ref _lastVersion);
 
     private static void RequireValid(EntryContext entry, long previousIndex)
     {

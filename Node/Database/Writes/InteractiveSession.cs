@@ -3,9 +3,8 @@ using DistDb.Node.Commands;
 namespace DistDb.Node.Database.Writes;
 
 /// <summary>
-/// The interactive transaction whose effects are present in the writer's SQLite transaction between log entries (docs/adr/0018). They are
-/// in a savepoint, and are rolled back whenever the writer is needed for an entry. The caller ensures that
-/// no entry is open.
+/// The interactive transaction whose effects are present in the writer's SQLite transaction (docs/adr/0018). They are in a savepoint, which
+/// may be on top of an open entry, and are rolled back whenever the writer is needed for something else.
 /// </summary>
 /// <param name="interactive">Executes the transaction's statements.</param>
 internal sealed class InteractiveSession(
@@ -22,68 +21,81 @@ internal sealed class InteractiveSession(
     /// <summary>Whether the database contains effects of an interactive transaction.</summary>
     public bool IsActive => _current is not null;
 
-    /// <inheritdoc cref="DatabaseWriter.Step"/>
-    public StepOutcome Step(InteractiveTransaction transaction, Statement statement, WriteRights rights, TimeSpan limit)
+    /// <summary>Set when the whole SQLite transaction is rolled back, including an entry below the savepoint. The owner resets it.</summary>
+    public bool HasRolledBackAll { get; set; }
+
+    /// <summary>Whether the database contains the effects of this transaction.</summary>
+    public bool IsPresent(InteractiveTransaction transaction) => _current == transaction;
+
+    /// <summary>Executes a statement of the transaction that is present.</summary>
+    /// <param name="statement">A single statement other than BEGIN, COMMIT and ROLLBACK.</param>
+    /// <param name="rights">The client's permissions, and its limit of result bytes.</param>
+    /// <param name="limit">The time limit of the statement.</param>
+    /// <param name="isOnEntry">Whether an entry is open. Then a statement that reaches its limit is only postponed.</param>
+    public StepOutcome Step(Statement statement, WriteRights rights, TimeSpan limit, bool isOnEntry)
     {
-        if (_current != transaction && !TryResume(transaction, rights.Interruption))
-        {
-            return new(null, InteractiveTransaction.Irreproducible, IsOver: true);
-        }
-
-        statements.SetLimits(limit, rights.ResultBytesMax, rights);
-        connection.Counters.Values = statement.Counters;
-        Failure? failure;
-        StatementResult? result = null;
-        var kind = InteractiveStatementKind.Control;
-        try
-        {
-            failure = interactive.Run(
-                transaction.Context,
-                statement,
-                SeedOrdinals.Next(transaction),
-                rights,
-                isLogged: false,
-                out result,
-                out kind
-            );
-        }
-        catch (StorageFailedException e) when (WriterTransaction.IsOfWriteAlone(e, rights))
-        {
-            failure = writerTransaction.Reject(e);
-        }
-
+        var transaction = _current!;
+        var failure = Run(transaction.Prepare(statement), transaction.NextOrdinals, rights, limit, out var result, out var kind);
         statements.RemoveLimits();
         failure = failure is null ? null : failure with { Counters = connection.Counters.Values };
+        if (isOnEntry && failure?.Code == FailureCode.Timeout)
+        {
+            Suspend();
+            return new() { IsPostponed = true };
+        }
+
         if (!connection.InTransaction)
         {
             // After an interrupt or ON CONFLICT ROLLBACK, SQLite has rolled back the whole transaction.
-            _current = null;
-            End();
+            Suspend();
             return new(null, failure, IsOver: true);
         }
 
-        if (kind == InteractiveStatementKind.Read)
-        {
-            transaction.ReadCount++;
-        }
-        else
-        {
-            transaction.Add(
-                failure is null ? statement : TransactionContext.Failed,
-                failure is null && kind == InteractiveStatementKind.Write ? result : null,
-                connection.LastInsertId
-            );
-        }
-
         // A read inserts nothing.
-        return new(kind == InteractiveStatementKind.Write || result is null ? result : result with { LastInsertId = 0 }, failure);
+        result =
+            failure is not null ? null
+            : kind == InteractiveStatementKind.Write ? result
+            : result! with { LastInsertId = 0 };
+        var outcome = new StepOutcome(result, failure);
+        transaction.Add(statement, outcome, kind, connection.LastInsertId, isFinal: transaction.HasTurn && !isOnEntry);
+        return outcome;
     }
 
-    /// <inheritdoc cref="DatabaseWriter.Describe"/>
-    public StepOutcome Describe(InteractiveTransaction transaction, Statement statement) =>
-        _current != transaction && !TryResume(transaction)
-            ? new(null, InteractiveTransaction.Irreproducible, IsOver: true)
-            : new(statements.Describe(statement.Sql, out var failure)?.ToResult(), failure);
+    /// <summary>Returns the parameters and columns of a statement of the transaction that is present.</summary>
+    public StepOutcome Describe(Statement statement) => new(statements.Describe(statement.Sql, out var failure)?.ToResult(), failure);
+
+    /// <summary>Makes a transaction the one that is present: executes its statements again, unless it already is.</summary>
+    /// <param name="transaction">The transaction.</param>
+    /// <param name="version">The content. If it is new to the transaction, the results are compared with those that the client saw.</param>
+    /// <param name="rights">Has the interruption, and the limit of result bytes for each statement.</param>
+    /// <param name="limit">The time limit of that comparison.</param>
+    /// <returns>Why that failed, or null. After a failure, no transaction is present.</returns>
+    public Failure? Resume(InteractiveTransaction transaction, long version, WriteRights rights, TimeSpan limit)
+    {
+        if (_current == transaction)
+        {
+            return null;
+        }
+
+        Suspend();
+        if (!connection.InTransaction)
+        {
+            writerTransaction.Begin();
+        }
+
+        interactive.ClearSavepoints();
+        statements.Begin(transaction.WithoutForeignKeys);
+        savepoint.Begin(new(0, transaction.Context.TimeMs, transaction.Context.Seed), 0);
+        _current = transaction;
+        var failure = transaction.Version == version ? Repeat(transaction, rights) : Compare(transaction, version, rights, limit);
+        statements.RemoveLimits();
+        if (failure is not null)
+        {
+            Suspend();
+        }
+
+        return failure;
+    }
 
     /// <inheritdoc cref="DatabaseWriter.Suspend"/>
     public void Suspend()
@@ -95,62 +107,103 @@ internal sealed class InteractiveSession(
 
         _current = null;
         savepoint.Rollback();
-        End();
-    }
-
-    /// <summary>Executes the transaction's statements again.</summary>
-    /// <returns>False if the result differs; then its effects were rolled back again.</returns>
-    private bool TryResume(InteractiveTransaction transaction, CancellationToken interruption = default)
-    {
-        Suspend();
-        if (!connection.InTransaction)
-        {
-            writerTransaction.Begin();
-        }
-
-        interactive.ClearSavepoints();
-        statements.Begin(transaction.WithoutForeignKeys);
-        savepoint.Begin(new(0, transaction.Context.TimeMs, transaction.Context.Seed), 0);
-        _current = transaction;
-        statements.RemoveLimits(interruption);
-        long rowsAffected = 0;
-        for (var i = 0; i < transaction.Statements.Count; i++)
-        {
-            var failure = interactive.Run(
-                transaction.Context,
-                transaction.Statements[i],
-                new(i, i),
-                new(MayChangeSchema: true),
-                isLogged: true,
-                out var result,
-                out _
-            );
-            if (failure is not null)
-            {
-                Suspend();
-                return false;
-            }
-
-            rowsAffected += result!.RowsAffected;
-        }
-
-        if (new WriteEffect(rowsAffected, connection.LastInsertId) == transaction.Effect || transaction.Statements.Count == 0)
-        {
-            return true;
-        }
-
-        Suspend();
-        return false;
-    }
-
-    private void End()
-    {
         interactive.ClearSavepoints();
         statements.End();
         schema.EndInteractive();
         if (!connection.InTransaction)
         {
+            HasRolledBackAll = true;
             writerTransaction.Begin();
+        }
+    }
+
+    /// <summary>Executes the statements for the log on the content on which they have succeeded before.</summary>
+    private Failure? Repeat(InteractiveTransaction transaction, WriteRights rights)
+    {
+        statements.RemoveLimits(rights.Interruption);
+        long rowsAffected = 0;
+        foreach (var (i, statement) in transaction.Statements.Index())
+        {
+            if (
+                interactive.Run(
+                    transaction.Context,
+                    statement,
+                    new(i, i),
+                    new(MayChangeSchema: true),
+                    isLogged: true,
+                    out var result,
+                    out _
+                )
+                is not null
+            )
+            {
+                return InteractiveTransaction.Irreproducible;
+            }
+
+            rowsAffected += result!.RowsAffected;
+        }
+
+        return new WriteEffect(rowsAffected, connection.LastInsertId) == transaction.Effect ? null : InteractiveTransaction.Irreproducible;
+    }
+
+    /// <summary>Executes all steps on a new content, on which they may take any time.</summary>
+    private Failure? Compare(InteractiveTransaction transaction, long version, WriteRights rights, TimeSpan limit)
+    {
+        statements.SetLimits(limit, rights.ResultBytesMax, rights);
+        List<Statement> logged = new(transaction.Statements.Count);
+        long? rowid = null;
+        foreach (var step in transaction.Steps)
+        {
+            var statement = step.ContinuesRowid ? InteractiveStep.WithRowid(step.Statement, rowid) : step.Statement;
+            var left = connection.Limit.TimeLeft is { } time ? new(Math.Max(0, time.Ticks)) : limit;
+            var failure = Run(
+                step.Digest is null ? TransactionContext.Failed with { Counters = statement.Counters } : statement,
+                step.Ordinals,
+                rights,
+                left,
+                out var result,
+                out var kind
+            );
+            if (failure is { Code: FailureCode.Timeout or FailureCode.Overloaded })
+            {
+                return failure;
+            }
+
+            if (!connection.InTransaction || (step.Digest is { } seen && seen != transaction.DigestOf(result, failure, kind)))
+            {
+                return transaction.Conflict(step);
+            }
+
+            rowid = connection.Counters.Values?.LastInsertRowid;
+            if (!step.IsRead)
+            {
+                logged.Add(step.HasFailed ? TransactionContext.Failed : statement);
+            }
+        }
+
+        transaction.Confirm(version, logged, connection.LastInsertId, rowid);
+        return null;
+    }
+
+    private Failure? Run(
+        Statement statement,
+        SeedOrdinals ordinals,
+        WriteRights rights,
+        TimeSpan limit,
+        out StatementResult? result,
+        out InteractiveStatementKind kind
+    )
+    {
+        statements.SetLimits(limit, rights.ResultBytesMax, rights);
+        connection.Counters.Values = statement.Counters;
+        try
+        {
+            return interactive.Run(_current!.Context, statement, ordinals, rights, isLogged: false, out result, out kind);
+        }
+        catch (StorageFailedException e) when (WriterTransaction.IsOfWriteAlone(e, rights))
+        {
+            (result, kind) = (null, InteractiveStatementKind.Control);
+            return writerTransaction.Reject(e);
         }
     }
 }

@@ -229,8 +229,4 @@ internal enum InteractiveStatementKind
 /// <summary>
 /// Determines a statement's random numbers: its position among the logged statements, or, counted down from the end, among the reads.
 /// </summary>
-internal readonly record struct SeedOrdinals(int Write, int Read)
-{
-    public static SeedOrdinals Next(InteractiveTransaction transaction) =>
-        new(transaction.Statements.Count, int.MaxValue - 1 - transaction.ReadCount);
-}
+internal readonly record struct SeedOrdinals(int Write, int Read);

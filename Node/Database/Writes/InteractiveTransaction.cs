@@ -1,20 +1,28 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Database.Statements;
 
 namespace DistDb.Node.Database.Writes;
 
 /// <summary>
-/// A client's open transaction, on the leader. It consists of the statements that changed something. Usually their effects are present in
-/// the writer's SQLite transaction (<see cref="DatabaseWriter.Step"/>). When the writer is needed for something else, they are rolled back,
-/// and executed again when the transaction continues. The result is the same, because time and random numbers are the same and no other
-/// client changes the database in the meantime.
+/// A client's open transaction, on the leader: its statements, and digests of their results (docs/adr/0018). Their effects are present in
+/// the writer's SQLite transaction only until the writer is needed for something else. When the transaction continues, they are executed
+/// again, with the same time and random numbers. If others have written in the meantime, each result must be the one that the client saw.
 /// </summary>
 /// <param name="context">Its time and random seed.</param>
 /// <param name="withoutForeignKeys">Whether foreign keys are not enforced.</param>
 internal sealed class InteractiveTransaction(TransactionContext context, bool withoutForeignKeys)
 {
-    private readonly List<Statement> _statements = [];
+    private const int QuotedLengthMax = 200;
 
-    /// <summary>The error if the statements have a different effect when they are repeated.</summary>
+    private readonly List<InteractiveStep> _steps = [];
+    private List<Statement> _statements = [];
+    private int _readCount;
+
+    // The connection's last inserted rowid as the client knows it, and as the last execution has left it.
+    private long? _shownRowid;
+    private long? _rowid;
+
+    /// <summary>The error if the statements have a different effect when they are repeated on the same content.</summary>
     internal static Failure Irreproducible { get; } =
         new(
             FailureCode.TransactionLost,
@@ -25,32 +33,153 @@ internal sealed class InteractiveTransaction(TransactionContext context, bool wi
 
     public bool WithoutForeignKeys { get; } = withoutForeignKeys;
 
+    /// <summary>Whether it has begun without its turn, so that its client expects conflicts.</summary>
+    public bool IsConcurrent { get; init; }
+
+    /// <summary>Whether its client does not learn the ids of inserted rows unless it selects them. Then they may change.</summary>
+    public bool HidesIds { get; init; }
+
+    /// <summary>The entry whose content its first reads have seen; null if it has made none before it came to the leader.</summary>
+    public long? BasisIndex { get; init; }
+
+    /// <summary>Whether nobody else can write to its database from now on.</summary>
+    public bool HasTurn { get; set; }
+
+    /// <summary>The statements whose results matter, in order.</summary>
+    public IReadOnlyList<InteractiveStep> Steps => _steps;
+
     /// <summary>The statements for the log: see <see cref="TransactionContext"/>.</summary>
     public IReadOnlyList<Statement> Statements => _statements;
+
+    /// <summary>Approximate bytes of the steps.</summary>
+    public long Bytes { get; private set; }
 
     /// <summary>Whether there is something to commit.</summary>
     public bool HasWritten { get; private set; }
 
-    /// <summary>The combined effect of its statements, which must be the same when they are repeated.</summary>
+    /// <summary>The combined effect of its statements on the content of <see cref="Version"/>.</summary>
     public WriteEffect Effect { get; private set; }
 
-    /// <summary>The number of reads, so that each gets its own random numbers.</summary>
-    internal int ReadCount { get; set; }
+    /// <summary>The last content on which its results were those that the client saw; 0 for none.</summary>
+    public long Version { get; set; }
 
-    /// <summary>Adds a statement for the log.</summary>
-    /// <param name="statement">The statement, or <see cref="TransactionContext.Failed"/>.</param>
-    /// <param name="result">Its result; null if it changes no content.</param>
-    /// <param name="lastInsertId">The last inserted rowid so far.</param>
-    internal void Add(Statement statement, StatementResult? result, long lastInsertId)
+    /// <summary>The SQL whose result has changed, or null.</summary>
+    public string? ConflictingSql { get; private set; }
+
+    /// <summary>The random numbers of the next statement.</summary>
+    internal SeedOrdinals NextOrdinals => new(_statements.Count, int.MaxValue - 1 - _readCount);
+
+    /// <summary>Adds a read that the client's node has answered.</summary>
+    public void AddRead(SeenResult read)
     {
-        _statements.Add(statement);
-        HasWritten |= result is not null;
-        Effect = new(Effect.RowsAffected + (result?.RowsAffected ?? 0), lastInsertId);
+        Add(new(read.Statement, NextOrdinals, read.Digest, IsRead: true, HasFailed: false, ContinuesRowid: false));
+        _readCount++;
     }
+
+    /// <summary>A client's next statement. If it carries the rowid that the client was told, it gets the current one instead.</summary>
+    internal Statement Prepare(Statement statement) => Continues(statement) ? InteractiveStep.WithRowid(statement, _rowid) : statement;
+
+    /// <summary>Adds a client's statement after its first execution.</summary>
+    /// <param name="statement">The statement as it has arrived.</param>
+    /// <param name="outcome">What the client gets.</param>
+    /// <param name="kind">What the statement did.</param>
+    /// <param name="lastInsertId">The last inserted rowid so far.</param>
+    /// <param name="isFinal">Whether the content cannot change before the commit.</param>
+    internal void Add(Statement statement, StepOutcome outcome, InteractiveStatementKind kind, long lastInsertId, bool isFinal)
+    {
+        var (isRead, executed) = (kind == InteractiveStatementKind.Read, Prepare(statement));
+        var tellsNothing = outcome.Failure is { } failure && !SeenResult.DependsOnData(failure);
+        if (!isRead || !(isFinal || tellsNothing))
+        {
+            var digest = tellsNothing ? default(UInt128?) : DigestOf(outcome.Result, outcome.Failure, kind);
+            Add(new(statement, NextOrdinals, digest, isRead, outcome.Failure is not null, Continues(statement)));
+        }
+
+        if (isRead)
+        {
+            _readCount++;
+        }
+        else
+        {
+            var result = kind == InteractiveStatementKind.Write ? outcome.Result : null;
+            _statements.Add(outcome.Failure is null ? executed : TransactionContext.Failed);
+            HasWritten |= result is not null;
+            Effect = new(Effect.RowsAffected + (result?.RowsAffected ?? 0), lastInsertId);
+        }
+
+        var told = outcome.Result?.Counters ?? outcome.Failure?.Counters;
+        (_shownRowid, _rowid) = ((told ?? statement.Counters)?.LastInsertRowid, (told ?? executed.Counters)?.LastInsertRowid);
+    }
+
+    /// <summary>The digest of what the client learns from a statement.</summary>
+    internal UInt128 DigestOf(StatementResult? result, Failure? failure, InteractiveStatementKind kind) =>
+        SeenResult.DigestOf(
+            result is not null && (HidesIds || kind != InteractiveStatementKind.Write) ? result with { LastInsertId = 0 } : result,
+            failure
+        );
+
+    /// <summary>All steps had the same results on another content.</summary>
+    /// <param name="version">That content.</param>
+    /// <param name="statements">The statements for the log, with the rowids that they had there.</param>
+    /// <param name="lastInsertId">The last rowid that they have inserted.</param>
+    /// <param name="rowid">The connection's last inserted rowid after them.</param>
+    internal void Confirm(long version, List<Statement> statements, long lastInsertId, long? rowid) =>
+        (Version, _statements, Effect, _rowid) = (version, statements, Effect with { LastInsertId = lastInsertId }, rowid);
+
+    /// <summary>A step has another result now. Returns the error for the client.</summary>
+    internal Failure Conflict(InteractiveStep step)
+    {
+        var sql = ConflictingSql = step.Statement.Sql;
+        var quoted = sql.Length <= QuotedLengthMax ? sql : string.Concat(sql.EnumerateRunes().Take(QuotedLengthMax)) + "...";
+        return !IsConcurrent
+            ? Irreproducible
+            : new(
+                FailureCode.Busy,
+                $"database is locked: another client has changed the result of this transaction's statement \"{quoted}\". The "
+                    + "transaction was rolled back; run it again, or begin it as immediate.",
+                SqliteErrors.BusySnapshot
+            );
+    }
+
+    private bool Continues(Statement statement) => _shownRowid is not null && statement.Counters?.LastInsertRowid == _shownRowid;
+
+    private void Add(InteractiveStep step)
+    {
+        _steps.Add(step);
+        Bytes += WriteSize.Of([step.Statement]);
+    }
+}
+
+/// <summary>A statement that an interactive transaction has executed.</summary>
+/// <param name="Statement">The statement as it has arrived.</param>
+/// <param name="Ordinals">Determine its random numbers.</param>
+/// <param name="Digest">What its client has seen; null for an error that does not depend on the data.</param>
+/// <param name="IsRead">Whether it only reads, so that it is not logged.</param>
+/// <param name="HasFailed">Whether it failed, so that the log gets <see cref="TransactionContext.Failed"/>.</param>
+/// <param name="ContinuesRowid">Whether <c>last_insert_rowid()</c> is what the earlier statements have left.</param>
+internal sealed record InteractiveStep(
+    Statement Statement,
+    SeedOrdinals Ordinals,
+    UInt128? Digest,
+    bool IsRead,
+    bool HasFailed,
+    bool ContinuesRowid
+)
+{
+    /// <summary>A statement that has counters, with another last inserted rowid.</summary>
+    public static Statement WithRowid(Statement statement, long? rowid) =>
+        statement with
+        {
+            Counters = statement.Counters! with { LastInsertRowid = rowid },
+        };
 }
 
 /// <summary>The result of a statement in an interactive transaction.</summary>
 /// <param name="Result">Its result if it succeeded.</param>
 /// <param name="Failure">The error if it failed.</param>
-/// <param name="IsOver">Whether SQLite has rolled back the whole transaction with it.</param>
-internal readonly record struct StepOutcome(StatementResult? Result, Failure? Failure, bool IsOver = false);
+/// <param name="IsOver">Whether the whole transaction was rolled back with it.</param>
+internal readonly record struct StepOutcome(StatementResult? Result, Failure? Failure, bool IsOver = false)
+{
+    /// <summary>Whether it must be executed again once no entry is open. The transaction is as before.</summary>
+    public bool IsPostponed { get; init; }
+}

@@ -8,7 +8,6 @@ using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
-using DistDb.Node.Replication.Transactions;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Telemetry;
 
@@ -232,7 +231,6 @@ internal sealed class ReadService(
     }
 
     public async Task<ReadOutcome> ReadAsync(
-        Transaction transaction,
         ReadSnapshot snapshot,
         DatabaseLease lease,
         Statement statement,
@@ -248,14 +246,8 @@ internal sealed class ReadService(
             }
 
             // Not on the caller's thread, which may have to serve other requests.
-            var outcome = await Task.Run(() => snapshot.Query(statement, new(deadline.Remaining), cancellationToken), cancellationToken)
+            return await Task.Run(() => snapshot.Query(statement, new(deadline.Remaining), cancellationToken), cancellationToken)
                 .ConfigureAwait(false);
-            if (outcome is ReadOutcome.RowsRead)
-            {
-                transaction.NoteRead();
-            }
-
-            return outcome;
         }
         catch (StorageFailedException e) when (lease.IsOver || !health.Current.CanServe || e.IsDamage)
         {

@@ -6,10 +6,15 @@ namespace DistDb.Node.Replication.Transactions;
 
 /// <summary>
 /// An interactive transaction at the leader. The lock of <see cref="TransactionManager"/> guards it, except while it
-/// <see cref="IsExecuting"/>.
+/// has an <see cref="Execution"/>.
 /// </summary>
 internal sealed class LeaderTransaction(Guid id, NodeId origin, TransactionStart start)
 {
+    /// <summary>The repetitions grow with the square of this.</summary>
+    private const int StepsMax = 100;
+
+    private static readonly TimeSpan _spentMax = TimeSpan.FromSeconds(1);
+
     public Guid Id { get; } = id;
 
     public NodeId Origin { get; } = origin;
@@ -19,11 +24,38 @@ internal sealed class LeaderTransaction(Guid id, NodeId origin, TransactionStart
     /// <summary>Identifies the process of <see cref="Origin"/> when the transaction began; 0 if unknown.</summary>
     public ulong Incarnation { get; set; }
 
-    /// <summary>Its executed statements; null until its turn.</summary>
+    /// <summary>Its executed statements; null until the first one, or its turn.</summary>
     public InteractiveTransaction? Content { get; set; }
 
-    /// <summary>Approximate bytes of the executed statements.</summary>
-    public long Bytes { get; set; }
+    /// <summary>The time that its statements have taken, with their repetitions.</summary>
+    public TimeSpan Spent { get; set; }
+
+    /// <summary>Whether it is too expensive to repeat for each statement. Then it needs its turn, and nothing runs beside it.</summary>
+    public bool IsLong => Spent > _spentMax || Content?.Steps.Count > StepsMax;
+
+    /// <summary>Whether it has its turn, or waits for it.</summary>
+    public bool NeedsTurn { get; set; }
+
+    /// <summary>Whether its request waits until its database has no open entry.</summary>
+    public bool IsPostponed { get; set; }
+
+    /// <summary>Its place in the <see cref="ConflictQueues"/>, or null.</summary>
+    public int? Queue { get; set; }
+
+    /// <summary>Until when its request may wait there; null if it does not.</summary>
+    public Deadline? QueuedUntil { get; set; }
+
+    /// <summary>When others stop waiting for it if its client sends nothing.</summary>
+    public Deadline Pause { get; set; }
+
+    /// <summary>The time limit of its commit while that is in the queue; otherwise null.</summary>
+    public Deadline? CommitDeadline { get; set; }
+
+    /// <summary>Whether the leader waits for its client, not the other way round.</summary>
+    public bool IsWaitingForClient => Request is null && CommitDeadline is not { HasPassed: false };
+
+    /// <summary>Whether its client has sent nothing for <see cref="ConflictQueues.PauseMax"/>.</summary>
+    public bool IsPaused => IsWaitingForClient && Pause.HasPassed;
 
     /// <summary>The request to process next.</summary>
     public TransactionRequest? Request { get; set; }
@@ -43,8 +75,8 @@ internal sealed class LeaderTransaction(Guid id, NodeId origin, TransactionStart
     /// <summary>When it is rolled back in any case.</summary>
     public Deadline End { get; set; }
 
-    /// <summary>Whether its lane is executing its request.</summary>
-    public bool IsExecuting { get; set; }
+    /// <summary>Stops its request while its lane is executing that; otherwise null.</summary>
+    public CancellationTokenSource? Execution { get; set; }
 
     /// <summary>Whether it is part of the open batch.</summary>
     public bool IsCommitting { get; set; }

@@ -25,12 +25,15 @@ internal sealed class Transaction : IDisposable
     private readonly TransactionOptions _options;
     private readonly SavepointStack _savepoints = new();
     private readonly Guid _id = Guid.NewGuid();
+
+    // The results that the snapshot has given, while they are within the limits. The leader compares them.
+    private readonly List<SeenResult> _reads = [];
+    private long _readBytes;
     private Reading? _reading;
     private (NodeId Leader, Term Term)? _leader;
     private long? _basis;
     private int _number;
     private TimeSpan _leaderTime;
-    private bool _hasRead;
     private int _isEnded;
     private volatile Failure? _loss;
 
@@ -63,13 +66,16 @@ internal sealed class Transaction : IDisposable
     /// Begins the transaction: waits for its turn or takes a snapshot. A deferred transaction takes it at its first statement.
     /// </summary>
     /// <param name="limit">Maximum time to wait.</param>
+    /// <param name="isStatementNext">Whether a statement follows at once. Then it waits for the turn, which saves a round trip.</param>
     /// <returns>Null, or why the transaction could not begin and has ended.</returns>
-    public async Task<Failure?> BeginAsync(TimeSpan limit, CancellationToken cancellationToken)
+    public async Task<Failure?> BeginAsync(TimeSpan limit, bool isStatementNext, CancellationToken cancellationToken)
     {
         var deadline = _owner.Time.DeadlineAfter(limit);
-        if (_options.Mode == TransactionMode.Immediate)
+        if (_options.BeginsOnLeader)
         {
-            return (await SendAsync(null, deadline, cancellationToken).ConfigureAwait(false)).Failure;
+            return _options.Mode == TransactionMode.Concurrent || isStatementNext
+                ? null
+                : (await SendAsync(null, deadline, cancellationToken).ConfigureAwait(false)).Failure;
         }
 
         if (
@@ -87,6 +93,11 @@ internal sealed class Transaction : IDisposable
             ? await OpenSnapshotAsync(deadline, cancellationToken).ConfigureAwait(false)
             : null;
     }
+
+    /// <summary>Begins the transaction without a statement.</summary>
+    /// <returns>Null, or why the transaction could not begin and has ended.</returns>
+    public Task<Failure?> BeginAsync(TimeSpan limit, CancellationToken cancellationToken) =>
+        BeginAsync(limit, isStatementNext: false, cancellationToken);
 
     /// <summary>Executes a statement other than BEGIN, COMMIT and ROLLBACK.</summary>
     /// <param name="limit">Maximum time, including all waiting.</param>
@@ -111,7 +122,7 @@ internal sealed class Transaction : IDisposable
             return await UpgradeAsync(statement, deadline, cancellationToken).ConfigureAwait(false);
         }
 
-        if (_leader is not null)
+        if (_leader is not null || _options.BeginsOnLeader)
         {
             return await SendAsync(statement, deadline, cancellationToken).ConfigureAwait(false);
         }
@@ -129,7 +140,7 @@ internal sealed class Transaction : IDisposable
             case ReadOutcome.Failed when _loss is { } loss:
                 return new(null, loss, IsOver: true);
             case ReadOutcome.RowsRead { Rows: var rows }:
-                return new(new(0, 0, rows), null);
+                return Remember(statement, new(new(0, 0, rows), null));
             case ReadOutcome.NotARead when _options.Mode == TransactionMode.ReadOnly:
                 return new(
                     null,
@@ -140,11 +151,11 @@ internal sealed class Transaction : IDisposable
             case ReadOutcome.Failed { Failure: { Code: FailureCode.TransactionLost } lost }:
                 return new(null, Lose(lost), IsOver: true);
             case ReadOutcome.Failed { Failure.Code: FailureCode.SqlError }
-                when _options is { Mode: not TransactionMode.ReadOnly, Role: >= TokenRole.Write } && !_hasRead:
+                when _options is { Mode: not TransactionMode.ReadOnly, Role: >= TokenRole.Write } && _reads.Count == 0:
                 // The statement may use a table that this node does not have yet.
                 return await UpgradeAsync(statement, deadline, cancellationToken).ConfigureAwait(false);
             case ReadOutcome.Failed { Failure: var failure }:
-                return new(null, failure);
+                return Remember(statement, new(null, failure));
             default:
                 throw new UnreachableException(outcome.GetType().Name);
         }
@@ -208,7 +219,7 @@ internal sealed class Transaction : IDisposable
             Token = _options.Token?.Name,
         };
 
-        // The leader executes the statements again, and also records their changes.
+        // The leader compares the results, executes the statements again, and also records their changes.
         limit += _options.Role.MayTakeLong() ? CommitTimeFactor * _leaderTime : TimeSpan.Zero;
         var result = await _owner.CommitAsync(commit, limit, cancellationToken).ConfigureAwait(false);
         switch (result)
@@ -244,15 +255,30 @@ internal sealed class Transaction : IDisposable
         _owner.Forget(this);
     }
 
-    /// <summary>The client has read from the snapshot, so that data must not have changed when the transaction writes.</summary>
-    internal void NoteRead() => _hasRead = true;
-
     /// <summary>Ends the transaction. The client receives the reason with its next request.</summary>
     internal Failure Lose(Failure reason)
     {
         _loss ??= reason;
         Dispose();
         return _loss;
+    }
+
+    private bool HasReadTooMuch => _reads.Count > _owner.Limits.StatementsMax || _readBytes > _owner.Limits.BytesMax;
+
+    /// <summary>Notes a result from the snapshot, which must be the same when the transaction writes.</summary>
+    private StepOutcome Remember(Statement statement, StepOutcome outcome)
+    {
+        if (
+            _options.Mode != TransactionMode.ReadOnly
+            && !HasReadTooMuch
+            && (outcome.Failure is not { } failure || SeenResult.DependsOnData(failure))
+        )
+        {
+            _reads.Add(new(statement, SeenResult.DigestOf(outcome.Result, outcome.Failure)));
+            _readBytes += WriteSize.Of([statement]);
+        }
+
+        return outcome;
     }
 
     private void Touch() => Idle = _owner.Time.DeadlineAfter(_owner.Limits.Idle);
@@ -266,7 +292,7 @@ internal sealed class Transaction : IDisposable
         try
         {
             return await _owner
-                .Reads.ReadAsync(this, reading.Snapshot, reading.Lease, statement, deadline, cancellationToken)
+                .Reads.ReadAsync(reading.Snapshot, reading.Lease, statement, deadline, cancellationToken)
                 .ConfigureAwait(false);
         }
         finally
@@ -308,8 +334,14 @@ internal sealed class Transaction : IDisposable
             return Task.FromResult<StepOutcome>(new(null, TokenRoles.Refusal("Writing", TokenRole.Write, _options.Role)));
         }
 
-        // If nothing was read from the snapshot, the transaction does not depend on it.
-        _basis = _hasRead ? _reading?.Snapshot.Index : null;
+        if (HasReadTooMuch)
+        {
+            var detail =
+                "The transaction has executed too many reads to write now. This statement was not executed; begin it as immediate.";
+            return Task.FromResult<StepOutcome>(new(null, new(FailureCode.TooLarge, detail)));
+        }
+
+        _basis = _reads.Count > 0 ? _reading?.Snapshot.Index : null;
         EndSnapshot();
         return SendAsync(statement, deadline, cancellationToken);
     }
@@ -353,7 +385,12 @@ internal sealed class Transaction : IDisposable
                         _options.Token?.Name,
                         _options.WithoutForeignKeys,
                         _basis
-                    );
+                    )
+                    {
+                        IsConcurrent = _options.Mode != TransactionMode.Immediate,
+                        HidesIds = _options.HidesIds,
+                        Reads = _reads,
+                    };
                 }
                 else if (_number == 0)
                 {

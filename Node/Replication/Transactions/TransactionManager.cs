@@ -6,13 +6,14 @@ using DistDb.Node.Database.Writes;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Writes;
+using DistDb.Node.Telemetry;
 using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Transactions;
 
 /// <summary>
 /// The interactive transactions of all clients, at the leader (docs/adr/0018). It executes their statements in their database's lane,
-/// during the transaction's turn (<see cref="WriteQueue"/>), and ends transactions that take too long. A commit is queued like any other
+/// concurrently or during their turn (<see cref="WriteQueue"/>), and ends transactions that take too long. A commit is queued like any other
 /// write and receives the statements here. Transactions end with the leader's term. Thread safe; its lock is not held during a statement.
 /// </summary>
 /// <param name="send">Sends a response to a node.</param>
@@ -22,6 +23,7 @@ internal sealed class TransactionManager(
     WriteScheduler scheduler,
     AppliedState applied,
     TransactionLimits limits,
+    NodeInstruments instruments,
     TimeProvider time,
     Action<NodeId, TransactionReply> send
 )
@@ -35,8 +37,8 @@ internal sealed class TransactionManager(
     private readonly RecentEnds _endedByClient = new(limits.CountMax);
     private readonly Dictionary<Guid, LeaderTransaction> _all = [];
 
-    // For each database, the transaction that has the turn.
-    private readonly Dictionary<string, LeaderTransaction> _turns = [];
+    private readonly Dictionary<string, DatabaseTransactions> _byDatabase = [];
+    private readonly ConflictQueues _conflicts = new(time);
 
     // What the current event does once it has released the lock, because that wakes other threads.
     private List<Action>? _afterwards;
@@ -78,57 +80,77 @@ internal sealed class TransactionManager(
     }
 
     /// <summary>Ends the transactions that have reached a deadline. Called every few dozen milliseconds.</summary>
-    public void Sweep() => Change(() => _all.Values.Where(IsDue).ToList().ForEach(Expire));
-
-    /// <summary>A transaction's turn begins.</summary>
-    public void BeginTurn(LeaderTransaction transaction) =>
+    public void Sweep() =>
         Change(() =>
         {
-            if (!transaction.IsOver)
+            _all.Values.Where(IsDue).ToList().ForEach(Expire);
+            foreach (
+                var transaction in _all.Values.Where(t => t is { Request: not null, QueuedUntil: not null } && !_conflicts.MustWait(t))
+            )
             {
-                transaction.Idle = transaction.End = time.DeadlineAfter(limits.Timeout);
-                _turns[transaction.Start.Database] = transaction;
                 Signal(transaction, hasWork: true);
             }
         });
 
-    /// <summary>Executes the request of a database's transaction, or undoes the statements of one that has ended. Needs its lane.</summary>
+    /// <summary>Executes the waiting requests of a database's transactions, and undoes one that has ended. Needs its lane.</summary>
     /// <param name="database">The database.</param>
-    /// <param name="interruption">Stops the statement, and ends its transaction.</param>
-    public void Run(string database, CancellationToken interruption)
+    /// <param name="isOnEntry">Whether it has an open entry.</param>
+    /// <param name="interruption">Stops the running statement, and ends its transaction.</param>
+    public void Run(string database, bool isOnEntry, CancellationToken interruption)
     {
-        LeaderTransaction? transaction;
-        TransactionRequest? request;
-        lock (_lock)
+        LeaderTransaction[] waiting = [];
+        var hasEnded = false;
+        Change(() =>
         {
-            request = _turns.TryGetValue(database, out transaction) ? transaction.Request : null;
-            transaction?.IsExecuting = request is not null;
-        }
+            if (queue.BeginTurn(database) is { IsOver: false } begun)
+            {
+                _byDatabase[database].Turn = begun;
+            }
 
-        if (transaction is null)
+            if (_byDatabase.GetValueOrDefault(database) is { } state)
+            {
+                waiting = [.. state.Open.Where(t => t.Request is not null)];
+                hasEnded = state.Present is { IsOver: true };
+                state.Present = hasEnded ? null : state.Present;
+                Retire(database, state);
+            }
+        });
+        if (hasEnded)
         {
             databases.Suspend(database);
         }
-        else if (request is not null)
+
+        foreach (var transaction in waiting)
         {
-            var outcome = new StepOutcome(null, Interrupted, IsOver: true);
-            try
-            {
-                outcome = Execute(transaction, request, interruption);
-            }
-            finally
-            {
-                Change(() =>
-                {
-                    transaction.IsExecuting = false;
-                    if (!transaction.IsOver && transaction.Request == request)
-                    {
-                        Answer(transaction, outcome.Result, outcome.Failure, outcome.IsOver);
-                    }
-                });
-            }
+            Run(transaction, isOnEntry, interruption);
         }
     }
+
+    /// <summary>A transaction's commit has arrived. While it waits in the queue, its client is not idle.</summary>
+    public void CommitArrived(Guid id, TimeSpan remaining)
+    {
+        lock (_lock)
+        {
+            _all.GetValueOrDefault(id)?.CommitDeadline = time.DeadlineAfter(remaining);
+        }
+    }
+
+    /// <summary>A batch has compared the results of a transaction. Statements that waited for it see that batch.</summary>
+    /// <param name="commit">The commit from the client's node.</param>
+    /// <param name="failure">Why it cannot be committed, or null.</param>
+    public void CommitExecuted(WriteCommand commit, Failure? failure) =>
+        Change(() =>
+        {
+            if (_all.TryGetValue(commit.Interactive!.Transaction, out var transaction))
+            {
+                (transaction.CommitDeadline, transaction.Idle) = (null, time.DeadlineAfter(limits.Idle));
+                NoteFailure(transaction, failure);
+                if (_conflicts.Leave(transaction))
+                {
+                    Signal(transaction, hasWork: true);
+                }
+            }
+        });
 
     /// <summary>Finds the transaction to commit as part of the current batch.</summary>
     /// <param name="commit">The commit from the client's node.</param>
@@ -162,17 +184,15 @@ internal sealed class TransactionManager(
     }
 
     /// <summary>The transaction is part of a proposed batch. Its turn ends. Needs its lane.</summary>
-    public void Committing(WriteCommand commit)
-    {
-        lock (_lock)
+    public void Committing(WriteCommand commit) =>
+        Change(() =>
         {
             if (_all.TryGetValue(commit.Interactive!.Transaction, out var transaction))
             {
                 transaction.IsCommitting = true;
-                EndTurn(transaction);
+                Leave(transaction);
             }
-        }
-    }
+        });
 
     /// <summary>The transaction's entry is committed.</summary>
     public void Committed(WriteCommand commit)
@@ -241,17 +261,93 @@ internal sealed class TransactionManager(
     private void Signal(LeaderTransaction transaction, bool hasWork) =>
         (_afterwards ??= []).Add(() => scheduler.TransactionChanged(transaction.Start.Database, hasWork));
 
-    private bool HasTurn(LeaderTransaction transaction) => _turns.GetValueOrDefault(transaction.Start.Database) == transaction;
-
-    private void EndTurn(LeaderTransaction transaction)
+    /// <summary>Takes a transaction out of its database's queues.</summary>
+    private void Leave(LeaderTransaction transaction)
     {
-        if (HasTurn(transaction))
+        var (database, hasWork) = (transaction.Start.Database, _conflicts.Leave(transaction));
+        if (_byDatabase.GetValueOrDefault(database) is { } state && state.Open.Remove(transaction))
         {
-            _turns.Remove(transaction.Start.Database);
+            // The batch of a commit has already undone its statements.
+            state.Present = transaction.IsCommitting && state.Present == transaction ? null : state.Present;
+            hasWork |= state.Present == transaction || (state.Turn == transaction && state.Open.Count > 0);
+            state.Turn = state.Turn == transaction ? null : state.Turn;
+            Retire(database, state);
         }
 
-        queue.EndTurn(transaction);
+        if (transaction.NeedsTurn)
+        {
+            queue.EndTurn(transaction);
+        }
+
+        Signal(transaction, hasWork);
     }
+
+    private void Retire(string database, DatabaseTransactions state)
+    {
+        if (state is { Open.Count: 0, Present: null })
+        {
+            _byDatabase.Remove(database);
+        }
+    }
+
+    private void NoteFailure(LeaderTransaction transaction, Failure? failure)
+    {
+        if (failure?.Code == FailureCode.Busy)
+        {
+            _conflicts.NoteConflict(transaction.Start.Database, transaction.Content!.ConflictingSql!);
+            instruments.TransactionConflicted(transaction.Start.Database);
+        }
+    }
+
+    /// <summary>Executes a transaction's request, unless it must wait.</summary>
+    private void Run(LeaderTransaction transaction, bool isOnEntry, CancellationToken interruption)
+    {
+        using var execution = CancellationTokenSource.CreateLinkedTokenSource(interruption);
+        TransactionRequest? request = null;
+        var hasTurn = false;
+        Change(() =>
+        {
+            if (interruption.IsCancellationRequested)
+            {
+                Signal(transaction, hasWork: true);
+            }
+            else if (MayRun(transaction, isOnEntry))
+            {
+                var state = _byDatabase[transaction.Start.Database];
+                (request, hasTurn, state.Present) = (transaction.Request, state.Turn == transaction, transaction);
+                (transaction.Execution, transaction.QueuedUntil) = (execution, null);
+            }
+        });
+        if (request is null)
+        {
+            return;
+        }
+
+        var (outcome, started) = (new StepOutcome(null, Interrupted, IsOver: true), time.GetTimestamp());
+        try
+        {
+            outcome = Execute(transaction, request, hasTurn, execution.Token);
+        }
+        finally
+        {
+            Change(() =>
+            {
+                (transaction.Execution, transaction.IsPostponed) = (null, outcome.IsPostponed);
+                transaction.Spent += time.GetElapsedTime(started);
+                NoteFailure(transaction, outcome.Failure);
+                if (!transaction.IsOver && transaction.Request == request && !outcome.IsPostponed)
+                {
+                    Answer(transaction, outcome.Result, outcome.Failure, outcome.IsOver);
+                }
+            });
+        }
+    }
+
+    private bool MayRun(LeaderTransaction transaction, bool isOnEntry) =>
+        transaction is { Request: not null, IsOver: false, IsCommitting: false }
+        && !(isOnEntry && (transaction.IsPostponed || transaction.IsLong))
+        && _byDatabase[transaction.Start.Database].Turn is var turn
+        && (turn == transaction || !(transaction.NeedsTurn || turn is { IsLong: true } || _conflicts.MustWait(transaction)));
 
     private void Take(NodeId from, ulong incarnation, TransactionRequest request)
     {
@@ -286,7 +382,7 @@ internal sealed class TransactionManager(
 
             transaction = new(request.Transaction, from, start) { Incarnation = incarnation };
             _all.Add(transaction.Id, transaction);
-            queue.AddTurn(transaction, request.Term);
+            (_byDatabase.GetValueOrDefault(start.Database) ?? (_byDatabase[start.Database] = new())).Open.Add(transaction);
         }
         else if (from != transaction.Origin || request.Number <= transaction.Number)
         {
@@ -309,7 +405,20 @@ internal sealed class TransactionManager(
         transaction.Request = request;
         transaction.RequestDeadline = time.DeadlineAfter(TimeSpan.FromMilliseconds(request.RemainingMs));
         transaction.Reply = null;
-        Signal(transaction, hasWork: HasTurn(transaction));
+        if (!transaction.NeedsTurn && (!transaction.Start.IsConcurrent || transaction.IsLong))
+        {
+            transaction.NeedsTurn = true;
+            queue.AddTurn(transaction, request.Term);
+        }
+        else if (!transaction.NeedsTurn && request is { Statement: { } statement, Describes: false })
+        {
+            _conflicts.Join(transaction, statement);
+        }
+
+        Signal(
+            transaction,
+            hasWork: !transaction.NeedsTurn || _byDatabase.GetValueOrDefault(transaction.Start.Database)?.Turn == transaction
+        );
     }
 
     private Failure? Refusal(TransactionStart start) =>
@@ -327,7 +436,7 @@ internal sealed class TransactionManager(
         SharedLimit.ShareOf(start.Token, start.Role) is { } share ? _all.Values.Count(t => t.Start.Token == share) : 0;
 
     /// <summary>Executes a request without the lock.</summary>
-    private StepOutcome Execute(LeaderTransaction transaction, TransactionRequest request, CancellationToken interruption)
+    private StepOutcome Execute(LeaderTransaction transaction, TransactionRequest request, bool hasTurn, CancellationToken interruption)
     {
         var start = transaction.Start;
         if (!databases.Names.Contains(start.Database))
@@ -335,30 +444,15 @@ internal sealed class TransactionManager(
             return new(null, DatabaseSet.NoSuchDatabase(start.Database), IsOver: true);
         }
 
-        if (transaction.Content is null && databases.PositionOf(start.Database) > start.BasisIndex)
-        {
-            var detail =
-                "database is locked: another client has written since this transaction's first read. It was rolled back; run it again, or "
-                + "begin it with BEGIN IMMEDIATE.";
-            return new(null, new(FailureCode.Busy, detail, SqliteErrors.BusySnapshot), IsOver: true);
-        }
-
-        var content = transaction.Content ??= new(
-            new(transaction.Id, NextTimeMs(), BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8))),
-            start.WithoutForeignKeys
-        );
+        var content = transaction.Content ?? Begin(transaction);
+        content.HasTurn = hasTurn;
         if (request.Statement is not { } statement)
         {
             return new(null, null);
         }
 
-        if (request.Describes)
-        {
-            return databases.Describe(start.Database, content, statement);
-        }
-
         var bytes = WriteSize.Of([statement]);
-        if (content.Statements.Count >= limits.StatementsMax || transaction.Bytes + bytes > limits.BytesMax)
+        if (content.Statements.Count >= limits.StatementsMax || content.Bytes + bytes > limits.BytesMax)
         {
             var detail =
                 $"A transaction can have at most {limits.StatementsMax} writing statements and {limits.BytesMax} bytes of SQL and "
@@ -375,9 +469,10 @@ internal sealed class TransactionManager(
             KeepsDamaged = KeepsDamaged,
             Interruption = interruption,
         };
-        var (logged, left) = (content.Statements.Count, transaction.End.Remaining);
-        var outcome = databases.Step(start.Database, content, statement, rights, transaction.RequestDeadline.Remaining);
-        transaction.Bytes += content.Statements.Count > logged ? bytes : 0;
+        var (left, limit) = (transaction.End.Remaining, transaction.RequestDeadline.Remaining);
+        var outcome = request.Describes
+            ? databases.Describe(start.Database, content, statement, rights, limit)
+            : databases.Step(start.Database, content, statement, rights, limit);
         if (start.Role.MayTakeLong())
         {
             // Its statements have their own limits, so only the time between them counts.
@@ -387,12 +482,31 @@ internal sealed class TransactionManager(
         return interruption.IsCancellationRequested ? new(null, Interrupted, IsOver: true) : outcome;
     }
 
+    private InteractiveTransaction Begin(LeaderTransaction transaction)
+    {
+        var start = transaction.Start;
+        var context = new TransactionContext(transaction.Id, NextTimeMs(), BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8)));
+        var content = new InteractiveTransaction(context, start.WithoutForeignKeys)
+        {
+            IsConcurrent = start.IsConcurrent,
+            HidesIds = start.HidesIds,
+            BasisIndex = start.BasisIndex,
+        };
+        foreach (var read in start.Reads)
+        {
+            content.AddRead(read);
+        }
+
+        transaction.End = time.DeadlineAfter(limits.Timeout);
+        return transaction.Content = content;
+    }
+
     private void Answer(LeaderTransaction transaction, StatementResult? result, Failure? failure, bool isOver)
     {
         var reply = new TransactionReply(_term!.Value, transaction.Id, transaction.Number, isOver, result, failure);
         transaction.Request = null;
         transaction.Reply = reply;
-        transaction.Idle = time.DeadlineAfter(limits.Idle);
+        (transaction.Idle, transaction.Pause) = (time.DeadlineAfter(limits.Idle), time.DeadlineAfter(ConflictQueues.PauseMax));
         if (isOver)
         {
             End(transaction, failure);
@@ -402,13 +516,13 @@ internal sealed class TransactionManager(
     }
 
     private bool IsDue(LeaderTransaction transaction) =>
-        transaction is { IsCommitting: false, IsExecuting: false }
+        transaction is { IsCommitting: false, Execution: null }
         && (
             HasLostOrigin(transaction)
             || (
-                transaction.Content is null
+                transaction.Request is not null
                     ? transaction.RequestDeadline.HasPassed
-                    : transaction.Request is null && (transaction.Idle.HasPassed || transaction.End.HasPassed)
+                    : transaction.IsWaitingForClient && (transaction.Idle.HasPassed || transaction.End.HasPassed)
             )
         );
 
@@ -444,7 +558,7 @@ internal sealed class TransactionManager(
             return;
         }
 
-        if (transaction.Content is null)
+        if (transaction.Request is not null)
         {
             Answer(
                 transaction,
@@ -452,7 +566,11 @@ internal sealed class TransactionManager(
                 new(
                     FailureCode.Timeout,
                     "database is locked: other clients were writing until the request's time limit. The "
-                        + "transaction was not begun; try again.",
+                        + (
+                            transaction.Content is null
+                                ? "transaction was not begun; try again."
+                                : "transaction was rolled back; run it again."
+                        ),
                     SqliteErrors.Busy
                 ),
                 isOver: true
@@ -477,18 +595,25 @@ internal sealed class TransactionManager(
     {
         transaction.IsOver = true;
         _all.Remove(transaction.Id);
-        if (transaction.IsExecuting)
-        {
-            // Under the lock, so that it cannot hit the statement of the next transaction.
-            scheduler.InterruptTransaction(transaction.Start.Database);
-        }
-
-        Signal(transaction, hasWork: HasTurn(transaction));
-        EndTurn(transaction);
+        transaction.Execution?.Cancel();
+        Leave(transaction);
         if (reason is not null)
         {
             _ended.Add(transaction.Id, reason);
         }
+    }
+
+    /// <summary>The open transactions of a database.</summary>
+    private sealed class DatabaseTransactions
+    {
+        /// <summary>In the order in which they began.</summary>
+        public List<LeaderTransaction> Open { get; } = [];
+
+        /// <summary>The one that has the turn, or null.</summary>
+        public LeaderTransaction? Turn { get; set; }
+
+        /// <summary>The last one that has run, whose effects the writer may still have; or null.</summary>
+        public LeaderTransaction? Present { get; set; }
     }
 
     /// <summary>The last transactions that ended, and why.</summary>

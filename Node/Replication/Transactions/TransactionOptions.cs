@@ -14,6 +14,9 @@ internal sealed record TransactionOptions
     /// <summary>When it takes the write lock.</summary>
     public TransactionMode Mode { get; init; }
 
+    /// <summary>Whether even its first read runs on the leader. A client that may only read needs no leader.</summary>
+    public bool BeginsOnLeader => Mode == TransactionMode.Immediate || (Mode == TransactionMode.Concurrent && Role >= TokenRole.Write);
+
     /// <summary>The minimum log index that its reads must see.</summary>
     public LogIndex MinIndex { get; init; }
 
@@ -25,6 +28,9 @@ internal sealed record TransactionOptions
 
     /// <summary>The client's permissions.</summary>
     public TokenRole Role => Token?.Role ?? TokenRole.Admin;
+
+    /// <summary>Whether the client does not learn the ids of inserted rows unless it selects them. Then they cause no conflicts.</summary>
+    public bool HidesIds { get; init; }
 
     /// <summary>Whether foreign keys are not enforced.</summary>
     public bool WithoutForeignKeys { get; init; }

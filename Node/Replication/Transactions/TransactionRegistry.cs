@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
-using DistDb.Node.Database.Statements;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
@@ -41,15 +40,15 @@ internal sealed class TransactionRegistry(
     public LogIndex AppliedOf(string database) => position.AppliedOf(database);
 
     /// <summary>
-    /// Creates a transaction, which uses nothing until <see cref="Transaction.BeginAsync"/>. The caller must dispose it.
+    /// Creates a transaction, which uses nothing until it begins. The caller must dispose it.
     /// </summary>
     /// <returns>Null and the reason if this node accepts no more transactions.</returns>
     public Transaction? Open(TransactionOptions transaction, out Failure? failure)
     {
-        // Immediate transactions begin at the leader, which knows new databases before this node does.
+        // Some begin at the leader, which knows new databases before this node does.
         failure = availability.Refusal()
             ?? (
-                transaction.Mode != TransactionMode.Immediate && !databases.Names.Contains(transaction.Database)
+                !transaction.BeginsOnLeader && !databases.Names.Contains(transaction.Database)
                     ? DatabaseSet.NoSuchDatabase(transaction.Database)
                     : null
             )

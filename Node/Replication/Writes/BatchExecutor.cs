@@ -46,6 +46,9 @@ internal sealed class BatchExecutor(
     /// </summary>
     private static readonly TimeSpan _overrunMax = TimeSpan.FromMilliseconds(500);
 
+    /// <summary>Statements may run on top of an entry that took at most this long.</summary>
+    private static readonly TimeSpan _repeatableMax = TimeSpan.FromMilliseconds(100);
+
     private readonly TimeProvider _time = options.TimeProvider;
     private readonly EntrySeeds _seeds = new();
 
@@ -88,16 +91,11 @@ internal sealed class BatchExecutor(
         raft.Propose(term, LogCommandCodec.Encode(command), Open(worker, new(scope, term, _time.GetTimestamp())));
     }
 
-    /// <summary>Proposes the waiting writes of a lane that fit into one batch, or begins the turn of its next transaction.</summary>
+    /// <summary>Proposes the waiting writes of a lane that fit into one batch.</summary>
     public void Execute(Worker worker, WriteStep.Execute step)
     {
         var batch = new ExecutedBatch(step.Scope!, step.Term, _time.GetTimestamp());
-        var candidates = queue.Take(batch.Scope.Lane, step.Operation, step.Term, out var begun);
-        if (begun is not null)
-        {
-            transactions.BeginTurn(begun);
-        }
-
+        var candidates = queue.Take(batch.Scope.Lane, step.Operation, step.Term);
         if (candidates.Count == 0)
         {
             return;
@@ -226,6 +224,8 @@ internal sealed class BatchExecutor(
             batch.Transaction = null;
         }
 
+        batch.AllowsStatements =
+            batch.Transaction is { Writer.MayShareCommit: true } && _time.GetElapsedTime(batch.BegunAt) <= _repeatableMax;
         raft.Propose(batch.Term, LogCommandCodec.Encode(content), Open(worker, batch));
     }
 
@@ -364,41 +364,15 @@ internal sealed class BatchExecutor(
             DiscardsRows = write.IsQueued,
             Interruption = run.Interruption,
         };
-        if (write.Command.Interactive is not null)
-        {
-            if (transactions.TryCommitWithoutWrites(write.Command))
-            {
-                batch.Unlogged.Add((write, new WriteOutcome.Duplicate([], batch.Transaction?.Previous ?? 0)));
-                return true;
-            }
-
-            if (transactions.Find(write.Command, out var content) is { } lost)
-            {
-                batch.Unlogged.Add((write, new WriteOutcome.Failed(lost)));
-                return true;
-            }
-
-            rights = rights with { Expected = content!.Effect };
-            write = write with
-            {
-                Command = write.Command with
-                {
-                    Statements = content.Statements,
-                    Interactive = content.Context,
-                    WithoutForeignKeys = content.WithoutForeignKeys,
-                },
-            };
-        }
-
         var isShortened = write.Command.Operation is null && limit > urgent.Remaining + _overrunMax;
         limit = isShortened ? new(Math.Clamp(urgent.Remaining.Ticks / 2, _overrunMax.Ticks / 2, WriteScheduler.LongWrite.Ticks)) : limit;
         var started = _time.GetTimestamp();
         WriteOutcome outcome;
         try
         {
-            outcome = batch.Transaction is { } transaction
-                ? databases.Execute(transaction, write.Command, batch.Succeeded.Count, rights, limit)
-                : new WriteOutcome.Failed(databases.RefusalToWrite(write.Command.Database)!);
+            outcome = write.Command.Interactive is null
+                ? ExecuteWrite(write.Command, batch, rights, limit)
+                : ExecuteCommit(ref write, batch, rights, limit);
         }
         catch (Exception e) when (e is not (DatabaseTamperedException or StorageFailedException { IsOfFile: true }))
         {
@@ -426,20 +400,68 @@ internal sealed class BatchExecutor(
             // Other nodes get the results for their clients when they execute the entry.
             batch.Succeeded.Add((write, write.Command.Id.Node == self.Value ? succeeded : succeeded with { Results = [] }));
         }
-        else if (outcome is WriteOutcome.Duplicate { Index: var index } && write.Command.Interactive is not null)
-        {
-            // Another transaction had the same statements. The results that this one's client has seen are not committed.
-            var detail =
-                $"The id \"{write.Command.IdempotencyKey}\" was used in entry {index}. This transaction was rolled back; "
-                + "use a new id for each commit.";
-            batch.Unlogged.Add((write, new WriteOutcome.Failed(new(FailureCode.IdReused, detail))));
-        }
         else
         {
             batch.Unlogged.Add((write, outcome));
         }
 
         return true;
+    }
+
+    private WriteOutcome ExecuteWrite(WriteCommand write, ExecutedBatch batch, WriteRights rights, TimeSpan limit) =>
+        batch.Transaction is { } entry
+            ? databases.Execute(entry, write, batch.Succeeded.Count, rights, limit)
+            : new WriteOutcome.Failed(databases.RefusalToWrite(write.Database)!);
+
+    /// <summary>Executes the statements of an interactive transaction, if they still have the results that its client saw.</summary>
+    /// <param name="write">The commit from the client's node. It receives the statements.</param>
+    private WriteOutcome ExecuteCommit(ref QueuedWrite write, ExecutedBatch batch, WriteRights rights, TimeSpan limit)
+    {
+        var (commit, entry, deadline) = (write.Command, batch.Transaction, _time.DeadlineAfter(limit));
+        var failure = transactions.Find(commit, out var content)
+            ?? entry?.Writer.Confirm(
+                content!,
+                rights with
+                {
+                    MayChangeSchema = true,
+                    ResultBytesMax = options.Transactions.ResultBytesMax,
+                },
+                limit
+            );
+        if (content is not null)
+        {
+            transactions.CommitExecuted(commit, failure);
+        }
+
+        if ((content is null || failure is null) && transactions.TryCommitWithoutWrites(commit))
+        {
+            return new WriteOutcome.Duplicate([], entry?.Previous ?? 0);
+        }
+
+        if (failure is not null)
+        {
+            return new WriteOutcome.Failed(failure);
+        }
+
+        commit = commit with
+        {
+            Statements = content!.Statements,
+            Interactive = content.Context,
+            WithoutForeignKeys = content.WithoutForeignKeys,
+        };
+        write = write with { Command = commit };
+        var outcome = ExecuteWrite(commit, batch, rights with { Expected = content.Effect }, deadline.Remaining);
+
+        // Another transaction had the same statements. The results that this one's client has seen are not committed.
+        return outcome is WriteOutcome.Duplicate { Index: var index }
+            ? new WriteOutcome.Failed(
+                new(
+                    FailureCode.IdReused,
+                    $"The id \"{commit.IdempotencyKey}\" was used in entry {index}. This transaction was rolled back; "
+                        + "use a new id for each commit."
+                )
+            )
+            : outcome;
     }
 
     /// <summary>Why the state of the cluster does not allow a write, or null.</summary>

@@ -32,6 +32,9 @@ internal sealed class ExecutedBatch(EntryScope scope, Term term, long begunAt)
     /// <summary>Their effects; null if the database cannot be written, or once they were rolled back.</summary>
     public EntryTransaction? Transaction { get; set; }
 
+    /// <inheritdoc cref="OpenEntry.AllowsStatements"/>
+    public bool AllowsStatements { get; set; }
+
     /// <summary>All writes, those of each node in their order.</summary>
     public IEnumerable<QueuedWrite> Writes =>
         Succeeded.Select(s => s.Write).Concat(Unlogged.Select(u => u.Write)).OrderBy(write => write.Command.Id.Sequence);
@@ -48,6 +51,7 @@ internal sealed class ExecutedBatch(EntryScope scope, Term term, long begunAt)
         )
         {
             Batch = this,
+            AllowsStatements = AllowsStatements,
             Transaction = Transaction,
             IsFinal = Succeeded.Count > 0 && !mayRejectCommit && Succeeded.TrueForAll(s => s.Write.Command.IsPlain),
         };

@@ -49,8 +49,14 @@ internal sealed class Lane(string name, TimeProvider time)
     /// <summary>Entries up to this one share no commit, because it has an unexpected effect.</summary>
     public LogIndex AloneUpTo { get; set; }
 
-    /// <summary>Whether its interactive transaction has a request, or has ended.</summary>
+    /// <summary>Whether one of its interactive transactions has a request, or has ended.</summary>
     public bool HasTransactionWork { get; set; }
+
+    /// <summary>Whether statements ran on top of its last entry. Some may have been postponed until that is closed.</summary>
+    public bool HasPostponedWork { get; set; }
+
+    /// <summary>Whether statements have run without an entry since its last batch. Then writes come first.</summary>
+    public bool HasTransacted { get; set; }
 
     /// <summary>Whether it may still have to answer clients for entries of an earlier term than the last committed one.</summary>
     public bool OwesTerm { get; set; }

@@ -72,7 +72,7 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
         var checkpoints = new CheckpointSchedule(options.Log, changedMax: 2 * databases.Options.OpenDatabasesMax, time);
         Scheduler = new(_queue, pending, position, health, log, checkpoints, this, _parallelMax, time);
         _responder = new(folder.Node, transport, pending, events);
-        _transactions = new(databases, _queue, Scheduler, applied, options.Transactions, time, _responder.Reply)
+        _transactions = new(databases, _queue, Scheduler, applied, options.Transactions, instruments, time, _responder.Reply)
         {
             OriginOf = node => node == folder.Node ? default : OriginState.Of(node, transport, raft, options.Transactions),
             NextTimeMs = () => clock.Next(databases.LastTimeMs),
@@ -140,6 +140,11 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
     /// <summary>Queues a write if this node is the leader and has not received it before. Thread safe.</summary>
     public void Enqueue(ForwardedWrite write)
     {
+        if (write.Command.Interactive is { } commit)
+        {
+            _transactions.CommitArrived(commit.Transaction, TimeSpan.FromMilliseconds(write.RemainingMs));
+        }
+
         if (Scheduler.Enqueue(write) is { } refusal)
         {
             _responder.Refuse(write.Command.Id, write.Term, refusal);
@@ -271,8 +276,8 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
             case WriteStep.Execute execute:
                 _batches.Execute(worker, execute);
                 break;
-            case WriteStep.Transact:
-                _transactions.Run(step.Scope!.Lane, worker.Interruption);
+            case WriteStep.Transact(var scope, var isOnEntry):
+                _transactions.Run(scope!.Lane, isOnEntry, worker.Interruption);
                 break;
             case WriteStep.Form(var term):
                 _batches.Form(worker, term);

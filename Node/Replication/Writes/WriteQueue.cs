@@ -8,7 +8,7 @@ namespace DistDb.Node.Replication.Writes;
 /// <summary>
 /// The writes that the leader has received and not executed yet, and the interactive transactions that wait for their turn. Empty at other
 /// nodes. Thread safe.
-/// <para>Each lane has a queue, in order of arrival. A transaction's turn begins when all earlier writes to its database are done. Until
+/// <para>Each lane has a queue, in order of arrival. A transaction's turn begins when all earlier writes to its database are executed. Until
 /// the turn ends, only its commit leaves the queue. So neither transactions nor writes overtake each other. Operations have no
 /// order.</para>
 /// </summary>
@@ -42,12 +42,15 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
     }
 
     /// <summary>What waits in a lane.</summary>
-    /// <returns>The number of writes and turns; whether <see cref="Take"/> would take one; whether there are transactions.</returns>
-    public (int Count, bool IsReady, bool HasTransactions) LoadOf(string name)
+    /// <returns>The number of writes and turns; whether <see cref="Take"/> would take one; whether <see cref="BeginTurn"/> would begin one;
+    /// whether there are transactions.</returns>
+    public (int Count, bool IsReady, bool IsTurnNext, bool HasTransactions) LoadOf(string name)
     {
         lock (_lock)
         {
-            return _lanes.TryGetValue(name, out var lane) ? (lane.Writes.Count, lane.Next is not null, lane.HasTransactions) : default;
+            return _lanes.TryGetValue(name, out var lane)
+                ? (lane.Writes.Count, lane.Next is { Turn: null }, lane.Next?.Turn is not null, lane.HasTransactions)
+                : default;
         }
     }
 
@@ -171,25 +174,31 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
         }
     }
 
+    /// <summary>Begins the turn of a transaction, and returns it; null unless one is next in the lane.</summary>
+    public LeaderTransaction? BeginTurn(string name)
+    {
+        lock (_lock)
+        {
+            if (_lanes.GetValueOrDefault(name) is not { Next.Turn: { } transaction } lane)
+            {
+                return null;
+            }
+
+            lane.Remove(lane.Writes.First!);
+            return lane.Turn = transaction;
+        }
+    }
+
     /// <summary>Takes a lane's next writes that fit into one batch, the oldest first. None if this node does not lead the term.</summary>
     /// <param name="name">The lane.</param>
     /// <param name="operation">The only write to take; null for the next ones.</param>
     /// <param name="term">The term of the batch.</param>
-    /// <param name="begun">The transaction whose turn begins instead of a batch, or null.</param>
-    public List<QueuedWrite> Take(string name, WriteId? operation, Term term, out LeaderTransaction? begun)
+    public List<QueuedWrite> Take(string name, WriteId? operation, Term term)
     {
         lock (_lock)
         {
-            begun = null;
             if (term != _term || !_lanes.TryGetValue(name, out var lane))
             {
-                return [];
-            }
-
-            if (operation is null && lane.Next?.Turn is { } transaction)
-            {
-                lane.Remove(lane.Writes.First!);
-                begun = lane.Turn = transaction;
                 return [];
             }
 
@@ -287,7 +296,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
             {
                 foreach (var write in writes.Reverse())
                 {
-                    LaneOf(write.Command.Lane).Writes.AddFirst(write);
+                    LaneOf(write.Command.Lane).PutBack(write);
                     _waiting.Add(write.Command, write.Bytes);
                 }
 
@@ -344,7 +353,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
 
     private sealed class LaneQueue
     {
-        private int _waitingTurnCount;
+        private int _transactionCount;
 
         /// <summary>The writes, and the places of transactions that wait for their turn.</summary>
         public LinkedList<QueuedWrite> Writes { get; } = new();
@@ -352,20 +361,27 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
         /// <summary>The transaction that has the turn, or null.</summary>
         public LeaderTransaction? Turn { get; set; }
 
-        public bool HasTransactions => Turn is not null || _waitingTurnCount > 0;
+        public bool HasTransactions => Turn is not null || _transactionCount > 0;
 
         /// <summary>The first write or turn, unless it must wait for the end of a turn.</summary>
         public QueuedWrite? Next => Writes.First?.Value is { } first && (Turn is null || EndsTurn(first)) ? first : null;
 
         public void Add(QueuedWrite write)
         {
-            _waitingTurnCount += write.Turn is null ? 0 : 1;
+            _transactionCount += IsOfTransaction(write) ? 1 : 0;
             _ = EndsTurn(write) ? Writes.AddFirst(write) : Writes.AddLast(write);
+        }
+
+        /// <summary>Adds a write at the front, but behind the commit that it must wait for.</summary>
+        public void PutBack(QueuedWrite write)
+        {
+            _transactionCount += IsOfTransaction(write) ? 1 : 0;
+            _ = Writes.First is { } first && EndsTurn(first.Value) ? Writes.AddAfter(first, write) : Writes.AddFirst(write);
         }
 
         public void Remove(LinkedListNode<QueuedWrite> node)
         {
-            _waitingTurnCount -= node.Value.Turn is null ? 0 : 1;
+            _transactionCount -= IsOfTransaction(node.Value) ? 1 : 0;
             Writes.Remove(node);
         }
 
@@ -379,6 +395,8 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
 
             return node;
         }
+
+        private static bool IsOfTransaction(QueuedWrite write) => write.Turn is not null || write.Command.Interactive is not null;
 
         private bool EndsTurn(QueuedWrite write) => Turn is not null && write.Command.Interactive?.Transaction == Turn.Id;
     }

@@ -161,13 +161,6 @@ internal sealed class WriteScheduler
         _lanes.Touch(lane);
     }
 
-    /// <summary>Stops the running statement of a database's interactive transaction.</summary>
-    public void InterruptTransaction(string database)
-    {
-        using var turn = Enter();
-        Interrupt(step => step is WriteStep.Transact && step.Scope!.Lane == database);
-    }
-
     /// <summary>The trial of an operation has succeeded, so the long write that it waits for is aborted.</summary>
     public void Approved(Operation operation)
     {
@@ -633,7 +626,9 @@ internal sealed class WriteScheduler
 
         if (lane.Open is { } open)
         {
-            return Close(lane, open);
+            isWaiting = open.AllowsStatements && (lane.HasTransactionWork || _queue.LoadOf(lane.Name).IsTurnNext);
+            return Close(lane, open)
+                ?? (isWaiting && mayExecute && !IsClosing ? new WriteStep.Transact(lane.Scope, IsOnEntry: true) : null);
         }
 
         isWaiting = true;
@@ -657,27 +652,30 @@ internal sealed class WriteScheduler
                 : null;
         }
 
-        if (lane.HasTransactionWork && (mayExecute || !_leadership.IsLeader))
-        {
-            return new WriteStep.Transact(lane.Scope);
-        }
-
+        var hasStatements = lane.HasTransactionWork || lane.HasPostponedWork;
         if (!_leadership.IsLeader)
         {
-            isWaiting = false;
-            return lane.Received?.Index > _lanes.Dispatched && !_lanes.HasBarrier
-                ? new WriteStep.Prepare(lane.Scope, lane.Received!)
+            isWaiting = hasStatements;
+            return hasStatements ? new WriteStep.Transact(lane.Scope)
+                : lane.Received?.Index > _lanes.Dispatched && !_lanes.HasBarrier ? new WriteStep.Prepare(lane.Scope, lane.Received!)
                 : null;
         }
 
         var load = lane == _lanes.Cluster ? default : _queue.LoadOf(lane.Name);
-        isWaiting = load.IsReady || lane.HasTransactionWork;
-        if (!load.IsReady || !mayExecute)
+        hasStatements |= load.IsTurnNext;
+        isWaiting = load.IsReady || hasStatements;
+        if (!isWaiting || !mayExecute)
         {
             return null;
         }
 
-        if (!load.HasTransactions && lane.Pacer.DelayOf(load.Count) is { Ticks: > 0 } delay)
+        // Statements and writes alternate, so that neither can starve.
+        if (hasStatements && !(load.IsReady && lane.HasTransacted))
+        {
+            return new WriteStep.Transact(lane.Scope);
+        }
+
+        if (!hasStatements && !load.HasTransactions && lane.Pacer.DelayOf(load.Count) is { Ticks: > 0 } delay)
         {
             _dueIn = _dueIn < delay ? _dueIn : delay;
             return null;
@@ -707,7 +705,8 @@ internal sealed class WriteScheduler
         foreach (var held in step.Scope is null ? [] : _lanes.Of(step.Scope))
         {
             Invariant.Check(
-                held.Open is null || step is WriteStep.Commit or WriteStep.RollBack or WriteStep.Repair,
+                held.Open is null
+                    || step is WriteStep.Commit or WriteStep.RollBack or WriteStep.Repair or WriteStep.Transact { IsOnEntry: true },
                 "an open entry has its file to itself"
             );
             held.Worker = worker;
@@ -722,8 +721,11 @@ internal sealed class WriteScheduler
                 entry.RollBack();
                 lane!.Open = null;
                 break;
-            case WriteStep.Transact:
-                lane!.HasTransactionWork = false;
+            case WriteStep.Execute:
+                lane!.HasTransacted = false;
+                break;
+            case WriteStep.Transact(_, var isOnEntry):
+                (lane!.HasTransactionWork, lane.HasPostponedWork, lane.HasTransacted) = (false, isOnEntry, !isOnEntry);
                 lane.CompactAt ??= _time.DeadlineAfter(CompactionDelay);
                 break;
             case WriteStep.Prepare or WriteStep.Replay:

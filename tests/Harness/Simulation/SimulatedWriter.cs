@@ -34,6 +34,9 @@ internal sealed class SimulatedWriter : ILaneHost
     // For each lane, the sweeps since its last step at which it had work.
     private readonly Dictionary<string, int> _idleCounts = [];
 
+    // The lanes in which a statement of an interactive transaction waits.
+    private readonly HashSet<string> _statements = [];
+
     // Reads wait for this entry after a start, although this process has not acknowledged it.
     private readonly LogIndex _restartedAt;
     private bool _awaitsSnapshot;
@@ -97,6 +100,12 @@ internal sealed class SimulatedWriter : ILaneHost
         {
             Send(new(write.Command.Id, write.Term, refusal));
         }
+
+        if (write.Command.Operation is null && Random.Next(4) == 0)
+        {
+            _statements.Add(write.Command.Lane);
+            Scheduler.TransactionChanged(write.Command.Lane, hasWork: true);
+        }
     }
 
     public void Offer(Snapshot snapshot)
@@ -130,7 +139,7 @@ internal sealed class SimulatedWriter : ILaneHost
             var hasWork =
                 lane == SimulatedFiles.History ? Files[lane] < committed
                 : waiting.Find(e => e.Batch.Scope.Includes(lane)).Batch is { } next ? next.Scope.Others.Count == 0
-                : mayExecute && !IsInUse(lane) && _queue.LoadOf(lane).IsReady;
+                : mayExecute && !IsInUse(lane) && (_queue.LoadOf(lane).IsReady || _statements.Contains(lane));
             var isServed = isStopped || _threads.Exists(t => t.Step?.Scope?.Includes(lane) == true);
             _idleCounts[lane] = hasWork && !isServed ? _idleCounts.GetValueOrDefault(lane) + 1 : 0;
             WriteChecker.Check(_idleCounts[lane] <= IdleSweepsMax, "A slow lane delays no other", $"n{_node.Id} does nothing for {lane}");
@@ -225,7 +234,11 @@ internal sealed class SimulatedWriter : ILaneHost
             _idleCounts[lane] = 0;
             WriteChecker.Check(
                 _threads.Count(t => t.Step?.Scope?.Includes(lane) == true) == 1
-                    && (!_open.ContainsKey(lane) || (step is WriteStep.Commit or WriteStep.RollBack && step.Scope!.Lane == lane)),
+                    && (
+                        !_open.ContainsKey(lane)
+                        || (step is WriteStep.Commit or WriteStep.RollBack && step.Scope!.Lane == lane)
+                        || (step is WriteStep.Transact { IsOnEntry: true } && _open[lane] is [{ Proposal.AllowsStatements: true }])
+                    ),
                 "A step has its files to itself",
                 $"n{_node.Id} does {step.GetType().Name} while {lane} is in use"
             );
@@ -234,14 +247,14 @@ internal sealed class SimulatedWriter : ILaneHost
         switch (step)
         {
             case WriteStep.Execute(var scope, var term, var operation) { IsTrial: true }:
-                var tried = _queue.Take(scope.Lane, operation, term, out _);
+                var tried = _queue.Take(scope.Lane, operation, term);
                 return () =>
                 {
                     _queue.PutBack(tried, term);
                     tried.ForEach(write => Scheduler.Approved(write.Command.Operation!));
                 };
             case WriteStep.Execute(var scope, var term, var operation):
-                var writes = _queue.Take(scope.Lane, operation, term, out _);
+                var writes = _queue.Take(scope.Lane, operation, term);
                 return () => Execute(worker, scope, writes, term);
             case WriteStep.Replay(var entries):
                 return () => Open(worker, [.. entries.Take(Random.Next(1, 5)).Select(e => _node.Disk[e.Index])], isFromLog: true);
@@ -256,6 +269,14 @@ internal sealed class SimulatedWriter : ILaneHost
                 return () => _open.Remove(entry.Scope.Lane);
             case WriteStep.Record(var first, var last):
                 return () => Record(worker, first, LogIndex.Min(last, first + Random.Next(100)));
+            case WriteStep.Transact(var scope, var isOnEntry):
+                // Some statements must wait until the entry is closed.
+                if (!isOnEntry || Random.Next(3) > 0)
+                {
+                    _statements.Remove(scope!.Lane);
+                }
+
+                return () => { };
             case WriteStep.Compact:
                 return () => Scheduler.Compacted(worker, isBusy: Random.Next(2) == 0);
             case WriteStep.Sync(var name, _):
@@ -299,6 +320,7 @@ internal sealed class SimulatedWriter : ILaneHost
             scope,
             SimulatedFiles.Lanes.Where(scope.Includes).ToDictionary(lane => lane, lane => Files[lane])
         );
+        batch.AllowsStatements = scope.Lane != DatabaseName.Cluster && Random.Next(4) > 0;
         var entry = batch.ToEntry(_node.Id, mayRejectCommit: Random.Next(4) == 0);
         if (scope.Lane != DatabaseName.Cluster)
         {

@@ -138,8 +138,6 @@ public sealed partial class OpenApiTests
     [InlineData(typeof(SavedQueryChangeAnswer))]
     [InlineData(typeof(RevokedTokenAnswer))]
     [InlineData(typeof(RestoreAnswer))]
-    [InlineData(typeof(BeginTransactionRequest))]
-    [InlineData(typeof(BeginTransactionAnswer))]
     [InlineData(typeof(QueuedWriteAnswer))]
     public void Documented_fields_match_the_wire_types(Type type) => CompareRecord(type, []);
 

@@ -103,7 +103,7 @@ public sealed class WriteQueueTests
             queue.Enqueue(Write(1));
         }
 
-        var taken = queue.Take("main", null, _term, out _);
+        var taken = queue.Take("main", null, _term);
         queue.PutBack(taken[1..], _term);
         Take(queue).Should().Equal(2, 3, 4);
     }
@@ -119,7 +119,7 @@ public sealed class WriteQueueTests
 
         var refused = Write(1);
         queue.Enqueue(refused)!.Code.Should().Be(FailureCode.Overloaded);
-        queue.Take("main", null, _term, out _).Should().HaveCount(4);
+        queue.Take("main", null, _term).Should().HaveCount(4);
         queue.Enqueue(refused)!.Code.Should().Be(FailureCode.Overloaded);
         queue.Enqueue(Write(1)).Should().BeNull();
     }
@@ -130,7 +130,7 @@ public sealed class WriteQueueTests
         var queue = Create(new() { PendingBytesMax = 10_000 });
         queue.Enqueue(Write(50_000)).Should().BeNull("one write always fits");
         queue.Enqueue(Write(1))!.Code.Should().Be(FailureCode.Overloaded);
-        var taken = queue.Take("main", null, _term, out _);
+        var taken = queue.Take("main", null, _term);
         queue.Enqueue(Write(15_000)).Should().BeNull();
         queue.PutBack(taken, _term);
         queue.Enqueue(Write(1))!.Code.Should().Be(FailureCode.Overloaded);
@@ -168,16 +168,16 @@ public sealed class WriteQueueTests
         queue.Enqueue(Write(1));
         queue.Enqueue(Write(1, "other"));
         Take(queue).Should().Equal([1], "its turn comes when what was before it is done");
-        queue.Take("main", null, _term, out var begun).Should().BeEmpty();
+        var begun = queue.BeginTurn("main");
         begun.Should().Be(first);
         Take(queue, "other").Should().Equal([4], "other databases do not wait");
-        queue.LoadOf("main").Should().Be((3, false, true));
+        queue.LoadOf("main").Should().Be((3, false, false, true));
         var commit = Write(1);
         queue.Enqueue(commit with { Command = commit.Command with { Interactive = new(first.Id) } });
         Take(queue).Should().Equal([5], "the commit is its own");
         queue.EndTurn(first);
         Take(queue).Should().Equal([2], "it came before the second");
-        queue.Take("main", null, _term, out begun).Should().BeEmpty();
+        begun = queue.BeginTurn("main");
         begun.Should().Be(second);
         queue.EndTurn(second);
         Take(queue).Should().Equal(3);
@@ -192,7 +192,7 @@ public sealed class WriteQueueTests
         queue.AddTurn(Transaction("main"), _term);
         queue.Enqueue(aside);
         queue.Enqueue(Write(1));
-        queue.Take("main", null, _term, out _).Should().BeEmpty();
+        queue.BeginTurn("main").Should().NotBeNull();
         queue.Enqueue(Write(1, "other") with { RemainingMs = 0 });
 
         var refused = queue.RefuseExpired((_, isBehindTransaction) => new(FailureCode.Timeout, $"{isBehindTransaction}"));
@@ -211,7 +211,7 @@ public sealed class WriteQueueTests
             queue.Enqueue(Write(1));
         }
 
-        var taken = queue.Take("main", null, _term, out _);
+        var taken = queue.Take("main", null, _term);
         taken[1] = taken[1] with { RunsAlone = true };
         queue.PutBack(taken, _term);
 
@@ -225,7 +225,7 @@ public sealed class WriteQueueTests
     {
         var queue = Create(new());
         queue.AddTurn(Transaction("main"), _term.Next);
-        queue.Take("main", null, _term, out var begun).Should().BeEmpty();
+        var begun = queue.BeginTurn("main");
         begun.Should().BeNull();
         queue.LoadOf("main").IsReady.Should().BeFalse();
     }
@@ -235,8 +235,8 @@ public sealed class WriteQueueTests
     {
         var queue = Create(new());
         queue.Enqueue(Write(1));
-        queue.Take("main", null, _term.Next, out _).Should().BeEmpty();
-        var taken = queue.Take("main", null, _term, out _);
+        queue.Take("main", null, _term.Next).Should().BeEmpty();
+        var taken = queue.Take("main", null, _term);
         queue.Lead(_term.Next);
         queue.PutBack(taken, _term);
         _dropped.Should().Equal(1);
@@ -251,7 +251,7 @@ public sealed class WriteQueueTests
     }
 
     private static IEnumerable<long> Take(WriteQueue queue, string lane = "main") =>
-        queue.Take(lane, null, _term, out _).Select(w => w.Command.Id.Sequence);
+        queue.Take(lane, null, _term).Select(w => w.Command.Id.Sequence);
 
     private static LeaderTransaction Transaction(string database) =>
         new(Guid.NewGuid(), new(1), new(database, TokenRole.Write, null, null, false, null));

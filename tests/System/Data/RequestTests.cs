@@ -75,7 +75,7 @@ public sealed class RequestTests(SharedNode shared) : IClassFixture<SharedNode>,
                 () => transaction = _connection.BeginTransaction(mode),
                 () => transaction.Dispose(),
             ];
-            calls.Select(Count).Should().AllBeEquivalentTo(1);
+            calls.Select(Count).Should().Equal(0, 1, 1, 1, 1, 1, 0, 0);
         }
 
         await using var shop = new Shop(new DbContextOptionsBuilder<Shop>().UseDistDb(_connection).Options);
@@ -84,7 +84,7 @@ public sealed class RequestTests(SharedNode shared) : IClassFixture<SharedNode>,
         Count(() => shop.SaveChanges()).Should().Be(1);
         Count(() => _ = shop.Customers.ToList()).Should().Be(1);
         shop.AddRange(new Customer { Name = "b" }, new Customer { Name = "c" });
-        Count(() => shop.SaveChanges()).Should().Be(3, "several rows need a transaction");
+        Count(() => shop.SaveChanges()).Should().Be(2, "several rows need a transaction");
     }
 
     [Fact]
@@ -134,6 +134,7 @@ public sealed class RequestTests(SharedNode shared) : IClassFixture<SharedNode>,
     {
         var index = await MinIndexAsync();
         await using var transaction = await _connection.BeginTransactionAsync(mode);
+        await _connection.QueryAsync("SELECT 1");
         ((long?)_requests.Take().Single().Body!["min_index"]).Should().BeGreaterThanOrEqualTo(index);
     }
 

@@ -157,7 +157,6 @@ public sealed partial class LayeringTests
         [("Node/Replication/Integrity", "Writes")] = "a repair replaces the databases of the write loop, and a comparison is a write",
         [("Node/Replication/Writes", "Reads")] = "a node catches up before it names the master (ReadBarrier)",
         [("Node/Replication/Writes", "Transactions")] = "the write loop executes interactive transactions in their lanes",
-        [("Node/Replication/Reads", "Transactions")] = "ReadService also reads for a Transaction",
     };
 
     private static readonly string[] Tops = ["Node", "Master", "Tools"];

@@ -147,7 +147,7 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
         _ = Submit(isQueued: true);
         _ = Submit();
         Next();
-        var (batch, writes) = (new ExecutedBatch(new("a"), _term, 0), _queue.Take("a", null, _term, out _));
+        var (batch, writes) = (new ExecutedBatch(new("a"), _term, 0), _queue.Take("a", null, _term));
         batch.Unlogged.Add((writes[0], new WriteOutcome.Failed(new(FailureCode.Constraint, ""))));
         batch.Succeeded.Add((writes[1], new WriteOutcome.Succeeded([], default)));
         var entry = batch.ToEntry(_self, mayRejectCommit: false);
@@ -184,7 +184,7 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
     public void Additional_workers_end_when_they_are_idle()
     {
         A_long_write_gets_another_worker_for_the_other_databases();
-        _queue.Take("a", null, _term, out _);
+        _queue.Take("a", null, _term);
         _scheduler.Applied(_second, Next(_second).Should().BeOfType<WriteStep.Commit>().Which.Entry);
         Drain(_second);
         Drain(_first);
@@ -203,7 +203,7 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
         Lead(_self);
         _ = Submit();
         Next();
-        _queue.Take("a", null, _term, out _);
+        _queue.Take("a", null, _term);
         _ = _pending.SubmitAsync(new() { Database = "a" }, _time.DeadlineAfter(TimeSpan.FromSeconds(10)));
 
         _time.Advance(TimeSpan.FromSeconds(10));
@@ -222,7 +222,7 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
         _first.Interruption.IsCancellationRequested.Should().BeFalse();
         _ = Submit(operation: new DropDatabaseOperation("a", IfExists: false));
         var create = Next(_second).Should().BeOfType<WriteStep.Execute>().Which;
-        _queue.Take(DatabaseName.Cluster, create.Operation, _term, out _);
+        _queue.Take(DatabaseName.Cluster, create.Operation, _term);
 
         create.Scope.Should().Be(EntryScope.Cluster);
         Next(_second).Should().BeOfType<WriteStep.Sleep>();
@@ -565,7 +565,7 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
     {
         var step = Next(worker).Should().BeOfType<WriteStep.Execute>().Which;
         var batch = new ExecutedBatch(step.Scope!, _term, 0);
-        batch.Succeeded.Add((_queue.Take(step.Scope!.Lane, null, _term, out _).Single(), new WriteOutcome.Succeeded([], default)));
+        batch.Succeeded.Add((_queue.Take(step.Scope!.Lane, null, _term).Single(), new WriteOutcome.Succeeded([], default)));
         var entry = batch.ToEntry(_self, mayRejectCommit);
         _scheduler.Opened(worker, entry);
         return entry;

@@ -1,0 +1,32 @@
+using System.IO.Hashing;
+
+namespace DistDb.Node.Commands;
+
+/// <summary>A statement of an interactive transaction, and a digest of what its client has learned from it (docs/adr/0018).</summary>
+/// <param name="Statement">The statement.</param>
+/// <param name="Digest">See <see cref="DigestOf"/>.</param>
+internal sealed record SeenResult(Statement Statement, UInt128 Digest)
+{
+    /// <summary>Whether an error depends on the data, unlike a timeout or a lack of memory.</summary>
+    public static bool DependsOnData(Failure failure) => failure.Code is FailureCode.SqlError or FailureCode.Constraint;
+
+    /// <summary>The digest of a statement's rows, row count and id, or of its error.</summary>
+    /// <param name="result">Its result; null if it failed.</param>
+    /// <param name="failure">Its error, or null.</param>
+    public static UInt128 DigestOf(StatementResult? result, Failure? failure)
+    {
+        var writer = new WireWriter();
+        writer.WriteByte((byte)(failure?.Code ?? 0));
+        if (failure is null)
+        {
+            StatementResultCodec.Write(writer, [result! with { Counters = null }]);
+        }
+        else
+        {
+            // The advice in other messages depends on the connection.
+            writer.WriteText(failure.Code == FailureCode.Constraint ? failure.Detail : "");
+        }
+
+        return XxHash128.HashToUInt128(writer.Written.Span);
+    }
+}
