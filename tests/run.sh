@@ -119,7 +119,7 @@ fi
 
 programs=()
 if [[ $tier != unit ]]; then
-  programs+=(sqlite3=sqlite3 curl=curl jq=jq openssl=openssl dnsmasq=dnsmasq-base)
+  programs+=(sqlite3=sqlite3 curl=curl jq=jq openssl=openssl dnsmasq=dnsmasq-base pg_ctl=postgresql)
   has clang || programs+=(gcc=build-essential)
 fi
 if [[ $tier == all ]] && has_npm; then

@@ -3,7 +3,7 @@
 has() { # program...
   local program
   for program in "$@"; do
-    PATH=$PATH:/usr/sbin:/sbin command -v "$program" >/dev/null || return
+    PATH=$PATH:/usr/sbin:/sbin command -v "$program" >/dev/null || compgen -G "/usr/lib/postgresql/*/bin/$program" >/dev/null || return
   done
 }
 
@@ -13,7 +13,7 @@ has_npm() {
 
 # Installs the packages of missing programs, as root or with sudo if that needs no password. Otherwise prints the command, and fails.
 need() { # program=debian-package...
-  local pair missing=() as_root=()
+  local pair server missing=() as_root=()
   for pair in "$@"; do
     has "${pair%%=*}" || missing+=("${pair#*=}")
   done
@@ -24,8 +24,10 @@ need() { # program=debian-package...
     # An unrelated package source may be unreachable, so only the installation decides.
     "${as_root[@]}" apt-get update -qq || true
     if "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null; then
-      # The tests need only this package's promtool, but it also starts a server.
-      [[ " ${missing[*]} " != *" prometheus "* || ! -d /run/systemd/system ]] || "${as_root[@]}" systemctl disable --now prometheus
+      # The tests need only the programs of these packages, but they also start servers.
+      for server in prometheus postgresql; do
+        [[ " ${missing[*]} " != *" $server "* || ! -d /run/systemd/system ]] || "${as_root[@]}" systemctl disable --now "$server"
+      done
       return 0
     fi
   fi
