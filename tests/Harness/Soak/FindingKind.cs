@@ -15,6 +15,9 @@ internal enum FindingKind
     /// <summary>No order of the operations explains their results. The most likely cause is a stale linearizable read.</summary>
     NotLinearizable,
 
+    /// <summary>No serial order of the transactions explains what they read.</summary>
+    NotSerializable,
+
     /// <summary>The checker aborted the search.</summary>
     Undecided,
 

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using DistDb.Tests.Harness.Linearizability;
 using DistDb.Tests.Harness.Soak.Clients;
 
 namespace DistDb.Tests.Harness.Soak;
@@ -27,4 +28,27 @@ internal sealed record SoakContext(SoakOptions Options, Arena Arena, Findings Fi
 
     /// <summary>Called after a database was dropped.</summary>
     public void Dropped(string database) => _databases.TryRemove(database, out _);
+
+    /// <summary>Adds the errors in a history to the findings. If there are any, saves the history in a file with this name.</summary>
+    public async Task ReportAsync<TCall>(
+        string name,
+        IEnumerable<Operation<TCall>> history,
+        IReadOnlyList<(FindingKind Kind, string Text)> errors
+    )
+    {
+        if (errors.Count == 0)
+        {
+            return;
+        }
+
+        var path = Path.Combine(Arena.Cluster.Folder, $"history-{name}.txt");
+        await File.WriteAllLinesAsync(
+            path,
+            history.OrderBy(o => o.Invoked).Select(o => $"{o.Invoked, 18} {o.Returned, 18} {o.Outcome, -8} {o.Call} by {o.Client}")
+        );
+        foreach (var (kind, text) in errors)
+        {
+            Findings.Add(kind, $"{text}\nThe whole history is in {path}.");
+        }
+    }
 }

@@ -74,6 +74,7 @@ internal sealed record SoakReport(
             CultureInfo.InvariantCulture,
             $"histories checked: {Statistics.CheckedCount}, with {Statistics.CheckSteps} transitions"
         );
+        text.AppendLine(CultureInfo.InvariantCulture, $"histories of transactions checked: {Statistics.TransactionCheckCount}");
         text.AppendLine(CultureInfo.InvariantCulture, $"longest without a write: {Describe(Statistics.LongestGap)}");
         text.AppendLine(CultureInfo.InvariantCulture, $"  while a majority was healthy: {LongestPause}");
         foreach (var (kind, what) in Findings.Where((f, number) => number < FindingsShown || f.Kind == FindingKind.WritesPaused))
@@ -97,6 +98,7 @@ internal sealed record SoakReport(
             FindingKind.Doubled => "doubled writes",
             FindingKind.Phantom => "writes done though answered as not done",
             FindingKind.NotLinearizable => "not linearizable (stale strong reads)",
+            FindingKind.NotSerializable => "not serializable",
             FindingKind.Undecided => "undecided histories",
             FindingKind.LocalRead => "wrong local reads",
             FindingKind.MoneyMade => "sums that changed",

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using DistDb.Tests.Harness.Serializability;
 using DistDb.Tests.Harness.Soak.Clients;
 using DistDb.Tests.Harness.Soak.Workloads;
 using DistDb.Tests.Support;
@@ -46,6 +47,7 @@ internal sealed class SoakRun : IAsyncDisposable
         _lanes.Add(Lane(new BankWorkload(), new OwnDatabases("Bank", _context)));
         _lanes.Add(Lane(new SetWorkload(), new OwnDatabases("Set", _context)));
         _longWriter = new(_context, random.Next());
+        _lanes.Add(new TransactionLane(_context, random.Next()));
 
         Lane<TState, TCall> Lane<TState, TCall>(Workload<TState, TCall> workload, IDatabaseProvider housing)
             where TState : notnull => new(workload, housing, _context, random.Next());
@@ -149,9 +151,13 @@ internal sealed class SoakRun : IAsyncDisposable
     {
         long index = 0;
         await ChangeAsync(new(false, (WriteProbe.Schema, [])));
-        await ChangeAsync(new(false, ($"CREATE DATABASE {LongWriter.Database}", [])));
-        await ChangeAsync(new(false, (LongWriter.Schema, [])) { Database = LongWriter.Database });
-        _context.Created(LongWriter.Database);
+        foreach (var (database, schema) in new[] { (LongWriter.Database, LongWriter.Schema), (TransactionLane.Database, ListSql.Schema) })
+        {
+            await ChangeAsync(new(false, ($"CREATE DATABASE {database}", [])));
+            await ChangeAsync(new(false, (schema, [])) { Database = database });
+            _context.Created(database);
+        }
+
         foreach (var database in _options.Databases)
         {
             if (database != "main")

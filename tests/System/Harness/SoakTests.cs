@@ -73,5 +73,6 @@ public sealed class SoakTests(ITestOutputHelper output)
         report.IsClean.Should().BeTrue(report.ToString());
         report.Faults.Values.Sum().Should().BeGreaterThan(FaultCatalogue.All.Count / 2);
         report.Statistics.CheckedCount.Should().BeGreaterThan(8);
+        report.Statistics.TransactionCheckCount.Should().BePositive();
     }
 }

@@ -17,10 +17,11 @@ internal sealed class NodeConnection(int port) : IDisposable
     private Socket? _socket;
     private byte[] _buffer = new byte[4096];
 
-    /// <summary>Sends a body to <c>/query</c>.</summary>
+    /// <summary>Sends a POST request.</summary>
     /// <param name="body">The JSON body.</param>
     /// <param name="limit">The timeout.</param>
-    public async Task<Reply> PostAsync(byte[] body, TimeSpan limit)
+    /// <param name="path">The endpoint.</param>
+    public async Task<Reply> PostAsync(byte[] body, TimeSpan limit, string path = "/query")
     {
         if (!await ConnectAsync())
         {
@@ -30,7 +31,7 @@ internal sealed class NodeConnection(int port) : IDisposable
         using var timeout = new CancellationTokenSource(limit);
         try
         {
-            var head = $"POST /query HTTP/1.1\r\nHost: localhost\r\nContent-Length: {body.Length}\r\n\r\n";
+            var head = $"POST {path} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {body.Length}\r\n\r\n";
             await SendAsync([.. Encoding.ASCII.GetBytes(head), .. body], timeout.Token);
             return new(true, await ReceiveAsync(timeout.Token));
         }

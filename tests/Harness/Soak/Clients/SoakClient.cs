@@ -84,8 +84,7 @@ internal sealed class SoakClient(string name, SoakContext context, bool isLossy,
                 return false;
             }
 
-            Classify(reply, request);
-            await Task.Delay(_pauseAfterFailure, CancellationToken.None);
+            await FailAsync(reply, request);
         }
     }
 
@@ -145,6 +144,24 @@ internal sealed class SoakClient(string name, SoakContext context, bool isLossy,
         }
     }
 
+    /// <summary>Sends a JSON body to an endpoint, once.</summary>
+    public Task<Reply> PostAsync(int node, string path, byte[] body)
+    {
+        if (!_connections.TryGetValue(node, out var connection))
+        {
+            _connections[node] = connection = new(context.Arena.PortOf(node, isLossy));
+        }
+
+        return connection.PostAsync(body, _timeout, path);
+    }
+
+    /// <summary>Counts a failed request, reports it unless faults explain it, and pauses.</summary>
+    public Task FailAsync(Reply reply, SqlRequest request)
+    {
+        Classify(reply, request);
+        return Task.Delay(_pauseAfterFailure);
+    }
+
     public void Dispose()
     {
         foreach (var connection in _connections.Values)
@@ -155,11 +172,6 @@ internal sealed class SoakClient(string name, SoakContext context, bool isLossy,
 
     private async Task<Reply> SendAsync(int node, SqlRequest request, string? id, bool isStrong)
     {
-        if (!_connections.TryGetValue(node, out var connection))
-        {
-            _connections[node] = connection = new(context.Arena.PortOf(node, isLossy));
-        }
-
         // Creating or dropping a database is not a write to the one that the request names.
         var database = request.Statements[0].Query.Contains(" DATABASE ", StringComparison.Ordinal) ? "" : request.Database;
         var begin = context.Watch.Begin(node, database);
@@ -167,7 +179,7 @@ internal sealed class SoakClient(string name, SoakContext context, bool isLossy,
             context.Options.Sabotage == SoakSabotage.RetriesWithoutId && !request.IsSchema ? null : id,
             isStrong && context.Options.Sabotage != SoakSabotage.LocalReads
         );
-        var reply = await connection.PostAsync(body, _timeout);
+        var reply = await PostAsync(node, "/query", body);
         if (reply.Answer is { IsOk: true } answer && !context.Watch.End(node, database, begin, answer.Index, request.IsRead))
         {
             context.Findings.Add(

@@ -24,10 +24,14 @@ internal sealed class Statistics(Arena arena)
     /// <summary>Number of transitions tried by the checker.</summary>
     public long CheckSteps => Interlocked.Read(ref _checkSteps);
 
+    /// <summary>Number of checks for serializability.</summary>
+    public int TransactionCheckCount => Volatile.Read(ref _transactionCheckCount);
+
     /// <summary>The longest time without an acknowledged write, and the active faults at its end.</summary>
     public (TimeSpan Time, string Faults) LongestGap { get; private set; } = (TimeSpan.Zero, "");
 
     private int _checkedCount;
+    private int _transactionCheckCount;
     private long _checkSteps;
 
     public void Count(string operation, Outcome fate) => _counts.AddOrUpdate((operation, fate), 1, (_, count) => count + 1);
@@ -39,6 +43,9 @@ internal sealed class Statistics(Arena arena)
         Interlocked.Increment(ref _checkedCount);
         Interlocked.Add(ref _checkSteps, steps);
     }
+
+    /// <summary>Called after a history was checked for serializability.</summary>
+    public void CheckedTransactions() => Interlocked.Increment(ref _transactionCheckCount);
 
     /// <summary>Called when clients start or continue after a pause.</summary>
     public void Resume()

@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
-using System.Globalization;
 using DistDb.Tests.Harness.Linearizability;
 using DistDb.Tests.Harness.Soak.Clients;
 
@@ -229,23 +228,10 @@ internal sealed class Lane<TState, TCall>(Workload<TState, TCall> workload, IDat
             findings.Add((result.Verdict == Verdict.Violated ? FindingKind.NotLinearizable : FindingKind.Undecided, result.Report));
         }
 
-        if (findings.Count == 0)
-        {
-            return;
-        }
-
-        var path = Path.Combine(
-            context.Arena.Cluster.Folder,
-            string.Create(CultureInfo.InvariantCulture, $"history-{workload.Name}-{used.Key}.txt")
+        await context.ReportAsync(
+            $"{workload.Name}-{used.Key}",
+            history,
+            [.. findings.Select(f => (f.Kind, $"{workload.Name} {used}: {f.Text}"))]
         );
-        await File.WriteAllLinesAsync(
-            path,
-            history.OrderBy(o => o.Invoked).Select(o => $"{o.Invoked, 18} {o.Returned, 18} {o.Outcome, -8} {o.Call} by {o.Client}"),
-            CancellationToken.None
-        );
-        foreach (var (kind, text) in findings)
-        {
-            context.Findings.Add(kind, $"{workload.Name} {used}: {text}\nThe whole history is in {path}.");
-        }
     }
 }
