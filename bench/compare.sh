@@ -3,16 +3,21 @@
 # ratios. On Debian, as root, it installs missing packages. All servers listen only on loopback, and are stopped at the end.
 # To measure the native executable: NATIVE_DISTDB=$(packaging/native.sh) bench/compare.sh
 # Options: see --help. Example: bench/compare.sh --peers etcd --clients 1,64 --seconds 10 --rounds 5
+# Application workloads on DistDb and PostgreSQL: bench/compare.sh --round-trip 2ms --clients 16,64
 set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 declare -A programs=([etcd]=etcd-server [initdb]=postgresql [mariadbd]=mariadb-server [sysbench]=sysbench [rsync]=rsync)
 packages=()
+if [[ "$*" =~ --(workloads|round-trip|transaction-mode) ]]; then
+  programs=([initdb]=postgresql)
+elif [[ ! -e /usr/lib/galera/libgalera_smm.so ]]; then
+  packages+=(galera-4)
+fi
 for program in "${!programs[@]}"; do
   compgen -G "/usr/lib/postgresql/*/bin/$program" >/dev/null || PATH=$PATH:/usr/sbin command -v "$program" >/dev/null ||
     packages+=("${programs[$program]}")
 done
-[[ -e /usr/lib/galera/libgalera_smm.so ]] || packages+=(galera-4)
 if [[ ${#packages[@]} -gt 0 && "$*" != *--help* ]]; then
   if [[ $(id -u) != 0 ]]; then
     echo "compare.sh requires these packages: ${packages[*]}. Run it as root to install them, or omit them with --peers." >&2

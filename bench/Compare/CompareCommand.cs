@@ -1,4 +1,7 @@
 using System.CommandLine;
+using System.CommandLine.Parsing;
+using System.Globalization;
+using DistDb.Bench.Applications;
 using DistDb.Tools;
 
 namespace DistDb.Bench.Compare;
@@ -29,6 +32,23 @@ internal static class CompareCommand
             DefaultValueFactory = _ => 3,
         };
         var failOvers = new Option<int>("--failovers") { Description = "Number of failovers to measure", DefaultValueFactory = _ => 5 };
+        string[] workloadNames = [.. ApplicationComparison.All.Select(application => application.Name)];
+        var workloads = OptionLists.Create<int>(
+            "--workloads",
+            "Application workloads to compare with PostgreSQL, instead of single operations",
+            string.Join(',', workloadNames),
+            text => Array.IndexOf(workloadNames, text) is var i and >= 0 ? i : null
+        );
+        var roundTrip = new Option<TimeSpan>("--round-trip")
+        {
+            Description = "Delay of all links, such as 2ms; selects the application workloads",
+            CustomParser = ParseMilliseconds,
+        };
+        var mode = new Option<BeginMode>("--transaction-mode")
+        {
+            Description = "Mode of DistDb's transactions, except EF Core's; selects the application workloads",
+            DefaultValueFactory = _ => BeginMode.Concurrent,
+        };
         var json = new Option<bool>("--json") { Description = "Print JSON" };
         var command = new Command("compare", "Start three nodes of DistDb and of each other system, and measure them alternately")
         {
@@ -39,6 +59,9 @@ internal static class CompareCommand
             practice,
             rounds,
             failOvers,
+            workloads,
+            roundTrip,
+            mode,
             json,
         };
         command.SetTool(
@@ -49,20 +72,27 @@ internal static class CompareCommand
                 {
                     // Some systems run as their own users.
                     folder.UnixFileMode |= UnixFileMode.GroupExecute | UnixFileMode.OtherExecute;
-                    var outcome = await RunAsync(
-                            folder.FullName,
-                            [.. parsed.GetRequiredValue(peers).Values.Select(i => _names[i])],
-                            new()
-                            {
-                                Clients = parsed.GetRequiredValue(clients).Values,
-                                Load = new(TimeSpan.FromSeconds(parsed.GetValue(warmUp)), TimeSpan.FromSeconds(parsed.GetValue(seconds))),
-                                Practice = TimeSpan.FromSeconds(parsed.GetValue(practice)),
-                                Rounds = parsed.GetValue(rounds),
-                                FailOvers = parsed.GetValue(failOvers),
-                            },
-                            cancellation
-                        )
-                        .ConfigureAwait(false);
+                    var plan = new ComparisonPlan
+                    {
+                        Clients = parsed.GetRequiredValue(clients).Values,
+                        Load = new(TimeSpan.FromSeconds(parsed.GetValue(warmUp)), TimeSpan.FromSeconds(parsed.GetValue(seconds))),
+                        Practice = TimeSpan.FromSeconds(parsed.GetValue(practice)),
+                        Rounds = parsed.GetValue(rounds),
+                        FailOvers = parsed.GetValue(failOvers),
+                    };
+                    if (new Option[] { workloads, roundTrip, mode }.Any(option => parsed.GetResult(option) is { Implicit: false }))
+                    {
+                        Application[] chosen =
+                        [
+                            .. parsed.GetRequiredValue(workloads).Values.Distinct().Select(i => ApplicationComparison.All[i]),
+                        ];
+                        var comparison = new ApplicationComparison(chosen, plan, parsed.GetValue(roundTrip), parsed.GetValue(mode));
+                        await RunApplicationsAsync(folder.FullName, comparison, parsed.GetValue(json), cancellation).ConfigureAwait(false);
+                        return ExitCode.Success;
+                    }
+
+                    string[] names = [.. parsed.GetRequiredValue(peers).Values.Select(i => _names[i])];
+                    var outcome = await RunAsync(folder.FullName, names, plan, cancellation).ConfigureAwait(false);
                     if (parsed.GetValue(json))
                     {
                         Console.WriteLine(ComparisonReport.ToJson(outcome));
@@ -81,6 +111,40 @@ internal static class CompareCommand
             }
         );
         return command;
+    }
+
+    private static TimeSpan ParseMilliseconds(ArgumentResult result)
+    {
+        var text = result.Tokens[0].Value;
+        if (
+            text is [.. var number, 'm', 's']
+            && double.TryParse(number, CultureInfo.InvariantCulture, out var ms)
+            && ms is >= 0 and <= 1000
+        )
+        {
+            return TimeSpan.FromMilliseconds(ms);
+        }
+
+        result.AddError($"--round-trip must be from 0ms to 1000ms, not '{text}'.");
+        return TimeSpan.Zero;
+    }
+
+    private static async Task RunApplicationsAsync(
+        string folder,
+        ApplicationComparison comparison,
+        bool isJson,
+        CancellationToken cancellation
+    )
+    {
+        var samples = await comparison.RunAsync(name => FolderOf(folder, name), cancellation).ConfigureAwait(false);
+        if (isJson)
+        {
+            Console.WriteLine(ComparisonReport.ToJson(samples));
+        }
+        else
+        {
+            ApplicationComparison.PrintTable(Console.Out, samples);
+        }
     }
 
     private static async Task<ComparisonOutcome> RunAsync(

@@ -94,6 +94,13 @@ internal sealed class Comparison(DistDbPeer distDb, IReadOnlyList<Peer> others, 
         );
     }
 
+    /// <summary>Returns the median of at least one value.</summary>
+    public static double MedianOf(IEnumerable<double> values)
+    {
+        double[] sorted = [.. values.Order()];
+        return (sorted[(sorted.Length - 1) / 2] + sorted[sorted.Length / 2]) / 2;
+    }
+
     private static ComparisonLine Median(
         IGrouping<(string What, int Clients, string System), (string What, int Clients, string System, Sample Sample)> samples
     )
@@ -110,11 +117,7 @@ internal sealed class Comparison(DistDbPeer distDb, IReadOnlyList<Peer> others, 
             )
         );
 
-        double Of(Func<Sample, double> value)
-        {
-            double[] values = [.. samples.Select(sample => value(sample.Sample)).Order()];
-            return (values[(values.Length - 1) / 2] + values[values.Length / 2]) / 2;
-        }
+        double Of(Func<Sample, double> value) => MedianOf(samples.Select(sample => value(sample.Sample)));
     }
 
     private async Task PractiseAsync(CancellationToken cancellation)

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using DistDb.Bench.Applications;
 using DistDb.Tools;
 
 namespace DistDb.Bench.Compare;
@@ -90,6 +91,9 @@ internal static class ComparisonReport
             },
             _json
         );
+
+    /// <summary>Formats the results of application workloads.</summary>
+    public static string ToJson(IReadOnlyList<ApplicationSample> samples) => JsonSerializer.Serialize(new { Loads = samples }, _json);
 
     private static int Order(ComparisonOutcome outcome, string what) =>
         outcome.Lines.Select(line => line.What).Distinct().ToList().IndexOf(what);

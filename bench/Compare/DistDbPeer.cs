@@ -47,6 +47,13 @@ internal sealed class DistDbPeer(string folder, int nodeCount = Peer.ComparedNod
         }
     }
 
+    /// <summary>Returns the ports of all nodes, beginning with the leader's.</summary>
+    public async Task<int[]> PortsFromLeaderAsync(CancellationToken cancellation)
+    {
+        var leader = await FindLeaderAsync(cancellation).ConfigureAwait(false);
+        return [.. Enumerable.Range(leader, NodeCount).Select(id => BasePort + (id % NodeCount))];
+    }
+
     /// <summary>Returns the files of a node.</summary>
     /// <param name="id">The node.</param>
     /// <returns>The size of each file in bytes, by path.</returns>
@@ -93,13 +100,16 @@ internal sealed class DistDbPeer(string folder, int nodeCount = Peer.ComparedNod
     protected override void Start(int id)
     {
         string[] role = id == 0 ? ["master", Text(NodeCount - 1)] : ["node", Text(id), Text(NodeCount - 1)];
+        string[] peers = Route is null
+            ? []
+            : ["--peers", string.Join(',', Enumerable.Range(0, NodeCount).Select(n => $"{n}=http://127.0.0.1:{Route(BasePort + n)}"))];
         Nodes[id] = PeerProcess.Start(
             Path.Combine(folder, $"node-{id}.log"),
             null,
             Environment.GetEnvironmentVariable("NATIVE_DISTDB") is { Length: > 0 } native
                 ? native
                 : Path.Combine(AppContext.BaseDirectory, "distdb"),
-            [.. role, "--base-port", Text(BasePort), "--data", Path.Combine(folder, "data"), .. Options]
+            [.. role, "--base-port", Text(BasePort), "--data", Path.Combine(folder, "data"), .. peers, .. Options]
         );
     }
 

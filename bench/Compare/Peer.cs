@@ -29,6 +29,9 @@ internal abstract class Peer(int nodeCount = Peer.ComparedNodeCount) : IAsyncDis
     /// <summary>Whether writes through a follower are possible and are measured separately.</summary>
     public virtual bool HasFollowers => false;
 
+    /// <summary>For DistDb and PostgreSQL: maps a node's port to the one that other nodes connect to. Null for direct links.</summary>
+    public Func<int, int>? Route { get; init; }
+
     /// <summary>Current memory use of all nodes in bytes; each page is counted once.</summary>
     public long MemoryBytes => Running.Sum(node => node.MemoryBytes);
 

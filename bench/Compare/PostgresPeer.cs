@@ -19,6 +19,9 @@ internal sealed class PostgresPeer(string folder) : Peer
 
     public override string Name => "postgresql";
 
+    /// <summary>The port of the node that accepts writes.</summary>
+    public int PrimaryPort => _basePort;
+
     /// <summary>Folder of the newest version's programs on Debian; on other systems, they are found through the path.</summary>
     private static string Programs { get; } =
         Directory.Exists("/usr/lib/postgresql")
@@ -45,7 +48,7 @@ internal sealed class PostgresPeer(string folder) : Peer
         {
             await RunAsync("pg_basebackup", ["-h", "127.0.0.1", "-p", PortOf(0), "-D", DataOf(id), "-R", "--no-sync"], cancellation)
                 .ConfigureAwait(false);
-            Start(id, "-c", $"primary_conninfo=host=127.0.0.1 port={PortOf(0)} application_name=s{id}");
+            Start(id, "-c", $"primary_conninfo=host=127.0.0.1 port={Route?.Invoke(PrimaryPort) ?? PrimaryPort} application_name=s{id}");
         }
 
         await Waiting

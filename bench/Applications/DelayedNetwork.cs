@@ -1,0 +1,152 @@
+using System.Collections.Concurrent;
+using System.Diagnostics;
+using System.Net;
+using System.Net.Sockets;
+using System.Runtime.InteropServices;
+
+namespace DistDb.Bench.Applications;
+
+/// <summary>Proxies on loopback that delay all data by half a round trip. Disposing closes them and their connections.</summary>
+internal sealed partial class DelayedNetwork : IAsyncDisposable
+{
+    private const int ChunkBytes = 16 << 10;
+
+    private readonly TimeSpan _delay;
+    private readonly CancellationTokenSource _stop = new();
+    private readonly ConcurrentDictionary<(int Port, bool IsForClients), int> _proxies = [];
+    private readonly ConcurrentBag<Task> _tasks = [];
+
+    // The delay is constant, so the order of arrival is also the order of delivery.
+    private readonly BlockingCollection<(long Arrived, Action Deliver)> _inTransit = [];
+    private readonly Task _delivering;
+    private long _roundTripCount;
+
+    /// <param name="roundTrip">The time that each proxy adds to a request and its response.</param>
+    public DelayedNetwork(TimeSpan roundTrip)
+    {
+        _delay = roundTrip / 2;
+        _delivering = Task.Factory.StartNew(DeliverAll, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+    }
+
+    /// <summary>How often a server has begun to respond to a client. Links between nodes do not count.</summary>
+    public long RoundTripCount => Interlocked.Read(ref _roundTripCount);
+
+    /// <summary>Returns the port through which clients reach a server's port.</summary>
+    public int ForClients(int port) => _proxies.GetOrAdd((port, true), Listen);
+
+    /// <summary>Returns the port through which other nodes reach a server's port.</summary>
+    public int ForNodes(int port) => _proxies.GetOrAdd((port, false), Listen);
+
+    public async ValueTask DisposeAsync()
+    {
+        await _stop.CancelAsync();
+        while (_tasks.TryTake(out var task))
+        {
+            await task;
+        }
+
+        _inTransit.CompleteAdding();
+        await _delivering;
+        _inTransit.Dispose();
+        _stop.Dispose();
+    }
+
+    /// <summary>The timers of .NET are too coarse for a delay of a millisecond.</summary>
+    [LibraryImport("libc", EntryPoint = "usleep")]
+    private static partial int SleepMicroseconds(uint microseconds);
+
+    private static bool IsClosed(Exception e) => e is SocketException or OperationCanceledException or ObjectDisposedException;
+
+    private int Listen((int Port, bool IsForClients) target)
+    {
+        var port = FreePorts.Find(1);
+        _tasks.Add(AcceptAllAsync(port, target.Port, target.IsForClients));
+        return port;
+    }
+
+    private async Task AcceptAllAsync(int port, int target, bool isCounted)
+    {
+        using var listener = new TcpListener(IPAddress.Loopback, port);
+        listener.Start();
+        try
+        {
+            while (true)
+            {
+                _tasks.Add(ForwardAsync(await listener.AcceptSocketAsync(_stop.Token), target, isCounted));
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            // The network was disposed.
+        }
+    }
+
+    private async Task ForwardAsync(Socket client, int target, bool isCounted)
+    {
+        var server = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+        var hasRequest = false;
+        try
+        {
+            client.NoDelay = true;
+            await server.ConnectAsync(IPAddress.Loopback, target, _stop.Token);
+            var requests = PumpAsync(client, server, () => Volatile.Write(ref hasRequest, true));
+            await Task.WhenAll(requests, PumpAsync(server, client, CountResponse));
+        }
+        catch (Exception e) when (IsClosed(e))
+        {
+            // The server has not started yet. The client sees a closed connection.
+            client.Dispose();
+            server.Dispose();
+        }
+
+        void CountResponse()
+        {
+            if (isCounted && Interlocked.Exchange(ref hasRequest, false))
+            {
+                Interlocked.Increment(ref _roundTripCount);
+            }
+        }
+    }
+
+    /// <summary>Forwards data in one direction. When the sender closes its connection, closes the receiver's.</summary>
+    private async Task PumpAsync(Socket from, Socket to, Action onData)
+    {
+        var buffer = new byte[ChunkBytes];
+        try
+        {
+            while (await from.ReceiveAsync(buffer, _stop.Token) is > 0 and var count)
+            {
+                onData();
+                var chunk = buffer[..count];
+                _inTransit.Add((Stopwatch.GetTimestamp(), () => to.Send(chunk)));
+            }
+        }
+        catch (Exception e) when (IsClosed(e))
+        {
+            // The receiver learns of it below.
+        }
+
+        _inTransit.Add((Stopwatch.GetTimestamp(), to.Dispose));
+    }
+
+    private void DeliverAll()
+    {
+        foreach (var (arrived, deliver) in _inTransit.GetConsumingEnumerable())
+        {
+            // A signal can end the sleep early.
+            while (_delay - Stopwatch.GetElapsedTime(arrived) is { Ticks: > 0 } left)
+            {
+                _ = SleepMicroseconds((uint)Math.Ceiling(left.TotalMicroseconds));
+            }
+
+            try
+            {
+                deliver();
+            }
+            catch (Exception e) when (IsClosed(e))
+            {
+                // The receiver has closed its connection; the pump of the other direction reports that to the sender.
+            }
+        }
+    }
+}
