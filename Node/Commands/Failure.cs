@@ -84,6 +84,9 @@ internal enum FailureCode : byte
 
     /// <summary>No saved query has that name.</summary>
     NoSuchQuery = 26,
+
+    /// <summary>A statement of a transaction changed or returned another number of rows than required; nothing was changed.</summary>
+    UnexpectedRows = 27,
 }
 
 /// <summary>A failed request, with the information for the client.</summary>

@@ -35,7 +35,9 @@ namespace DistDb.Node.Commands;
 ///            11 save query: database: text, name: text, sql: text
 ///            12 delete saved query: database: text, name: text
 /// optional   has value: bool, [text]
-/// statement  sql: text, flags: byte (1 named parameters, 2 counters), [counters], count, count x ([name: text] value)
+/// statement  sql: text, flags: byte (1 named parameters, 2 counters, 4 expected rows, 8 references), [counters],
+///            [expected rows: signed], [count, count x reference], count, count x ([name: text] value)
+/// reference  parameter: signed, statement: signed, column: signed, column name: optional text
 /// counters   flags: byte (1 rowid, 2 changes), [rowid: signed], [changes: signed]
 /// value      kind: byte (SqlValueKind), then signed | 8 bytes | text | bytes
 /// </code>
@@ -67,6 +69,8 @@ internal static class LogCommandCodec
     private const byte FormPositional = 0;
     private const byte FormNamed = 1;
     private const byte FormCounters = 2;
+    private const byte FormExpectedRows = 4;
+    private const byte FormReferences = 8;
 
     public static byte[] Encode(LogCommand command)
     {
@@ -227,11 +231,33 @@ internal static class LogCommandCodec
     {
         writer.WriteText(statement.Sql);
         writer.WriteByte(
-            (byte)((statement.Parameters.Named is null ? FormPositional : FormNamed) | (statement.Counters is null ? 0 : FormCounters))
+            (byte)(
+                (statement.Parameters.Named is null ? FormPositional : FormNamed)
+                | (statement.Counters is null ? 0 : FormCounters)
+                | (statement.ExpectedRows is null ? 0 : FormExpectedRows)
+                | (statement.References.Count == 0 ? 0 : FormReferences)
+            )
         );
         if (statement.Counters is { } counters)
         {
             WriteCounters(writer, counters);
+        }
+
+        if (statement.ExpectedRows is { } rows)
+        {
+            writer.WriteSigned(rows);
+        }
+
+        if (statement.References.Count > 0)
+        {
+            writer.WriteUnsigned((ulong)statement.References.Count);
+            foreach (var reference in statement.References)
+            {
+                writer.WriteSigned(reference.Parameter);
+                writer.WriteSigned(reference.Statement);
+                writer.WriteSigned(reference.Column);
+                writer.WriteOptionalText(reference.ColumnName);
+            }
         }
 
         if (statement.Parameters.Named is { } named)
@@ -551,7 +577,19 @@ internal static class LogCommandCodec
         var sql = reader.ReadText();
         var form = reader.ReadByte();
         var counters = (form & FormCounters) != 0 ? ReadCounters(ref reader) : null;
-        return new(sql, ReadParameters(ref reader, form & ~FormCounters)) { Counters = counters };
+        long? expectedRows = (form & FormExpectedRows) != 0 ? reader.ReadSigned() : null;
+        var references = (form & FormReferences) != 0 ? new ParameterReference[reader.ReadCount()] : [];
+        for (var i = 0; i < references.Length; i++)
+        {
+            references[i] = new(reader.ReadInt32(), reader.ReadInt32(), reader.ReadInt32(), reader.ReadOptionalText());
+        }
+
+        return new(sql, ReadParameters(ref reader, form & ~(FormCounters | FormExpectedRows | FormReferences)))
+        {
+            Counters = counters,
+            ExpectedRows = expectedRows,
+            References = references,
+        };
     }
 
     private static StatementParameters ReadParameters(ref WireReader reader, int form)

@@ -12,6 +12,14 @@ internal sealed record Statement(string Sql, StatementParameters Parameters)
     /// they begin at 0 and 1, and results do not contain them.
     /// </summary>
     public SessionCounters? Counters { get; init; }
+
+    /// <summary>
+    /// The number of rows that it must return or, if it has no columns, change; null for any. Otherwise its transaction fails.
+    /// </summary>
+    public long? ExpectedRows { get; init; }
+
+    /// <summary>The parameters whose values come from earlier results. In <see cref="Parameters"/>, they are NULL.</summary>
+    public IReadOnlyList<ParameterReference> References { get; init; } = [];
 }
 
 /// <summary>
@@ -39,9 +47,10 @@ internal sealed class StatementParameters
     /// <summary>Creates named parameters. Removes a leading <c>:</c>, <c>@</c> or <c>$</c> from the names.</summary>
     /// <exception cref="ArgumentException">Two names are equal without their prefix.</exception>
     public static StatementParameters FromNamed(IEnumerable<KeyValuePair<string, SqlValue>> values) =>
-        FromBareNames(
-            values.Select(v => KeyValuePair.Create(v.Key.Length > 0 && v.Key[0] is ':' or '@' or '$' ? v.Key[1..] : v.Key, v.Value))
-        );
+        FromBareNames(values.Select(v => KeyValuePair.Create(BareName(v.Key), v.Value)));
+
+    /// <summary>Removes a leading <c>:</c>, <c>@</c> or <c>$</c>.</summary>
+    public static string BareName(string name) => name is [':' or '@' or '$', ..] ? name[1..] : name;
 
     /// <summary>
     /// Creates named parameters from names without a prefix. Keeps the names unchanged: the name of <c>$::a</c> is <c>::a</c>.

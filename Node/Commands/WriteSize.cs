@@ -16,6 +16,7 @@ internal static class WriteSize
         {
             bytes += StatementOverhead + statement.Sql.Length;
             bytes += Of(statement.Parameters.Named?.Values ?? statement.Parameters.Positional ?? []);
+            bytes += statement.References.Sum(reference => (long)ValueOverhead + (reference.ColumnName?.Length ?? 0));
         }
 
         return bytes;

@@ -77,10 +77,10 @@ internal static class QueryRequestParser
                 fields.Query = StrictJson.ReadText(ref reader, name);
                 break;
             case "params":
-                fields.Parameters = ReadParameters(ref reader, name);
+                fields.Parameters = ReadParameters(ref reader, name, earlier: null, []);
                 break;
             case "transaction":
-                fields.Transaction = ReadStatements(ref reader, name);
+                fields.Transaction = ReadStatements(ref reader, name, isOneWrite: true);
                 break;
             case SessionCountersJson.Name:
                 fields.Counters = ReadCounters(ref reader);
@@ -214,8 +214,9 @@ internal static class QueryRequestParser
     }
 
     /// <summary>Reads an array of statements with at least one element.</summary>
+    /// <param name="isOneWrite">Whether they are a whole transaction. Only then can they have expected rows and references.</param>
     /// <exception cref="RequestRejectedException">The value is invalid.</exception>
-    public static List<Statement> ReadStatements(ref Utf8JsonReader reader, string where)
+    public static List<Statement> ReadStatements(ref Utf8JsonReader reader, string where, bool isOneWrite = false)
     {
         StrictJson.Expect(ref reader, JsonTokenType.StartArray, $"\"{where}\"", "an array of objects with \"query\" and \"params\"");
         var statements = new List<Statement>();
@@ -229,17 +230,20 @@ internal static class QueryRequestParser
                 );
             }
 
-            statements.Add(ReadStatement(ref reader, $"{where}[{statements.Count}]"));
+            statements.Add(ReadStatement(ref reader, $"{where}[{statements.Count}]", isOneWrite ? statements : null));
         }
 
         return statements.Count > 0 ? statements : throw StrictJson.Bad($"\"{where}\" is empty; it needs at least one statement.");
     }
 
-    private static Statement ReadStatement(ref Utf8JsonReader reader, string where)
+    private static Statement ReadStatement(ref Utf8JsonReader reader, string where, List<Statement>? earlier)
     {
         StrictJson.Expect(ref reader, JsonTokenType.StartObject, $"\"{where}\"", "an object with \"query\" and \"params\"");
         string? query = null;
         StatementParameters? parameters = null;
+        List<ParameterReference> references = [];
+        long? expectedRows = null;
+        var hasExpectedRows = false;
         while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
         {
             var name = reader.GetString()!;
@@ -250,19 +254,43 @@ internal static class QueryRequestParser
                     query = StrictJson.ReadText(ref reader, $"{where}.query");
                     break;
                 case "params" when parameters is null:
-                    parameters = ReadParameters(ref reader, $"{where}.params");
+                    parameters = ReadParameters(ref reader, $"{where}.params", earlier, references);
                     break;
-                case "query" or "params":
+                case "expected_rows" when earlier is null:
+                    throw StrictJson.Bad(
+                        $"\"{where}.{name}\" is valid only in the \"transaction\" of POST /query. Nothing was done; in an interactive "
+                            + "transaction, check the result before you commit."
+                    );
+                case "expected_rows" when !hasExpectedRows:
+                    expectedRows = StrictJson.ReadCount(ref reader, $"{where}.{name}", "a number of rows");
+                    hasExpectedRows = true;
+                    break;
+                case "query" or "params" or "expected_rows":
                     throw StrictJson.Bad($"The field \"{where}.{name}\" is given twice.");
                 default:
-                    throw StrictJson.Bad($"Unknown field \"{where}.{name}\". Known fields: query, params.");
+                    throw StrictJson.Bad(
+                        $"Unknown field \"{where}.{name}\". Known fields: query, params{(earlier is null ? "" : ", expected_rows")}."
+                    );
             }
         }
 
-        return new(query ?? throw StrictJson.Bad($"\"{where}.query\" is missing."), parameters ?? StatementParameters.None);
+        var sql = query ?? throw StrictJson.Bad($"\"{where}.query\" is missing.");
+        if (expectedRows is not null)
+        {
+            ReferenceParser.RequireRepeatable(sql, $"{where}.expected_rows");
+        }
+
+        return new(sql, parameters ?? StatementParameters.None) { ExpectedRows = expectedRows, References = references.ToArray() };
     }
 
-    private static StatementParameters ReadParameters(ref Utf8JsonReader reader, string where)
+    /// <param name="earlier">The statements that parameters may refer to; null if references are not allowed.</param>
+    /// <param name="references">Receives the references.</param>
+    private static StatementParameters ReadParameters(
+        ref Utf8JsonReader reader,
+        string where,
+        List<Statement>? earlier,
+        List<ParameterReference> references
+    )
     {
         switch (reader.TokenType)
         {
@@ -272,22 +300,38 @@ internal static class QueryRequestParser
                 var positional = new List<SqlValue>();
                 while (reader.Read() && reader.TokenType != JsonTokenType.EndArray)
                 {
-                    positional.Add(StrictJson.ReadValue(ref reader, $"{where}[{positional.Count}]"));
+                    positional.Add(ReadParameter(ref reader, $"{where}[{positional.Count}]", earlier, out var reference));
+                    if (reference is not null)
+                    {
+                        references.Add(reference with { Parameter = positional.Count - 1 });
+                    }
                 }
 
                 return StatementParameters.FromPositional(positional);
             case JsonTokenType.StartObject:
                 var named = new List<KeyValuePair<string, SqlValue>>();
+                var byName = new Dictionary<string, ParameterReference>(StringComparer.Ordinal);
                 while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
                 {
                     var name = reader.GetString()!;
                     reader.Read();
-                    named.Add(new(name, StrictJson.ReadValue(ref reader, $"{where}.{name}")));
+                    named.Add(new(name, ReadParameter(ref reader, $"{where}.{name}", earlier, out var reference)));
+                    if (reference is not null)
+                    {
+                        byName[StatementParameters.BareName(name)] = reference;
+                    }
                 }
 
                 try
                 {
-                    return StatementParameters.FromNamed(named);
+                    var parameters = StatementParameters.FromNamed(named);
+                    references.AddRange(
+                        parameters
+                            .Named!.Keys.Index()
+                            .Where(key => byName.ContainsKey(key.Item))
+                            .Select(key => byName[key.Item] with { Parameter = key.Index })
+                    );
+                    return parameters;
                 }
                 catch (ArgumentException)
                 {
@@ -301,5 +345,17 @@ internal static class QueryRequestParser
                     $"\"{where}\" must be an array of values or an object of named values, not {StrictJson.Describe(reader.TokenType)}."
                 );
         }
+    }
+
+    /// <summary>Reads a value, or a reference, whose value is NULL for now.</summary>
+    private static SqlValue ReadParameter(
+        ref Utf8JsonReader reader,
+        string where,
+        List<Statement>? earlier,
+        out ParameterReference? reference
+    )
+    {
+        reference = ReferenceParser.IsReference(reader) ? ReferenceParser.Read(ref reader, where, earlier) : null;
+        return reference is null ? StrictJson.ReadValue(ref reader, where) : SqlValue.Null;
     }
 }

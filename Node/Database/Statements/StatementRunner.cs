@@ -23,13 +23,15 @@ internal sealed unsafe class StatementRunner(Connection connection)
     /// <param name="collectRows">Whether to return its rows.</param>
     /// <param name="result">Its result if it succeeded.</param>
     /// <param name="failure">The error if it failed.</param>
+    /// <param name="observer">Sees its rows, or null.</param>
     /// <exception cref="StorageFailedException">The storage failed.</exception>
     public bool TryRun(
         PreparedStatement statement,
         StatementParameters parameters,
         bool collectRows,
         [NotNullWhen(true)] out StatementResult? result,
-        [NotNullWhen(false)] out Failure? failure
+        [NotNullWhen(false)] out Failure? failure,
+        RowObserver? observer = null
     )
     {
         result = null;
@@ -50,7 +52,7 @@ internal sealed unsafe class StatementRunner(Connection connection)
         BeginSteps(statement);
         try
         {
-            failure = Step(statement, collectRows, out rows);
+            failure = Step(statement, collectRows, observer, out rows);
         }
         finally
         {
@@ -120,13 +122,14 @@ internal sealed unsafe class StatementRunner(Connection connection)
         connection.Authorizer.Bypass = true;
     }
 
-    private Failure? Step(PreparedStatement statement, bool collectRows, out RowSet? rows)
+    private Failure? Step(PreparedStatement statement, bool collectRows, RowObserver? observer, out RowSet? rows)
     {
         rows = null;
         RowCollector? collector = null;
         int code;
         while ((code = connection.Sqlite.Step(statement.Handle)) == Sqlite3.Row)
         {
+            observer?.OnRow(statement);
             if (collectRows)
             {
                 collector ??= new(statement);
@@ -164,6 +167,7 @@ internal sealed unsafe class StatementRunner(Connection connection)
             );
         }
 
+        observer?.HasColumns = statement.Columns.Length > 0;
         if (collectRows && statement.Columns.Length > 0)
         {
             rows = (collector ?? new(statement)).ToRowSet();

@@ -97,9 +97,17 @@ internal sealed class StatementExecutor(
     /// <param name="isTransaction">Whether it is part of a transaction, in which reads and changes of settings are allowed.</param>
     /// <param name="collectRows">Whether to return its rows.</param>
     /// <param name="result">Its result if it succeeded.</param>
+    /// <param name="observer">Sees its rows, or null.</param>
     /// <returns>Why it failed, or null.</returns>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public Failure? Run(Statement statement, bool isTransaction, WriteRights rights, bool collectRows, out StatementResult result)
+    public Failure? Run(
+        Statement statement,
+        bool isTransaction,
+        WriteRights rights,
+        bool collectRows,
+        out StatementResult result,
+        RowObserver? observer = null
+    )
     {
         result = null!;
         connection.Counters.Values = statement.Counters ?? connection.Counters.Values;
@@ -160,7 +168,7 @@ internal sealed class StatementExecutor(
 
             schemaVersion = kind == StatementKind.Schema && changes.IsOn ? schema.ReadVersion() : null;
             alterTable = isAlterTable && !settings.IsLegacyAlterTable ? new(connection, statement.Sql) : null;
-            if (!_runner.TryRun(prepared, statement.Parameters, collectRows, out var done, out failure))
+            if (!_runner.TryRun(prepared, statement.Parameters, collectRows, out var done, out failure, observer))
             {
                 return failure;
             }

@@ -217,12 +217,15 @@ internal sealed class WriteExecutor(
     {
         interactive.ClearSavepoints();
         statements.Begin(command.WithoutForeignKeys);
+        var dependent = DependentStatements.Of(command, statements);
         try
         {
             for (var i = 0; i < results.Length; i++)
             {
-                var failure = command.Interactive is { } context
-                    ? interactive.Run(context, command.Statements[i], new(i, i), rights, isLogged: true, out results[i]!, out _)
+                var failure =
+                    command.Interactive is { } context
+                        ? interactive.Run(context, command.Statements[i], new(i, i), rights, isLogged: true, out results[i]!, out _)
+                    : dependent is not null ? dependent.Run(i, rights, collectRows, out results[i])
                     : statements.Run(command.Statements[i], command.IsTransaction, rights, collectRows, out results[i]);
                 if (failure is not null)
                 {

@@ -17,6 +17,7 @@ internal sealed class AnswerCheck(params string[] secrets)
         ["bad_request"] = 400,
         ["sql_error"] = 400,
         ["constraint"] = 409,
+        ["unexpected_rows"] = 409,
         ["id_reused"] = 409,
         ["conflict"] = 409,
         ["forbidden"] = 403,
