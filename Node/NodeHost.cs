@@ -289,6 +289,11 @@ internal static partial class NodeHost
 
         Use<AccessControl>(app, access => access.InvokeAsync);
         app.Use(RequestErrors.InvokeAsync);
+        Use<ClusterNode>(app, node => (context, next) =>
+            {
+                AnswerHeaders.NameLeader(context, node.Id, node.Leader);
+                return next(context);
+            });
         ConsoleEndpoints.Map(app);
         QueryEndpoint.Map(app);
         TransactionEndpoints.Map(app);
@@ -350,6 +355,7 @@ internal static partial class NodeHost
                 .WithExposedHeaders(
                     AnswerHeaders.Index,
                     AnswerHeaders.Node,
+                    AnswerHeaders.Leader,
                     AnswerHeaders.Digest,
                     HeaderNames.ContentDisposition,
                     HeaderNames.RetryAfter

@@ -33,6 +33,7 @@ internal sealed class Cluster
     private readonly Uri[] _servers;
     private readonly HttpClient _http;
     private readonly AuthenticationHeaderValue? _authorization;
+    private readonly LeaderFinder _leader;
     private int _current;
     private long _index;
 
@@ -41,9 +42,10 @@ internal sealed class Cluster
         _servers = servers;
         _http = http;
         _authorization = token is null ? null : new("Bearer", token);
+        _leader = new(servers.Length, FindIdAsync);
     }
 
-    /// <summary>The last node that responded.</summary>
+    /// <summary>The node for reads: the last that responded, unless it was only chosen as the leader.</summary>
     public Uri Current => _servers[Volatile.Read(ref _current)];
 
     /// <summary>The node in this process, if any.</summary>
@@ -137,7 +139,10 @@ internal sealed class Cluster
         }
     }
 
-    /// <summary>Sends a request to the current node and, after transient failures, to the others in turn until the timeout.</summary>
+    /// <summary>
+    /// Sends a request to the current node, or a write to the leader if its address is known. After transient failures, sends it to the
+    /// others in turn until the timeout.
+    /// </summary>
     /// <param name="request">The request; it must be safe to repeat.</param>
     /// <param name="read">Reads the response and owns it. A <see cref="NodeFailure"/> or stream exception counts as a failure of the
     /// node.</param>
@@ -161,7 +166,9 @@ internal sealed class Cluster
         var wasRetried = false;
         NodeFailure? reported = null;
         Uri? next = null;
-        var turn = Volatile.Read(ref _current);
+        var current = Volatile.Read(ref _current);
+        var turn = (request.PrefersLeader ? _leader.Place : null) ?? current;
+        var beganAtCurrent = turn == current;
         for (var tries = 0; ; )
         {
             var place = turn % _servers.Length;
@@ -170,7 +177,7 @@ internal sealed class Cluster
             try
             {
                 var answer = await TryAsync(server, request, Left(), read, limit.Token).ConfigureAwait(false);
-                if (next is null)
+                if (next is null && beganAtCurrent)
                 {
                     Volatile.Write(ref _current, place);
                 }
@@ -183,7 +190,13 @@ internal sealed class Cluster
             }
             catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
             {
+                _leader.Forget(place);
                 throw Explain(request, TimedOut(server, request, reported), mayBeDone: true);
+            }
+
+            if (next is null && failure.IsRetryable && failure.Code is not ("not_master" or "overloaded"))
+            {
+                _leader.Forget(place);
             }
 
             mayBeDone |= failure.MayHaveBeenExecuted;
@@ -359,6 +372,11 @@ internal sealed class Cluster
                 RecordIndex(long.Parse(index.First(), CultureInfo.InvariantCulture));
             }
 
+            if (request.PrefersLeader && IdIn(response, "X-DistDb-Node") is { } node && IdIn(response, "X-DistDb-Leader") is { } leader)
+            {
+                _leader.OnResponse(Array.IndexOf(_servers, server), node, leader);
+            }
+
             var answer = await read(server, response, cancellation).ConfigureAwait(false);
             isTaken = true;
             return answer;
@@ -402,6 +420,35 @@ internal sealed class Cluster
             Headers = { Authorization = _authorization, ExpectContinue = body?.Length > UnannouncedBytesMax ? true : null },
         };
         return await _http.SendAsync(message, HttpCompletionOption.ResponseHeadersRead, cancellation).ConfigureAwait(false);
+    }
+
+    private static int? IdIn(HttpResponseMessage response, string header) =>
+        response.Headers.TryGetValues(header, out var values) ? int.Parse(values.First(), CultureInfo.InvariantCulture) : null;
+
+    /// <summary>Requests the node id of a server; null if it does not respond with one.</summary>
+    private async Task<int?> FindIdAsync(int place)
+    {
+        using var limit = new CancellationTokenSource(_signOfLife);
+        try
+        {
+            var status = new ServerRequest("/status") { MayWrite = false, Timeout = _signOfLife };
+            return await ExchangeAsync(_servers[place], status, _signOfLife, ReadIdAsync, limit.Token).ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is NodeFailure or OperationCanceledException)
+        {
+            // Such a server must not be preferred. Requests that need it report its errors.
+            return null;
+        }
+    }
+
+    private static async Task<int?> ReadIdAsync(Uri server, HttpResponseMessage response, CancellationToken cancellation)
+    {
+        using (response)
+        {
+            var body = await response.Content.ReadAsByteArrayAsync(cancellation).ConfigureAwait(false);
+            using var json = System.Text.Json.JsonDocument.Parse(body);
+            return json.RootElement.TryGetProperty("id", out var id) ? id.GetInt32() : null;
+        }
     }
 
     /// <summary>Checks whether a node that does not respond is still running and reachable.</summary>

@@ -105,6 +105,7 @@ internal sealed class Execution
         {
             Body = timeoutMs => RequestJson.Query(statement, counters, database, id, consistency, seen, timeoutMs),
             MayWrite = id is not null,
+            MayRead = statement.MayRead,
             Id = id,
             Timeout = _timeout,
         };

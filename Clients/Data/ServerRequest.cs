@@ -10,6 +10,12 @@ internal sealed record ServerRequest(string Path)
     /// <summary>Whether the request may write. If it fails, the caller must then know whether it was executed.</summary>
     public required bool MayWrite { get; init; }
 
+    /// <summary>Whether a request that may write can also be a query, which the node executes by itself.</summary>
+    public bool MayRead { get; init; }
+
+    /// <summary>Whether other nodes must forward the request, or those that follow it, to the leader.</summary>
+    public bool PrefersLeader => (MayWrite && !MayRead) || Path == "/transactions";
+
     /// <summary>Idempotency key; null for reads.</summary>
     public string? Id { get; init; }
 

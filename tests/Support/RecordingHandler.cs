@@ -32,7 +32,7 @@ internal sealed class RecordingHandler() : DelegatingHandler(new SocketsHttpHand
         if (path != "/health/live")
         {
             var body = request.Content is { } content ? JsonNode.Parse(await content.ReadAsStringAsync(cancellationToken)) : null;
-            _requests.Enqueue(new(path, body));
+            _requests.Enqueue(new(path, body, request.RequestUri));
         }
 
         request.RequestUri = Target is null ? request.RequestUri : new(Target, path);
@@ -40,5 +40,5 @@ internal sealed class RecordingHandler() : DelegatingHandler(new SocketsHttpHand
     }
 }
 
-/// <summary>A request, with its JSON body if it has one.</summary>
-internal sealed record RecordedRequest(string Path, JsonNode? Body);
+/// <summary>A request, with its JSON body if it has one, and its address.</summary>
+internal sealed record RecordedRequest(string Path, JsonNode? Body, Uri Address);

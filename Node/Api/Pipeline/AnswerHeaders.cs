@@ -12,6 +12,9 @@ internal static class AnswerHeaders
     /// <summary>The id of the node that responds.</summary>
     public const string Node = "X-DistDb-Node";
 
+    /// <summary>The id of the leader, as far as the responding node knows.</summary>
+    public const string Leader = "X-DistDb-Leader";
+
     /// <summary>SHA-256 of a file in the format of RFC 9530: <c>sha-256=:base64:</c>.</summary>
     public const string Digest = "Repr-Digest";
 
@@ -22,6 +25,16 @@ internal static class AnswerHeaders
         context.Response.Headers["Cross-Origin-Resource-Policy"] = "same-origin";
         context.Response.Headers.CacheControl = "no-store";
         return next(context);
+    }
+
+    /// <summary>Names this node and its leader for requests that may write, so that clients can send later writes to the leader.</summary>
+    public static void NameLeader(HttpContext context, NodeId node, NodeId? leader)
+    {
+        if (leader is { } known && context.Request.Path.Value is "/query" or "/transactions")
+        {
+            context.Response.Headers[Node] = node.Value.ToString(CultureInfo.InvariantCulture);
+            context.Response.Headers[Leader] = known.Value.ToString(CultureInfo.InvariantCulture);
+        }
     }
 
     public static void Set(HttpResponse response, LogIndex index, NodeId node)

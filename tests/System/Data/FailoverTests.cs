@@ -87,7 +87,9 @@ public sealed class FailoverTests
         var first = cluster.Nodes.First(node => node != leader);
         await using var connection = new DistDbConnection($"Servers={first.Address},{leader.Address};Command Timeout=60");
         await connection.OpenAsync();
-        await connection.ExecuteAsync("CREATE TABLE held (a)");
+
+        // After a write, the connection would prefer the leader.
+        (await cluster.Master.ExecAsync("CREATE TABLE held (a)")).IsOk.Should().BeTrue();
         first.Pause();
         try
         {
