@@ -7,6 +7,12 @@ namespace DistDb.Data;
 /// <param name="Values">Values in the order of SQLite's parameter numbers.</param>
 internal sealed record BoundStatement(string Sql, IReadOnlyList<SqlValue> Values)
 {
+    /// <summary>
+    /// With more parameters, their names are not sent, because they would cost the node more than a few milliseconds. Smaller statements
+    /// keep them for the query history, and for the names of columns such as <c>SELECT @a</c>.
+    /// </summary>
+    private const int NamesMax = 1000;
+
     /// <summary>A statement without an effect.</summary>
     public static BoundStatement Nothing { get; } = new("SELECT 1", []);
 
@@ -21,10 +27,10 @@ internal sealed record BoundStatement(string Sql, IReadOnlyList<SqlValue> Values
     public static IReadOnlyList<BoundStatement> Of(string text, IReadOnlyList<DistDbParameter> parameters)
     {
         var statements = new List<BoundStatement>();
-        var places = 0;
+        var lookup = new ParameterLookup(parameters);
         foreach (var statement in StatementSplitter.Split(text))
         {
-            statements.Add(new(statement.Text, Bind(statement.Text, parameters, ref places)));
+            statements.Add(Bind(statement.Text, lookup));
         }
 
         return statements;
@@ -42,61 +48,29 @@ internal sealed record BoundStatement(string Sql, IReadOnlyList<SqlValue> Values
             _ => null,
         };
 
-    private static SqlValue[] Bind(string sql, IReadOnlyList<DistDbParameter> parameters, ref int places)
+    private static BoundStatement Bind(string sql, ParameterLookup parameters)
     {
         var names = ParameterNames.Find(sql);
-        if (names.Count == 0)
-        {
-            return [];
-        }
-
-        var unnamed = parameters.Where(parameter => parameter.ParameterName.Length == 0).ToArray();
-        var inOrder = unnamed.Length > 0 ? unnamed : parameters;
         var values = new SqlValue[names.Count];
         List<string>? missing = null;
         for (var i = 0; i < names.Count; i++)
         {
-            var parameter = names[i] switch
+            switch (parameters.Take(names[i], i))
             {
-                // Positional parameters continue across the statements of a command.
-                null => inOrder.ElementAtOrDefault(places++),
-                ['?', ..] => FindNamed(parameters, names[i]!) ?? inOrder.ElementAtOrDefault(i),
-                var name => FindNamed(parameters, name),
-            };
-            if (parameter is null)
-            {
-                (missing ??= []).Add(names[i] ?? $"? (number {i + 1})");
-            }
-            else
-            {
-                values[i] = ParameterValue.Of(parameter);
+                case null:
+                    (missing ??= []).Add(names[i] ?? $"? (number {i + 1})");
+                    break;
+                case var parameter:
+                    values[i] = ParameterValue.Of(parameter);
+                    break;
             }
         }
 
         return missing is null
-            ? values
+            ? new(names.Count > NamesMax ? ParameterNames.Anonymize(sql) : sql, values)
             : throw new InvalidOperationException(
                 $"Values are missing for these parameters: {string.Join(", ", missing)}. Nothing was sent."
             );
-    }
-
-    private static DistDbParameter? FindNamed(IReadOnlyList<DistDbParameter> parameters, string name)
-    {
-        DistDbParameter? bare = null;
-        foreach (var parameter in parameters)
-        {
-            if (parameter.ParameterName == name)
-            {
-                return parameter;
-            }
-
-            if (bare is null && parameter.ParameterName.AsSpan().SequenceEqual(name.AsSpan(1)))
-            {
-                bare = parameter;
-            }
-        }
-
-        return bare;
     }
 
     private static string FirstWord(string sql)

@@ -1,3 +1,5 @@
+using System.Text;
+
 namespace DistDb.Data;
 
 /// <summary>Finds the parameters of a statement with the rules of SQLite's tokenizer, in the order of SQLite's parameter numbers.</summary>
@@ -6,11 +8,35 @@ internal static class ParameterNames
     /// <summary>SQLite's default limit for parameter numbers.</summary>
     private const int NumberMax = 32_766;
 
+    private const int Repeated = -1;
+
     /// <returns>The name of each parameter with its prefix, starting with number 1; null for a <c>?</c>, and for numbers that the statement
     /// does not use.</returns>
-    public static IReadOnlyList<string?> Find(string sql)
+    public static IReadOnlyList<string?> Find(string sql) => Find(sql, out _);
+
+    /// <summary>
+    /// Replaces each name that occurs only once by <c>?</c>, which gets the same number. SQLite needs quadratic time to compile names.
+    /// </summary>
+    public static string Anonymize(string sql)
+    {
+        _ = Find(sql, out var places);
+        var text = new StringBuilder(sql.Length);
+        var copied = 0;
+        foreach (var (name, start) in (places ?? []).Where(place => place.Value != Repeated).OrderBy(place => place.Value))
+        {
+            text.Append(sql, copied, start - copied).Append("? ");
+            copied = start + name.Length;
+        }
+
+        return text.Append(sql, copied, sql.Length - copied).ToString();
+    }
+
+    /// <param name="sql">The statement.</param>
+    /// <param name="places">The position of each name in the text, or <see cref="Repeated"/>; null if there are no names.</param>
+    private static List<string?> Find(string sql, out Dictionary<string, int>? places)
     {
         List<string?>? names = null;
+        places = null;
         for (var i = 0; i < sql.Length; )
         {
             switch (sql[i])
@@ -31,7 +57,7 @@ internal static class ParameterNames
                     i = TakeNumber(sql, i, names ??= []);
                     break;
                 case '@' or ':' or '$':
-                    i = TakeName(sql, i, names ??= []);
+                    i = TakeName(sql, i, names ??= [], places ??= []);
                     break;
                 default:
                     i = IsNamePart(sql[i]) ? AfterWord(sql, i) : i + 1;
@@ -68,7 +94,7 @@ internal static class ParameterNames
     }
 
     /// <summary>Parses a name. Like in Tcl, it may contain <c>::</c> and end with text in parentheses.</summary>
-    private static int TakeName(string sql, int start, List<string?> names)
+    private static int TakeName(string sql, int start, List<string?> names, Dictionary<string, int> places)
     {
         var end = start + 1;
         var count = 0;
@@ -100,9 +126,13 @@ internal static class ParameterNames
         }
 
         var name = sql[start..end];
-        if (count > 0 && !names.Contains(name))
+        if (count > 0 && places.TryAdd(name, start))
         {
             names.Add(name);
+        }
+        else if (count > 0)
+        {
+            places[name] = Repeated;
         }
 
         return end;

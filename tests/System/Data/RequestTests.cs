@@ -49,6 +49,20 @@ public sealed class RequestTests(SharedNode shared) : IClassFixture<SharedNode>,
     }
 
     [Fact]
+    public async Task Thousands_of_named_parameters_are_bound()
+    {
+        var names = Enumerable.Range(0, 8000).Select(i => $"@p{i}").ToList();
+        await using var command = _connection.CreateCommand();
+        command.CommandText = $"SELECT '@p1 ' || @p7 || ' ' || group_concat(column1) FROM (VALUES ({string.Join("), (", names)}))";
+        command.Parameters.AddRange(names.Select((name, i) => new DistDbParameter(name, i)).Reverse().ToArray());
+
+        (await command.ExecuteScalarAsync()).Should().Be($"@p1 7 {string.Join(',', Enumerable.Range(0, 8000))}");
+
+        var sql = _requests.Take().Single().Body!["query"]!.GetValue<string>();
+        sql.Count(c => c == '?').Should().Be(7999, "SQLite compiles names in quadratic time, and only the repeated one is needed");
+    }
+
+    [Fact]
     public async Task Other_calls_are_sent_once()
     {
         _connection.Close();
