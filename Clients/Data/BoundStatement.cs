@@ -16,6 +16,12 @@ internal sealed record BoundStatement(string Sql, IReadOnlyList<SqlValue> Values
     /// <summary>A statement without an effect.</summary>
     public static BoundStatement Nothing { get; } = new("SELECT 1", []);
 
+    /// <summary>The number of rows that it must return or, without columns, change; null for any.</summary>
+    public long? ExpectedRows { get; init; }
+
+    /// <summary>The <see cref="Values"/> that come from earlier results instead, by position; null for none.</summary>
+    public IReadOnlyDictionary<int, ResultReference>? References { get; init; }
+
     /// <summary>Whether the first keyword guarantees that the statement is read-only. Other statements may be read-only, too.</summary>
     public bool IsKnownRead { get; } = FirstWord(Sql) is "SELECT" or "VALUES" or "EXPLAIN";
 
@@ -52,6 +58,7 @@ internal sealed record BoundStatement(string Sql, IReadOnlyList<SqlValue> Values
     {
         var names = ParameterNames.Find(sql);
         var values = new SqlValue[names.Count];
+        Dictionary<int, ResultReference>? references = null;
         List<string>? missing = null;
         for (var i = 0; i < names.Count; i++)
         {
@@ -60,6 +67,9 @@ internal sealed record BoundStatement(string Sql, IReadOnlyList<SqlValue> Values
                 case null:
                     (missing ??= []).Add(names[i] ?? $"? (number {i + 1})");
                     break;
+                case { Value: ResultReference reference }:
+                    (references ??= [])[i] = reference;
+                    break;
                 case var parameter:
                     values[i] = ParameterValue.Of(parameter);
                     break;
@@ -67,7 +77,7 @@ internal sealed record BoundStatement(string Sql, IReadOnlyList<SqlValue> Values
         }
 
         return missing is null
-            ? new(names.Count > NamesMax ? ParameterNames.Anonymize(sql) : sql, values)
+            ? new(names.Count > NamesMax ? ParameterNames.Anonymize(sql) : sql, values) { References = references }
             : throw new InvalidOperationException(
                 $"Values are missing for these parameters: {string.Join(", ", missing)}. Nothing was sent."
             );

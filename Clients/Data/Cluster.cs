@@ -200,7 +200,7 @@ internal sealed class Cluster
             }
 
             mayBeDone |= failure.MayHaveBeenExecuted;
-            if (failure.Code is "constraint" or "sql_error" && mayBeDone && !wasRetried && request.Id is not null)
+            if (failure.Code is "constraint" or "sql_error" or "unexpected_rows" && mayBeDone && !wasRetried && request.Id is not null)
             {
                 // An earlier attempt without a response may have succeeded and caused this error. Retry once: the node then recognizes the
                 // idempotency key.
@@ -211,7 +211,11 @@ internal sealed class Cluster
             if (!failure.IsRetryable && !(request.WaitsForTurn && failure.IsWaitOver))
             {
                 // Only these errors come after the leader has looked for the key of an earlier attempt.
-                throw Explain(request, failure, mayBeDone && failure.Code is not ("constraint" or "sql_error" or "id_reused"));
+                throw Explain(
+                    request,
+                    failure,
+                    mayBeDone && failure.Code is not ("constraint" or "sql_error" or "unexpected_rows" or "id_reused")
+                );
             }
 
             // Report the most informative failure: a node's error rather than a connection error, and any other error rather than

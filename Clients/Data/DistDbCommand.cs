@@ -64,6 +64,9 @@ public sealed class DistDbCommand : DbCommand
     /// <summary>The parameters.</summary>
     public new DistDbParameterCollection Parameters { get; } = new();
 
+    /// <summary>The conditions under which the node commits the command, or null.</summary>
+    internal WriteConditions? Conditions { get; set; }
+
     /// <inheritdoc/>
     public override bool DesignTimeVisible { get; set; }
 
@@ -145,6 +148,7 @@ public sealed class DistDbCommand : DbCommand
         }
 
         var execution = Execution.Begin(Connection, Transaction, statements, CommandTimeout);
+        execution.Conditions = Conditions;
         var cancel = _executing = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         return await DistDbDataReader.OpenAsync(execution, Connection!, behavior, cancel).ConfigureAwait(false);
     }

@@ -25,6 +25,9 @@ internal sealed class Execution
     /// <summary>Called for each statement that changes or may change rows, with its index and the number of changed rows.</summary>
     public Action<int, long>? Executed { get; set; }
 
+    /// <summary>The conditions under which the node commits the statements, or null. They require that there is no transaction.</summary>
+    public WriteConditions? Conditions { get; set; }
+
     /// <param name="connection">An open connection.</param>
     /// <param name="transaction">The command's transaction.</param>
     /// <param name="statements">The statements.</param>
@@ -51,7 +54,19 @@ internal sealed class Execution
     /// <exception cref="DistDbException">The statement failed, or no node responded.</exception>
     public async ValueTask<StatementResult?> NextAsync(CancellationToken cancellation)
     {
-        if (_next == _statements.Count)
+        if (Conditions is { IsRejected: false } && _results is null)
+        {
+            try
+            {
+                _results = await WriteAsync(Conditions.AddTo(_statements), cancellation).ConfigureAwait(false);
+            }
+            catch (DistDbException e) when (e is { Code: "unexpected_rows" or "too_large", Outcome: DistDbOutcome.NotDone })
+            {
+                Conditions.IsRejected = true;
+            }
+        }
+
+        if (_next == _statements.Count || Conditions is { IsRejected: true })
         {
             return null;
         }
@@ -79,7 +94,7 @@ internal sealed class Execution
 
         _results ??= _connection.Transaction is { } transaction
             ? await transaction.RunAsync(_statements, _timeout, cancellation).ConfigureAwait(false)
-            : await WriteAsync(cancellation).ConfigureAwait(false);
+            : await WriteAsync(_statements, cancellation).ConfigureAwait(false);
         return _results[_next];
     }
 
@@ -146,13 +161,13 @@ internal sealed class Execution
         }
     }
 
-    private async Task<IReadOnlyList<StatementResult>> WriteAsync(CancellationToken cancellation)
+    private async Task<IReadOnlyList<StatementResult>> WriteAsync(IReadOnlyList<BoundStatement> statements, CancellationToken cancellation)
     {
         var id = NewId();
         var (database, seen, counters) = (_connection.Database, Cluster.Index, _connection.Counters);
         var request = new ServerRequest("/query")
         {
-            Body = timeoutMs => RequestJson.Transaction(_statements, counters, database, id, timeoutMs),
+            Body = timeoutMs => RequestJson.Transaction(statements, counters, database, id, timeoutMs),
             MayWrite = true,
             Id = id,
             Timeout = _timeout,

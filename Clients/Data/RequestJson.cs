@@ -158,12 +158,27 @@ internal static class RequestJson
         if (statement.Values.Count > 0)
         {
             json.WriteStartArray("params");
-            foreach (SqlValue value in statement.Values)
+            for (var i = 0; i < statement.Values.Count; i++)
             {
-                SqlValueJson.Write(json, value);
+                if (statement.References?.GetValueOrDefault(i) is { } reference)
+                {
+                    json.WriteStartObject();
+                    json.WriteNumber("statement", reference.Statement);
+                    json.WriteNumber("column", reference.Column);
+                    json.WriteEndObject();
+                }
+                else
+                {
+                    SqlValueJson.Write(json, statement.Values[i]);
+                }
             }
 
             json.WriteEndArray();
+        }
+
+        if (statement.ExpectedRows is { } rows)
+        {
+            json.WriteNumber("expected_rows", rows);
         }
     }
 

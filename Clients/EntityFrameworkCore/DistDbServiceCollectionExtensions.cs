@@ -25,6 +25,8 @@ public static class DistDbServiceCollectionExtensions
             .TryAdd<IRelationalConnection>(provider => provider.GetRequiredService<DistDbRelationalConnection>())
             .TryAdd<IRelationalDatabaseCreator, DistDbDatabaseCreator>()
             .TryAdd<IExecutionStrategyFactory, DistDbExecutionStrategyFactory>()
+            .TryAdd<IDatabase, DistDbDatabase>()
+            .TryAdd<ICommandBatchPreparer, DistDbCommandBatchPreparer>()
             .TryAdd<IModificationCommandBatchFactory, DistDbModificationCommandBatchFactory>()
             .TryAdd<IMigrationsSqlGenerator, DistDbMigrationsSqlGenerator>()
             .TryAdd<IHistoryRepository, DistDbHistoryRepository>()

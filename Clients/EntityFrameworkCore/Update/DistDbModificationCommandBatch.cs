@@ -1,34 +1,79 @@
+using DistDb.Data;
+using DistDb.Data.Core;
+using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.Diagnostics;
+using Microsoft.EntityFrameworkCore.Storage;
 using Microsoft.EntityFrameworkCore.Update;
 
 namespace DistDb.EntityFrameworkCore.Update;
 
 /// <summary>
-/// Rows that <c>SaveChanges</c> sends in one request. The request is atomic, but several rows still need a transaction: EF can reject the
-/// results afterwards, for example if an insert was ignored or a generated key does not fit its property.
+/// Rows that <c>SaveChanges</c> sends together. EF can reject the results afterwards, so several rows need a transaction, unless they are
+/// a <see cref="SingleRequestBatch"/>.
 /// </summary>
-internal sealed class DistDbModificationCommandBatch(ModificationCommandBatchFactoryDependencies dependencies, int? rowsMax)
+internal class DistDbModificationCommandBatch(ModificationCommandBatchFactoryDependencies dependencies, int? rowsMax)
     : AffectedCountModificationCommandBatch(dependencies, rowsMax ?? DefaultRowsMax)
 {
     private const int DefaultRowsMax = 200;
 
+    // For each statement, the command that it belongs to.
+    private readonly List<IReadOnlyModificationCommand> _owners = [];
+    private long _bytes;
+
     /// <summary>
     /// Maximum size of the texts and blobs of several rows. A node accepts 16 MiB per request by default (<c>--max-body</c>).
     /// </summary>
-    private const long BytesMax = 2 * 1024 * 1024;
+    protected virtual long BytesMax => 2 * 1024 * 1024;
 
-    private long _bytes;
+    /// <summary>The number of SQL statements. A command can have several.</summary>
+    protected int StatementCount => _owners.Count;
 
     public override bool TryAddCommand(IReadOnlyModificationCommand modificationCommand)
     {
         var bytes = modificationCommand.ColumnModifications.Where(column => column.UseCurrentValueParameter).Sum(BytesOf);
+        var start = SqlBuilder.Length;
         if ((ModificationCommands.Count > 0 && _bytes + bytes > BytesMax) || !base.TryAddCommand(modificationCommand))
         {
             return false;
         }
 
         _bytes += bytes;
+        _owners.AddRange(StatementSplitter.Split(SqlBuilder.ToString(start, SqlBuilder.Length - start)).Select(_ => modificationCommand));
         return true;
     }
+
+    public override void Execute(IRelationalConnection connection)
+    {
+        try
+        {
+            base.Execute(connection);
+        }
+        catch (DbUpdateException e) when (e.InnerException is DistDbException error && Refine(error) is { } refined)
+        {
+            throw refined;
+        }
+    }
+
+    public override async Task ExecuteAsync(IRelationalConnection connection, CancellationToken cancellationToken = default)
+    {
+        try
+        {
+            await base.ExecuteAsync(connection, cancellationToken).ConfigureAwait(false);
+        }
+        catch (DbUpdateException e) when (e.InnerException is DistDbException error && Refine(error) is { } refined)
+        {
+            throw refined;
+        }
+    }
+
+    /// <summary>
+    /// Returns the exception that EF's SQLite provider would throw, which names only the entries of the failed row; null to keep the
+    /// exception that names all.
+    /// </summary>
+    protected virtual Exception? Refine(DistDbException error) =>
+        error.Statement is { } failed && failed < _owners.Count
+            ? new DbUpdateException(RelationalStrings.UpdateStoreException, error, _owners[failed].Entries)
+            : null;
 
     private static long BytesOf(IColumnModification column) =>
         column.Value switch

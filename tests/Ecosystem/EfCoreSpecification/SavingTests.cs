@@ -237,6 +237,14 @@ public sealed class ComplexCollectionJsonUpdate(ComplexCollectionJsonUpdate.Fixe
 
 public class StoreValueGeneration(StoreValueGeneration.Fixed fixture) : StoreValueGenerationTestBase<StoreValueGeneration.Fixed>(fixture)
 {
+    /// <summary>DistDb's requests are atomic.</summary>
+    protected override bool ShouldCreateImplicitTransaction(
+        EntityState firstOperationType,
+        EntityState? secondOperationType,
+        GeneratedValues generatedValues,
+        bool withSameEntityType
+    ) => Store.Servers is null && secondOperationType is not null;
+
     /// <summary>Only DistDb sends several rows in one command.</summary>
     protected override int ShouldExecuteInNumberOfCommands(
         EntityState firstOperationType,

@@ -98,7 +98,7 @@ public sealed class RequestTests(SharedNode shared) : IClassFixture<SharedNode>,
         Count(() => shop.SaveChanges()).Should().Be(1);
         Count(() => _ = shop.Customers.ToList()).Should().Be(1);
         shop.AddRange(new Customer { Name = "b" }, new Customer { Name = "c" });
-        Count(() => shop.SaveChanges()).Should().Be(2, "several rows need a transaction");
+        Count(() => shop.SaveChanges()).Should().Be(1);
     }
 
     [Fact]

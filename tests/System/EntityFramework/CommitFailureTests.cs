@@ -124,6 +124,7 @@ public sealed class CommitFailureTests
 
         await using var source = new DistDbDataSource(settings, network);
         var shop = new Shop(new DbContextOptionsBuilder<Shop>().UseDistDb(source.CreateConnection()).Options);
+        shop.Database.AutoTransactionBehavior = AutoTransactionBehavior.Always;
         shop.Customers.Add(new() { Name = "ann", Orders = { new(), new() } });
         return shop;
     }

@@ -28,10 +28,7 @@ public sealed class FailedSaveTests(SharedNode shared) : IClassFixture<SharedNod
         ours.Saved.Should().Be(0);
 
         DbContextOptionsBuilder<Shop> Options() =>
-            new DbContextOptionsBuilder<Shop>().LogTo(
-                (id, _) => cause == "interceptor" && id == RelationalEventId.CommandExecuted,
-                _ => throw new InvalidOperationException("Rejected.")
-            );
+            new DbContextOptionsBuilder<Shop>().AddInterceptors(cause == "interceptor" ? [new RejectingInterceptor()] : (IInterceptor[])[]);
 
         static void Add(Shop shop) => shop.Customers.AddRange(new() { Name = "a" }, new() { Name = "b" }, new() { Name = "c" });
     }
@@ -82,5 +79,15 @@ public sealed class FailedSaveTests(SharedNode shared) : IClassFixture<SharedNod
             error is DbException ? "DbException" : error.GetType().Name,
             await connection.ExecuteScalarAsync<int>("SELECT count(*) FROM Customers WHERE Name IN ('a', 'b')")
         );
+    }
+
+    private sealed class RejectingInterceptor : DbCommandInterceptor
+    {
+        public override ValueTask<DbDataReader> ReaderExecutedAsync(
+            DbCommand command,
+            CommandExecutedEventData eventData,
+            DbDataReader result,
+            CancellationToken cancellationToken = default
+        ) => throw new InvalidOperationException("Rejected.");
     }
 }

@@ -33,13 +33,16 @@ public sealed class LeaderFailureTests
         await cluster.ConvergeAsync();
     }
 
-    [Fact]
-    public async Task SaveChanges_saves_each_row_once_if_the_leader_fails()
+    [Theory]
+    [InlineData(AutoTransactionBehavior.WhenNeeded)]
+    [InlineData(AutoTransactionBehavior.Always)]
+    public async Task SaveChanges_saves_each_row_once_if_the_leader_fails(AutoTransactionBehavior behavior)
     {
         await using var cluster = await ProcessCluster.StartAsync();
         var leader = await cluster.FindLeaderAsync();
         await using var shop = OpenAndKillAt(cluster, leader, "INSERT INTO \"Orders\"");
         await shop.Database.EnsureCreatedAsync();
+        shop.Database.AutoTransactionBehavior = behavior;
         shop.Customers.Add(new() { Name = "ann", Orders = { new(), new() } });
 
         (await shop.SaveChangesAsync()).Should().Be(3);

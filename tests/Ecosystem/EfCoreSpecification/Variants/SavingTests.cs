@@ -89,7 +89,11 @@ public sealed class StoreValueGenerationWithoutReturning(StoreValueGenerationWit
         bool withSameEntityType
     ) =>
         base.ShouldCreateImplicitTransaction(firstOperationType, secondOperationType, generatedValues, withSameEntityType)
-        || (generatedValues != GeneratedValues.None && firstOperationType is EntityState.Modified or EntityState.Added);
+        || (
+            Store.Servers is null
+            && generatedValues != GeneratedValues.None
+            && firstOperationType is EntityState.Modified or EntityState.Added
+        );
 
     public sealed class Variant : Fixed
     {

@@ -1,0 +1,83 @@
+using DistDb.Data;
+using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.Diagnostics;
+using Microsoft.EntityFrameworkCore.Infrastructure;
+using Microsoft.EntityFrameworkCore.Storage;
+using Microsoft.EntityFrameworkCore.Update;
+
+namespace DistDb.EntityFrameworkCore.Update;
+
+/// <summary>
+/// Sends <c>SaveChanges</c> as one request if it can. If the node rejects that request, for example after a concurrency conflict, EF saves
+/// the entries in a transaction. So EF itself reports the conflict, and an interceptor can suppress it.
+/// </summary>
+internal sealed class DistDbDatabase(
+    DatabaseDependencies dependencies,
+    RelationalDatabaseDependencies relationalDependencies,
+    ModificationCommandBatchFactoryDependencies batchDependencies,
+    RelationalCommandBuilderDependencies commandDependencies,
+    IInterceptors interceptors,
+    IDbContextOptions options
+) : RelationalDatabase(dependencies, relationalDependencies)
+{
+    /// <summary>
+    /// Whether EF would begin a transaction that the application does not need. Interceptors may change commands, reject their results, or
+    /// wait for the commit.
+    /// </summary>
+    private bool MayOmitTransaction =>
+        batchDependencies.CurrentContext.Context.Database.AutoTransactionBehavior == AutoTransactionBehavior.WhenNeeded
+        && RelationalDependencies.Connection is { CurrentTransaction: null, DbConnection: DistDbConnection { Transaction: null } }
+        && RelationalDependencies.Connection is ITransactionEnlistmentManager { EnlistedTransaction: null, CurrentAmbientTransaction: null }
+        && interceptors.Aggregate<IDbCommandInterceptor>() is null
+        && interceptors.Aggregate<IDbTransactionInterceptor>() is null;
+
+    public override int SaveChanges(IList<IUpdateEntry> entries)
+    {
+        if (CreateBatch(entries) is { } batch)
+        {
+            var count = RelationalDependencies.BatchExecutor.Execute([batch], RelationalDependencies.Connection);
+            if (!batch.IsRejected)
+            {
+                return count;
+            }
+        }
+
+        return base.SaveChanges(entries);
+    }
+
+    public override async Task<int> SaveChangesAsync(IList<IUpdateEntry> entries, CancellationToken cancellationToken = default)
+    {
+        if (CreateBatch(entries) is { } batch)
+        {
+            var count = await RelationalDependencies
+                .BatchExecutor.ExecuteAsync([batch], RelationalDependencies.Connection, cancellationToken)
+                .ConfigureAwait(false);
+            if (!batch.IsRejected)
+            {
+                return count;
+            }
+        }
+
+        return await base.SaveChangesAsync(entries, cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Creates one batch for all entries; null if that is not possible.</summary>
+    private SingleRequestBatch? CreateBatch(IList<IUpdateEntry> entries)
+    {
+        var rowsMax = RelationalOptionsExtension.Extract(options).MaxBatchSize ?? SingleRequestBatch.StatementsMax;
+        if (
+            entries.Count > rowsMax
+            || !MayOmitTransaction
+            || RelationalDependencies.BatchPreparer is not DistDbCommandBatchPreparer preparer
+        )
+        {
+            return null;
+        }
+
+        var adapter = Dependencies.UpdateAdapterFactory.Create();
+        var commands = preparer.CreateSortedCommands(entries, adapter);
+        ((IResettableService)preparer).ResetState();
+        var batch = new SingleRequestBatch(batchDependencies, commandDependencies, new(adapter), rowsMax);
+        return batch.TryFill(commands) ? batch : null;
+    }
+}
