@@ -154,7 +154,7 @@ public sealed class EntityFrameworkTests(SharedCluster shared) : IClassFixture<S
     }
 
     [Theory]
-    [InlineData(null, 3)]
+    [InlineData(null, 1)]
     [InlineData(50, 9)]
     public async Task Many_rows_are_saved_with_few_requests(int? batchSize, int requests)
     {
@@ -324,6 +324,7 @@ public sealed class EntityFrameworkTests(SharedCluster shared) : IClassFixture<S
                     }
                 }
             ));
+        shop.Database.AutoTransactionBehavior = AutoTransactionBehavior.Always;
         shop.Add(new Customer { Name = "a", Orders = { new() { Total = 1 } } });
         shop.Add(
             new Customer
@@ -358,7 +359,14 @@ public sealed class EntityFrameworkTests(SharedCluster shared) : IClassFixture<S
         await using var shop = new Shop(
             new DbContextOptionsBuilder<Shop>().UseDistDb($"Servers={servers};Database=failover;Command Timeout=60").Options
         );
-        await shop.Database.MigrateAsync();
+
+        // After a write, the context would begin its transaction at the leader instead of the master.
+        var master = $"Servers={cluster.Master.Address};Database=failover;Command Timeout=60";
+        await using (var creator = new Shop(new DbContextOptionsBuilder<Shop>().UseDistDb(master).Options))
+        {
+            await creator.Database.MigrateAsync();
+        }
+
         var attempts = 0;
         await shop
             .Database.CreateExecutionStrategy()
