@@ -7,7 +7,6 @@ using DistDb.Node.Api;
 using DistDb.Node.Api.Admin;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Query;
-using DistDb.Node.Api.Sessions;
 using DistDb.Node.Api.Status;
 using DistDb.Node.Commands;
 using DistDb.Tests.Support;

@@ -1,7 +1,6 @@
 using Dapper;
 using DistDb.Data;
 using DistDb.Tests.Support;
-using DistDb.Tests.System.EntityFramework;
 using Microsoft.EntityFrameworkCore;
 
 namespace DistDb.Tests.System.Data;
