@@ -23,8 +23,8 @@ internal sealed record SeenResult(Statement Statement, UInt128 Digest)
         }
         else
         {
-            // The advice in other messages depends on the connection.
-            writer.WriteText(failure.Code == FailureCode.Constraint ? failure.Detail : "");
+            // Only SQLite's own message: the advice after it can depend on the connection.
+            writer.WriteText(failure.Code == FailureCode.Constraint ? failure.Detail : failure.Detail.Split(". ", 2)[0]);
         }
 
         return XxHash128.HashToUInt128(writer.Written.Span);

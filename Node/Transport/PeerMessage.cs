@@ -198,6 +198,9 @@ internal sealed record TransactionStart(
 
     /// <summary>The reads that the client's node has answered.</summary>
     public IReadOnlyList<SeenResult> Reads { get; init; } = [];
+
+    /// <summary>The time that they have taken, in milliseconds.</summary>
+    public int ReadsMs { get; init; }
 }
 
 /// <summary>The leader's response to a <see cref="TransactionRequest"/>.</summary>

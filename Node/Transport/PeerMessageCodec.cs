@@ -232,6 +232,7 @@ internal static class PeerMessageCodec
             writer.WriteSigned(start.BasisIndex ?? -1);
             writer.WriteBool(start.IsConcurrent);
             writer.WriteBool(start.HidesIds);
+            writer.WriteSigned(start.ReadsMs);
             writer.WriteUnsigned((ulong)start.Reads.Count);
             foreach (var (read, digest) in start.Reads)
             {
@@ -267,6 +268,7 @@ internal static class PeerMessageCodec
                 {
                     IsConcurrent = reader.ReadBool(),
                     HidesIds = reader.ReadBool(),
+                    ReadsMs = reader.ReadInt32(),
                     Reads = ReadSeenResults(ref reader),
                 }
                 : null;

@@ -128,6 +128,9 @@ internal static class TransactionStepsParser
                 LastInsertId = reader.TokenType == JsonTokenType.Null || StrictJson.ReadFlag(ref reader, name),
             },
             "schema" => begin with { Schema = StrictJson.ReadFlag(ref reader, name) },
+            "commit" => throw StrictJson.Bad(
+                "A transaction cannot begin and commit in one request here. Send its statements as \"transaction\" to /query."
+            ),
             "min_index" => begin with { MinIndex = StrictJson.ReadCount(ref reader, name, "a log index") ?? 0 },
             _ => throw StrictJson.Bad(
                 $"Unknown field \"{name}\". Known fields: database, mode, foreign_keys, last_insert_id, schema, min_index, statements, "

@@ -166,7 +166,12 @@ internal sealed class InteractiveSession(
             );
             if (failure is { Code: FailureCode.Timeout or FailureCode.Overloaded })
             {
-                return failure;
+                return InteractiveTransaction.Unfinished(step, failure);
+            }
+
+            if (failure is { Code: FailureCode.Forbidden or FailureCode.TooLarge } && step.IsRead)
+            {
+                return transaction.Incomparable(step, failure);
             }
 
             if (!connection.InTransaction || (step.Digest is { } seen && seen != transaction.DigestOf(result, failure, kind)))

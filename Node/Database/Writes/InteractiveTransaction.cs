@@ -12,8 +12,6 @@ namespace DistDb.Node.Database.Writes;
 /// <param name="withoutForeignKeys">Whether foreign keys are not enforced.</param>
 internal sealed class InteractiveTransaction(TransactionContext context, bool withoutForeignKeys)
 {
-    private const int QuotedLengthMax = 200;
-
     private readonly List<InteractiveStep> _steps = [];
     private List<Statement> _statements = [];
     private int _readCount;
@@ -129,17 +127,35 @@ internal sealed class InteractiveTransaction(TransactionContext context, bool wi
     /// <summary>A step has another result now. Returns the error for the client.</summary>
     internal Failure Conflict(InteractiveStep step)
     {
-        var sql = ConflictingSql = step.Statement.Sql;
-        var quoted = sql.Length <= QuotedLengthMax ? sql : string.Concat(sql.EnumerateRunes().Take(QuotedLengthMax)) + "...";
-        return !IsConcurrent
+        ConflictingSql = step.Statement.Sql;
+        return Busy($"another client has changed the result of this transaction's statement {step.Quoted}.");
+    }
+
+    /// <summary>The writer rejects a read, such as one from a snapshot. Nobody knows whether its result has changed.</summary>
+    internal Failure Incomparable(InteractiveStep step, Failure refusal) =>
+        Busy(
+            $"another client has written, and the leader cannot check this transaction's statement {step.Quoted}: "
+                + (refusal.Code == FailureCode.TooLarge ? "its result is too large." : "it is only available outside of writes.")
+        );
+
+    /// <summary>The error if a repeated step reaches a limit. Otherwise the client would blame its current statement.</summary>
+    internal static Failure Unfinished(InteractiveStep step, Failure failure) =>
+        failure with
+        {
+            Detail =
+                $"Another client has written, so this transaction's statement {step.Quoted} was executed again, and "
+                + (failure.Code == FailureCode.Timeout ? "reached the time limit" : "the leader had too little memory")
+                + ". The transaction was rolled back; begin it as immediate.",
+        };
+
+    private Failure Busy(string cause) =>
+        !IsConcurrent
             ? Irreproducible
             : new(
                 FailureCode.Busy,
-                $"database is locked: another client has changed the result of this transaction's statement \"{quoted}\". The "
-                    + "transaction was rolled back; run it again, or begin it as immediate.",
+                $"database is locked: {cause} The transaction was rolled back; run it again, or begin it as immediate.",
                 SqliteErrors.BusySnapshot
             );
-    }
 
     private bool Continues(Statement statement) => _shownRowid is not null && statement.Counters?.LastInsertRowid == _shownRowid;
 
@@ -166,6 +182,14 @@ internal sealed record InteractiveStep(
     bool ContinuesRowid
 )
 {
+    private const int QuotedLengthMax = 200;
+
+    /// <summary>The beginning of its SQL, in quotes, for errors.</summary>
+    public string Quoted =>
+        Statement.Sql.Length <= QuotedLengthMax
+            ? $"\"{Statement.Sql}\""
+            : $"\"{string.Concat(Statement.Sql.EnumerateRunes().Take(QuotedLengthMax))}...\"";
+
     /// <summary>A statement that has counters, with another last inserted rowid.</summary>
     public static Statement WithRowid(Statement statement, long? rowid) =>
         statement with

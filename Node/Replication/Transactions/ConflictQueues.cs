@@ -15,11 +15,15 @@ internal sealed class ConflictQueues(TimeProvider time)
 
     private const int ContendedMax = 10_000;
 
-    /// <summary>A statement is contended for this long after it has conflicted or waited.</summary>
-    private static readonly TimeSpan _memory = TimeSpan.FromMinutes(1);
+    /// <summary>
+    /// A statement is contended for a period after a conflict. Waiting hides whether it still is, so the period ends in any case. It doubles
+    /// if the next conflict follows soon.
+    /// </summary>
+    private static readonly TimeSpan _periodMin = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _periodMax = TimeSpan.FromSeconds(32);
 
     // The keys are hashes. A collision only makes a transaction wait without need.
-    private readonly Dictionary<int, Deadline> _contended = [];
+    private readonly Dictionary<int, (Deadline End, TimeSpan Period)> _contended = [];
     private readonly Dictionary<int, List<LeaderTransaction>> _queues = [];
 
     /// <summary>The result of a statement has changed.</summary>
@@ -30,7 +34,14 @@ internal sealed class ConflictQueues(TimeProvider time)
             _contended.Clear();
         }
 
-        _contended[HashCode.Combine(database, sql)] = time.DeadlineAfter(_memory);
+        var key = HashCode.Combine(database, sql);
+        var isKnown = _contended.TryGetValue(key, out var last);
+        if (!isKnown || last.End.HasPassed)
+        {
+            var period =
+                !isKnown || last.End.Plus(_periodMin).HasPassed ? _periodMin : new(Math.Min(2 * last.Period.Ticks, _periodMax.Ticks));
+            _contended[key] = (time.DeadlineAfter(period), period);
+        }
     }
 
     /// <summary>A transaction's statement has arrived. If it is contended, the transaction joins its queue.</summary>
@@ -43,19 +54,19 @@ internal sealed class ConflictQueues(TimeProvider time)
         }
 
         var sql = HashCode.Combine(transaction.Start.Database, statement.Sql);
-        if (!_contended.TryGetValue(sql, out var until) || until.HasPassed)
+        if (!_contended.TryGetValue(sql, out var contention) || contention.End.HasPassed)
         {
-            _contended.Remove(sql);
             return;
         }
 
-        // Inserts conflict because of their generated keys, whatever their values are.
-        var values = new SqlTokens(statement.Sql).IsKeyword("INSERT")
-            ? []
-            : statement.Parameters.Positional ?? statement.Parameters.Named!.Values;
+        // Inserts conflict because of their generated keys, whatever their values are, unless the client does not see the keys.
+        var showsKeys = !transaction.Start.HidesIds || statement.Sql.Contains("RETURNING", StringComparison.OrdinalIgnoreCase);
+        var values =
+            showsKeys && new SqlTokens(statement.Sql).IsKeyword("INSERT")
+                ? []
+                : statement.Parameters.Positional ?? statement.Parameters.Named!.Values;
         var key = values.Aggregate(sql, HashCode.Combine);
         var queue = _queues.GetValueOrDefault(key) ?? (_queues[key] = []);
-        _contended[sql] = queue.Count > 0 ? time.DeadlineAfter(_memory) : until;
         queue.Add(transaction);
         (transaction.Queue, transaction.QueuedUntil) = (key, time.DeadlineAfter(transaction.RequestDeadline.Remaining / 2));
     }

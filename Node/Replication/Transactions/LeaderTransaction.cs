@@ -28,10 +28,10 @@ internal sealed class LeaderTransaction(Guid id, NodeId origin, TransactionStart
     public InteractiveTransaction? Content { get; set; }
 
     /// <summary>The time that its statements have taken, with their repetitions.</summary>
-    public TimeSpan Spent { get; set; }
+    public TimeSpan Spent { get; set; } = TimeSpan.FromMilliseconds(start.ReadsMs);
 
     /// <summary>Whether it is too expensive to repeat for each statement. Then it needs its turn, and nothing runs beside it.</summary>
-    public bool IsLong => Spent > _spentMax || Content?.Steps.Count > StepsMax;
+    public bool IsLong => Spent > _spentMax || (Content?.Steps.Count ?? Start.Reads.Count) > StepsMax;
 
     /// <summary>Whether it has its turn, or waits for it.</summary>
     public bool NeedsTurn { get; set; }

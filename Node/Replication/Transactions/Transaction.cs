@@ -29,6 +29,7 @@ internal sealed class Transaction : IDisposable
     // The results that the snapshot has given, while they are within the limits. The leader compares them.
     private readonly List<SeenResult> _reads = [];
     private long _readBytes;
+    private TimeSpan _readTime;
     private Reading? _reading;
     private (NodeId Leader, Term Term)? _leader;
     private long? _basis;
@@ -226,6 +227,10 @@ internal sealed class Transaction : IDisposable
         {
             case WriteResult.NotDone { Failure.Code: FailureCode.Constraint }:
                 break;
+            case WriteResult.NotDone { Failure: { Code: FailureCode.Timeout or FailureCode.Overloaded or FailureCode.NoQuorum } failure }:
+                // Their advice is meant for a write that can be sent again.
+                const string Advice = "This was a commit, so the transaction has ended: run it again from the beginning.";
+                return new WriteResult.NotDone(Lose(failure with { Detail = $"{failure.Detail} {Advice}" }));
             case WriteResult.NotDone { Failure: var failure }:
                 Lose(failure);
                 break;
@@ -286,7 +291,7 @@ internal sealed class Transaction : IDisposable
     /// <summary>Reads from the snapshot. The client is not idle meanwhile.</summary>
     private async Task<ReadOutcome> ReadAsync(Reading reading, Statement statement, Deadline deadline, CancellationToken cancellationToken)
     {
-        var (left, mayTakeLong) = (End.Remaining, _options.Role.MayTakeLong());
+        var (left, mayTakeLong, started) = (End.Remaining, _options.Role.MayTakeLong(), _owner.Time.GetTimestamp());
         Idle = deadline.Plus(_owner.Limits.Idle);
         End = mayTakeLong && left > TimeSpan.Zero ? deadline.Plus(left) : End;
         try
@@ -298,6 +303,7 @@ internal sealed class Transaction : IDisposable
         finally
         {
             Touch();
+            _readTime += _owner.Time.GetElapsedTime(started);
             End = mayTakeLong ? _owner.Time.DeadlineAfter(left) : End;
         }
     }
@@ -390,6 +396,7 @@ internal sealed class Transaction : IDisposable
                         IsConcurrent = _options.Mode != TransactionMode.Immediate,
                         HidesIds = _options.HidesIds,
                         Reads = _reads,
+                        ReadsMs = (int)Math.Min(_readTime.TotalMilliseconds, int.MaxValue),
                     };
                 }
                 else if (_number == 0)

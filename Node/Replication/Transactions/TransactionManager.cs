@@ -292,10 +292,15 @@ internal sealed class TransactionManager(
 
     private void NoteFailure(LeaderTransaction transaction, Failure? failure)
     {
-        if (failure?.Code == FailureCode.Busy)
+        if (failure?.Code != FailureCode.Busy)
         {
-            _conflicts.NoteConflict(transaction.Start.Database, transaction.Content!.ConflictingSql!);
-            instruments.TransactionConflicted(transaction.Start.Database);
+            return;
+        }
+
+        instruments.TransactionConflicted(transaction.Start.Database);
+        if (transaction.Content?.ConflictingSql is { } sql)
+        {
+            _conflicts.NoteConflict(transaction.Start.Database, sql);
         }
     }
 

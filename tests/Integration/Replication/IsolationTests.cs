@@ -193,6 +193,65 @@ public sealed class IsolationTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Another_error_is_another_result()
+    {
+        const string Fail = "SELECT iif(value = 10, json('{'), abs(value - value - 9223372036854775807 - 1)) FROM t WHERE id = 1";
+        var transaction = Begin(nameof(TransactionMode.Concurrent));
+        (await StepAsync(transaction, Fail)).Failure!.Detail.Should().Be("malformed JSON");
+        await RunAsync(transaction, "INSERT INTO t VALUES (3, 30)");
+
+        await WriteAsync("UPDATE t SET value = 11");
+
+        await ConflictAsync(transaction, Fail);
+    }
+
+    [Theory]
+    [InlineData("SELECT sqlite_version()", "only available outside of writes")]
+    [InlineData("SELECT name FROM pragma_table_info('t')", "only available outside of writes")]
+    [InlineData("SELECT zeroblob(5000000)", "too large")]
+    public async Task A_read_that_the_leader_cannot_repeat_is_named_as_such(string read, string cause)
+    {
+        var transaction = Begin(nameof(TransactionMode.Deferred));
+        (await StepAsync(transaction, read)).Failure.Should().BeNull();
+        await WriteAsync("UPDATE t SET value = 11");
+
+        var failure = (await StepAsync(transaction, "INSERT INTO t VALUES (3, 30)")).Failure!;
+
+        failure.Code.Should().Be(FailureCode.Busy);
+        failure.Detail.Should().Contain(read).And.Contain(cause);
+    }
+
+    [Fact]
+    public async Task A_repeated_statement_that_reaches_the_time_limit_is_named()
+    {
+        const string Count =
+            "WITH n(i) AS (SELECT value FROM t WHERE id = 1 UNION ALL SELECT i - 1 FROM n WHERE i > 0) SELECT min(i) FROM n";
+        var transaction = Begin(nameof(TransactionMode.Deferred));
+        await RunAsync(transaction, Count);
+        await WriteAsync("UPDATE t SET value = 1000000000");
+
+        var outcome = await transaction.RunAsync(InProcessCluster.Sql("DELETE FROM t"), TimeSpan.FromSeconds(2), default);
+
+        outcome.IsOver.Should().BeTrue();
+        outcome.Failure!.Code.Should().Be(FailureCode.Timeout);
+        outcome.Failure.Detail.Should().Contain(Count);
+    }
+
+    [Fact]
+    public async Task A_commit_that_times_out_says_that_the_transaction_has_ended()
+    {
+        var concurrent = Begin(nameof(TransactionMode.Concurrent));
+        using var immediate = Begin(nameof(TransactionMode.Immediate));
+        await RunAsync(concurrent, "DELETE FROM t");
+        await RunAsync(immediate, All);
+
+        var result = await concurrent.CommitAsync(TimeSpan.FromSeconds(2), default);
+
+        result.Should().BeOfType<WriteResult.NotDone>().Which.Failure.Detail.Should().EndWith("run it again from the beginning.");
+        concurrent.IsOver.Should().BeTrue();
+    }
+
+    [Fact]
     public async Task A_generated_id_conflicts_if_the_client_has_learned_it()
     {
         var transaction = Begin(nameof(TransactionMode.Concurrent));
@@ -216,6 +275,24 @@ public sealed class IsolationTests : IAsyncLifetime
 
         (await ReadAsync(All)).Should().Be("10,20,40,50,30,5");
         StatementResult.CountersAfter(committed.Results)!.LastInsertRowid.Should().Be(6);
+    }
+
+    [Fact]
+    public async Task A_transaction_with_many_reads_takes_the_turn_at_its_first_write()
+    {
+        var transaction = Begin(nameof(TransactionMode.Deferred));
+        for (var i = 0; i < 110; i++)
+        {
+            await RunAsync(transaction, All);
+        }
+
+        await RunAsync(transaction, "UPDATE t SET value = value + 1");
+        var write = WriteAsync("UPDATE t SET value = -value");
+        await _cluster.UntilAsync(() => _cluster[0].Queue.LeaderWrites == 1, "the write waits");
+        await CommitAsync(transaction);
+        await write;
+
+        (await ReadAsync(All)).Should().Be("-11,-21");
     }
 
     [Fact]
