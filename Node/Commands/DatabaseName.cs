@@ -59,7 +59,7 @@ internal sealed record DatabaseName
     public static bool IsStaging(string name) => name.StartsWith(StagingPrefix, StringComparison.Ordinal);
 
     /// <summary>Why the content of this database cannot be replaced, or null.</summary>
-    public Failure? RefusalToReplace() => Reserved("replace");
+    public Failure? RefusalToReplace() => Reserved("replace") ?? Unstorable();
 
     /// <summary>
     /// Why a database with this name cannot be created, or null. Does not check whether it already exists, except for <c>main</c>.
@@ -70,7 +70,7 @@ internal sealed record DatabaseName
             ? ifNotExists
                 ? null
                 : new(FailureCode.Conflict, "The database \"main\" always exists. Nothing was done; choose another name.")
-            : Reserved("create");
+            : Reserved("create") ?? Unstorable();
 
     /// <summary>Why a database with this name cannot be dropped, or null. Does not check whether it exists.</summary>
     public Failure? RefusalToDrop() =>
@@ -79,6 +79,16 @@ internal sealed record DatabaseName
             : Reserved("drop");
 
     public override string ToString() => Value;
+
+    /// <summary>Windows takes these files for devices, whatever their extension is. Any cluster may get a Windows node later.</summary>
+    private Failure? Unstorable() =>
+        Value is "con" or "prn" or "aux" or "nul" || (Value is [.. "com" or "lpt", >= '0' and <= '9'])
+            ? new(
+                FailureCode.Forbidden,
+                $"The name \"{Value}\" is reserved, because Windows cannot store such a file: con, prn, aux, nul, com0 to com9 and lpt0 to "
+                    + "lpt9 are devices. Nothing was done; choose another name."
+            )
+            : null;
 
     private Failure? Reserved(string verb) =>
         this == HistoryQuery || IsInternal

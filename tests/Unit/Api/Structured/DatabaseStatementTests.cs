@@ -116,6 +116,10 @@ public sealed class DatabaseStatementTests
     [InlineData("CREATE DATABASE main", FailureCode.Conflict, "always exists")]
     [InlineData("CREATE DATABASE history_query", FailureCode.Forbidden, "reserved")]
     [InlineData("CREATE DATABASE IF NOT EXISTS _DistDb_x", FailureCode.Forbidden, "reserved")]
+    [InlineData("CREATE DATABASE Con", FailureCode.Forbidden, "Windows")]
+    [InlineData("CREATE DATABASE IF NOT EXISTS nul", FailureCode.Forbidden, "Windows")]
+    [InlineData("CREATE DATABASE com1", FailureCode.Forbidden, "Windows")]
+    [InlineData("CREATE DATABASE LPT9", FailureCode.Forbidden, "Windows")]
     [InlineData("DROP DATABASE Main", FailureCode.Forbidden, "cannot be dropped")]
     [InlineData("DROP DATABASE IF EXISTS history_query", FailureCode.Forbidden, "reserved")]
     internal void Malformed_database_statements_are_rejected(string sql, FailureCode code, string named)
