@@ -1,5 +1,6 @@
 using System.CommandLine;
 using DistDb.Node.Database;
+using DistDb.Node.Platform;
 using DistDb.Node.Replication;
 using DistDb.Tools;
 using DistDb.Tools.Admin;
@@ -16,7 +17,7 @@ internal static class Program
 {
     private static async Task<int> Main(string[] args)
     {
-        // Must be called first, because it sets the process's time zone for SQLite.
+        HostSystem.Current.UseUtf8Console();
         try
         {
             SqliteLibrary.Initialize();

@@ -81,7 +81,7 @@ internal sealed class ArchiveDownloads(string folder, BackupKeys? keys = null) :
 
         if (Directory.Exists(folder))
         {
-            Directory.Delete(folder, recursive: true);
+            FileRemoval.DeleteFolder(folder);
         }
     }
 }

@@ -155,7 +155,7 @@ internal sealed class ArchiveSegmentWriter : IDisposable
 
         DurableFile.Flush(DraftPath);
         var name = ArchiveSegment.NameOf(_clusterId, _node, _first!.Value, _last);
-        File.Move(DraftPath, System.IO.Path.Combine(_folder, name), overwrite: true);
+        FileRemoval.Replace(DraftPath, System.IO.Path.Combine(_folder, name));
         FolderSync.Flush(_folder);
         return _last;
     }

@@ -105,7 +105,7 @@ internal static class PointInTime
         )
         {
             results.Add(Rebuild(path, log, PointInTimeTarget.At(plan.Index), draft, extensions, progress, cancellationToken));
-            File.Move(draft, path, overwrite: true);
+            FileRemoval.Replace(draft, path);
         }
 
         return results;
@@ -197,7 +197,7 @@ internal static class PointInTime
         {
             if (Directory.Exists(folder))
             {
-                Directory.Delete(folder, recursive: true);
+                FileRemoval.DeleteFolder(folder);
             }
         }
     }

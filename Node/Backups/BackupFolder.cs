@@ -65,7 +65,7 @@ internal sealed class BackupFolder(string path, BackupKeys? keys = null) : IBack
                 bytes = file.Length;
             }
 
-            File.Move(draft, target, overwrite: true);
+            FileRemoval.Replace(draft, target);
             FolderSync.Flush(Name);
         }
         catch

@@ -1,4 +1,5 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Platform;
 
 namespace DistDb.Node.Backups;
 
@@ -201,7 +202,7 @@ internal sealed partial class BackupSchedule(
         {
             if (Directory.Exists(folder))
             {
-                Directory.Delete(folder, recursive: true);
+                FileRemoval.DeleteFolder(folder);
             }
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

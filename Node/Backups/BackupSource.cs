@@ -2,6 +2,7 @@ using DistDb.Node.Archive;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
 using DistDb.Node.ObjectStorage;
+using DistDb.Node.Platform;
 
 namespace DistDb.Node.Backups;
 
@@ -119,7 +120,7 @@ internal sealed record BackupSource(string Location, string? Older = null)
         }
         finally
         {
-            Directory.Delete(folder, recursive: true);
+            FileRemoval.DeleteFolder(folder);
         }
     }
 

@@ -100,6 +100,7 @@ internal sealed unsafe class Connection : IDisposable
             SchemaTable.Register(library, _handle);
             SoundexFunction.Register(library, _handle);
             MathFunctions.Register(Sqlite, _handle);
+            GeopolyFunctions.Register(library, _handle);
             Bm25Function.Register(this);
             DecimalFunctions.Register(Sqlite, _handle);
             CounterFunctions.Register(Sqlite, _handle, GCHandle.ToIntPtr(_self));
@@ -118,6 +119,9 @@ internal sealed unsafe class Connection : IDisposable
 
                 RunInternal("PRAGMA journal_mode = WAL");
                 RunInternal("PRAGMA synchronous = NORMAL");
+
+                // Otherwise macOS leaves a checkpoint in the drive's cache. Other systems ignore this.
+                RunInternal("PRAGMA fullfsync = ON");
 
                 // 8 MiB. The operating system caches the same pages, so more was not measurably faster.
                 RunInternal("PRAGMA cache_size = -8192");
@@ -464,7 +468,7 @@ internal sealed unsafe class Connection : IDisposable
         {
             // Closing would copy the write-ahead log into the file and sync both, which must not be retried after a failed sync.
             int now;
-            _ = Sqlite.sqlite3_db_config(_handle, SqliteConfig.NoCheckpointOnClose, 1, &now);
+            _ = Sqlite.ConfigureConnection(_handle, SqliteConfig.NoCheckpointOnClose, 1, &now);
             if ((code & 0xff) == SqliteErrors.CannotOpen && Sqlite.sqlite3_system_errno(_handle) == TooManyFiles)
             {
                 said +=
@@ -554,7 +558,7 @@ internal sealed unsafe class Connection : IDisposable
     private void Configure(int option, int value)
     {
         int now;
-        if (Sqlite.sqlite3_db_config(_handle, option, value, &now) != Sqlite3.Ok || now != value)
+        if (Sqlite.ConfigureConnection(_handle, option, value, &now) != Sqlite3.Ok || now != value)
         {
             throw new InvalidOperationException($"This SQLite does not support the configuration option {option}.");
         }

@@ -121,7 +121,7 @@ internal sealed record DatabaseOptions
     /// Databases are closed if their connections use more file handles than this. Default: three quarters of the process's limit; clients
     /// and other files need the rest.
     /// </summary>
-    public long FileHandlesMax { get; init; } = (FileHandles.FindMax() ?? 1024) / 4 * 3;
+    public long FileHandlesMax { get; init; } = (HostSystem.Current.FindOpenFilesMax() ?? long.MaxValue) / 4 * 3;
 
     /// <summary>
     /// Databases are closed if SQLite uses more memory than this for anything but cached pages, which have their own limit

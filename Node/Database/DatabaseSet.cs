@@ -517,7 +517,7 @@ internal sealed class DatabaseSet : IDisposable
             CreateFile(load.Name, load.ForeignKeys, entry);
         }
 
-        _snapshots.Preserve(load.Name, entry.Index, entry.TimeMs);
+        _snapshots.PreserveRemoved(load.Name, entry.Index, entry.TimeMs);
         using var target = _databases.LeaseForWriting(load.Name);
         if (isNew || target.AppliedIndex < entry.Index)
         {
@@ -528,7 +528,7 @@ internal sealed class DatabaseSet : IDisposable
 
     private void DeleteFile(string name, EntryContext entry)
     {
-        _snapshots.Preserve(name, entry.Index, entry.TimeMs);
+        _snapshots.PreserveRemoved(name, entry.Index, entry.TimeMs);
         _list.Remove(name);
         // If a power failure lost the drop but not the deletion of the files, earlier entries would be applied to missing files.
         DatabaseFile.FlushLog(ClusterPath);

@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using DistDb.Node.Database.Native;
+using DistDb.Node.Platform;
 using Microsoft.Data.Sqlite;
 
 namespace DistDb.Node.Database;
@@ -35,16 +36,17 @@ internal sealed class SqliteExtensions
     internal IReadOnlyList<(string Name, int Arguments)> UnstableFunctions { get; } = [];
 
     /// <summary>Reads all extensions of a folder, and checks that SQLite can load them.</summary>
-    /// <param name="folder">The folder. Other files than <c>*.so</c> are ignored.</param>
+    /// <param name="folder">The folder. Other files than this system's shared libraries are ignored.</param>
     /// <exception cref="SettingsException">The folder does not exist or contains no extension, or SQLite cannot load one.</exception>
     public static SqliteExtensions Read(string folder)
     {
+        var pattern = $"*{HostSystem.Current.LibraryExtension}";
         string[] files = Directory.Exists(folder)
-            ? [.. Directory.GetFiles(Path.GetFullPath(folder), "*.so").Order(StringComparer.Ordinal)]
+            ? [.. Directory.GetFiles(Path.GetFullPath(folder), pattern).Order(StringComparer.Ordinal)]
             : throw new SettingsException($"The folder \"{folder}\" for SQLite extensions does not exist.");
         if (files.Length == 0)
         {
-            throw new SettingsException($"The folder \"{folder}\" contains no SQLite extensions (*.so).");
+            throw new SettingsException($"The folder \"{folder}\" contains no SQLite extensions ({pattern}).");
         }
 
         SqliteLibrary.Initialize();

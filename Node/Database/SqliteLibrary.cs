@@ -27,6 +27,9 @@ internal sealed unsafe class SqliteLibrary
     /// </summary>
     private const long HeapBytesSoftMax = 48 * 1024 * 1024;
 
+    /// <summary>The beginnings of the compile options that describe the compiler and the threads of the operating system.</summary>
+    private static readonly string[] _systemOptions = ["COMPILER=", "MUTEX_", "ATOMIC_INTRINSICS="];
+
     private static readonly Lazy<bool> _initialized = new(InitializeOnce);
 
     private static readonly Lazy<SqliteLibrary> _bundled = new(() =>
@@ -58,7 +61,7 @@ internal sealed unsafe class SqliteLibrary
         // A connection allocates cache pages when needed, instead of twenty when it is opened. Most connections of a node with many
         // databases are idle, and need 22 KiB instead of 103. Has no effect if SQLite was used before in this process.
         const int ConfigPageCache = 7;
-        _ = Api.sqlite3_config(ConfigPageCache, 0, 0, 0);
+        _ = Api.Configure(ConfigPageCache, 0);
         _ = Api.sqlite3_soft_heap_limit64(HeapBytesSoftMax);
 
         UtcScope.Register(Api);
@@ -87,8 +90,8 @@ internal sealed unsafe class SqliteLibrary
     public string Version { get; }
 
     /// <summary>
-    /// Identifies the library by what can change the result of a write: source, compile options, and processor architecture (floating
-    /// point).
+    /// Identifies the library by what can change the result of a write: its source, its compile options, and how it rounds. It is the same
+    /// on most systems (docs/platforms.md).
     /// </summary>
     public string Fingerprint { get; }
 
@@ -165,8 +168,9 @@ internal sealed unsafe class SqliteLibrary
 
     private string ComputeFingerprint()
     {
-        var hash = SHA256.HashData(Encoding.UTF8.GetBytes(string.Join('\n', CompileOptions)));
-        return $"{Sqlite3.Text(Api.sqlite3_sourceid())} options {Convert.ToHexStringLower(hash.AsSpan(0, 8))} "
-            + $"{RuntimeInformation.ProcessArchitecture}";
+        var options = CompileOptions.Where(option => !Array.Exists(_systemOptions, o => option.StartsWith(o, StringComparison.Ordinal)));
+        var hash = SHA256.HashData(Encoding.UTF8.GetBytes(string.Join('\n', options)));
+        return $"{Sqlite3.Text(Api.sqlite3_sourceid())} options {Convert.ToHexStringLower(hash.AsSpan(0, 8))}"
+            + (HostSystem.Current.RoundsLikeX64 ? "" : $" {RuntimeInformation.RuntimeIdentifier}");
     }
 }

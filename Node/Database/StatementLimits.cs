@@ -131,7 +131,7 @@ internal sealed unsafe class StatementLimits(string? share)
         if (_wasLarge)
         {
             _wasLarge = false;
-            LibC.TrimHeap();
+            HostSystem.Current.TrimHeap();
         }
     }
 

@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace DistDb.Node.Platform;
 
-/// <summary>Functions of the C library that .NET does not offer.</summary>
+/// <summary>Functions of the C library of Linux and macOS that .NET does not offer.</summary>
 internal static partial class LibC
 {
     /// <summary>
@@ -15,13 +15,7 @@ internal static partial class LibC
             name == Process ? NativeLibrary.GetMainProgramHandle() : 0
         );
 
-    /// <summary>Splits a time into year, month and so on, in UTC.</summary>
-    /// <param name="time">Pointer to the time, a <c>time_t</c>.</param>
-    /// <param name="parts">Pointer to the result, a <c>struct tm</c>.</param>
-    [LibraryImport("libc", EntryPoint = "gmtime_r")]
-    public static partial nint SplitTime(nint time, nint parts);
-
-    /// <summary>Like <see cref="SplitTime"/>, but in the time zone of the process.</summary>
+    /// <summary>Splits a <c>time_t</c> into a <c>struct tm</c>, in the time zone of the process.</summary>
     [LibraryImport("libc", EntryPoint = "localtime_r")]
     public static partial nint SplitLocalTime(nint time, nint parts);
 
@@ -37,15 +31,6 @@ internal static partial class LibC
     /// <summary>Only for commands without an argument.</summary>
     [LibraryImport("libc", EntryPoint = "fcntl", SetLastError = true)]
     public static partial int Control(SafeHandle file, int command);
-
-    /// <summary>Returns free memory of the C heap to the operating system. Only glibc has and needs such a function.</summary>
-    public static unsafe void TrimHeap()
-    {
-        if (NativeLibrary.TryGetExport(NativeLibrary.GetMainProgramHandle(), "malloc_trim", out var trim))
-        {
-            _ = ((delegate* unmanaged<nuint, int>)trim)(0);
-        }
-    }
 
     [LibraryImport("libc", EntryPoint = "getrlimit")]
     public static partial int GetLimit(int resource, Span<ulong> limits);

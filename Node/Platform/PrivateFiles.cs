@@ -11,14 +11,7 @@ internal static class PrivateFiles
     /// Applies to all files and folders that this process creates from now on (0600 and 0700). Uses the process's umask, because SQLite
     /// creates most of the files. Existing files keep their permissions, which may be intentional.
     /// </summary>
-    public static void RestrictNewFiles()
-    {
-        const uint GroupAndOthers = 0b000_111_111;
-        if (!OperatingSystem.IsWindows())
-        {
-            _ = LibC.SetFileModeMask(GroupAndOthers);
-        }
-    }
+    public static void RestrictNewFiles() => HostSystem.Current.RestrictNewFiles();
 
     /// <summary>Creates a folder and its parents. Existing folders are not changed.</summary>
     /// <exception cref="IOException">It cannot be created.</exception>

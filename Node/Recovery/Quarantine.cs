@@ -63,7 +63,7 @@ internal static class Quarantine
                 Directory.CreateDirectory(Path.GetDirectoryName(place)!);
             }
 
-            File.Move(file, place);
+            HostSystem.Current.Remove(() => File.Move(file, place));
         }
 
         foreach (var within in foldersWithin)
@@ -74,7 +74,7 @@ internal static class Quarantine
         // Folders of snapshots that were being sent or received. They are empty now.
         foreach (var left in FoldersWithin.SelectMany(f => Directory.GetDirectories(Path.Combine(folder.Path, f))))
         {
-            Directory.Delete(left, recursive: true);
+            FileRemoval.DeleteFolder(left);
         }
 
         foreach (var part in parts)

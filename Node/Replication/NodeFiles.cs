@@ -1,4 +1,5 @@
 using DistDb.Node.Database;
+using DistDb.Node.Platform;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Storage;
 
@@ -21,7 +22,7 @@ internal sealed partial class NodeFiles : IDisposable
         _lock = NodeLock.Acquire(folder.Path);
         if (Directory.Exists(folder.TransferPath))
         {
-            Directory.Delete(folder.TransferPath, recursive: true);
+            FileRemoval.DeleteFolder(folder.TransferPath);
         }
     }
 

@@ -2,6 +2,7 @@ using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Recomputing;
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
@@ -127,7 +128,7 @@ internal sealed partial class SqliteUpgrade(
         }
         finally
         {
-            Directory.Delete(copies, recursive: true);
+            FileRemoval.DeleteFolder(copies);
         }
     }
 

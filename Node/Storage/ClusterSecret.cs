@@ -63,12 +63,8 @@ internal static class ClusterSecret
             {
                 WritePrivate(draft, Convert.ToHexStringLower(RandomNumberGenerator.GetBytes(32)) + "\n");
 
-                // This fails if another node was faster; its secret is then used. File.Move could replace that secret, even without
-                // "overwrite", so it is only for file systems without hard links.
-                if (LibC.CreateHardLink(draft, path) != 0 && !File.Exists(path))
-                {
-                    File.Move(draft, path);
-                }
+                // If another node was faster, its secret is used.
+                HostSystem.Current.Publish(draft, path);
             }
             finally
             {

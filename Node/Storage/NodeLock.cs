@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using DistDb.Node.Platform;
 
 namespace DistDb.Node.Storage;
 
@@ -20,7 +21,8 @@ internal sealed class NodeLock : IDisposable
     /// Whether the folder still contains the locked file. False if the file was deleted, even if another process has created it again.
     /// Compares the modification time of the open file with that of the file at the path; a process that takes the lock changes it.
     /// </summary>
-    public bool IsInPlace => File.GetLastWriteTimeUtc(_file.SafeFileHandle) == File.GetLastWriteTimeUtc(_file.Name);
+    public bool IsInPlace =>
+        !HostSystem.Current.CanRemoveOpenFiles || File.GetLastWriteTimeUtc(_file.SafeFileHandle) == File.GetLastWriteTimeUtc(_file.Name);
 
     /// <exception cref="NodeLockedException">Another process uses the folder.</exception>
     /// <exception cref="IOException">The file cannot be written, for example because the disk is read-only or full.</exception>

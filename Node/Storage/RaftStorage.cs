@@ -284,7 +284,7 @@ internal sealed class RaftStorage : ILogStore, IDisposable
         try
         {
             LogFile.Create(DraftPath, entries.Select(e => new LogRecord(null, [e])).Prepend(new(state, [])).Select(r => r.Encode()));
-            File.Move(DraftPath, _path, overwrite: true);
+            FileRemoval.Replace(DraftPath, _path);
             SyncFolder();
         }
         finally

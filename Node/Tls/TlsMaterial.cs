@@ -2,6 +2,7 @@ using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using DistDb.Data.Core;
+using DistDb.Node.Platform;
 
 namespace DistDb.Node.Tls;
 
@@ -98,7 +99,7 @@ internal sealed class TlsMaterial
 
         try
         {
-            return X509Certificate2.CreateFromPem(pem, key);
+            return HostSystem.Current.PrepareForTls(X509Certificate2.CreateFromPem(pem, key));
         }
         catch (Exception e) when (e is ArgumentException or CryptographicException { InnerException: ArgumentException })
         {

@@ -141,7 +141,7 @@ internal sealed partial class PeerLink
                 when (e is IOException or SocketException or AuthenticationException or InvalidDataException or ObjectDisposedException)
             {
                 _hasTlsAfterAll = false;
-                ReportProblem(TlsFailure.Describe(e) ?? (e.GetBaseException() as SocketException)?.Message ?? e.Message);
+                ReportProblem(TlsFailure.Describe(e) ?? (e.GetBaseException() as SocketException)?.Message.TrimEnd('.') ?? e.Message);
             }
             finally
             {

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Net;
 using System.Net.Sockets;
+using DistDb.Node.Platform;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
@@ -26,12 +27,12 @@ internal sealed class SharedPort(Action<Socket> acceptPeer, IMemoryPoolFactory<b
         try
         {
             var socket = SocketTransportOptions.CreateDefaultBoundListenSocket(endpoint);
-            TcpOptions.AcceptWithData(socket);
+            var arrivals = new Arrivals(socket, waitsForData: !HostSystem.Current.TryAcceptWithData(socket));
             socket.Listen(Backlog);
 
             // A buffer of 4 KiB for each idle connection saves a system call for each request.
             var options = new SocketConnectionFactoryOptions { WaitForDataBeforeAllocatingBuffer = false };
-            return new(new Listener(socket, acceptPeer, memory.Create(), new(options, logger)));
+            return new(new Listener(arrivals, acceptPeer, memory.Create(), new(options, logger)));
         }
         catch (SocketException e) when (e.SocketErrorCode == SocketError.AddressAlreadyInUse)
         {
@@ -39,9 +40,12 @@ internal sealed class SharedPort(Action<Socket> acceptPeer, IMemoryPoolFactory<b
         }
     }
 
-    private sealed class Listener(Socket socket, Action<Socket> acceptPeer, MemoryPool<byte> memory, SocketConnectionContextFactory clients)
-        : IConnectionListener,
-            IMemoryPoolFeature
+    private sealed class Listener(
+        Arrivals arrivals,
+        Action<Socket> acceptPeer,
+        MemoryPool<byte> memory,
+        SocketConnectionContextFactory clients
+    ) : IConnectionListener, IMemoryPoolFeature
     {
         /// <summary>
         /// Blocks of 4 KiB for responses. Without them, the web server would begin each response with a small array, and some responses
@@ -49,7 +53,7 @@ internal sealed class SharedPort(Action<Socket> acceptPeer, IMemoryPoolFactory<b
         /// </summary>
         public MemoryPool<byte> MemoryPool => memory;
 
-        public EndPoint EndPoint { get; } = socket.LocalEndPoint!;
+        public EndPoint EndPoint { get; } = arrivals.EndPoint;
 
         /// <summary>Accepts the next connection of a client. Returns null when the port is closed.</summary>
         public async ValueTask<ConnectionContext?> AcceptAsync(CancellationToken cancellationToken = default)
@@ -59,7 +63,7 @@ internal sealed class SharedPort(Action<Socket> acceptPeer, IMemoryPoolFactory<b
                 Socket? connection = null;
                 try
                 {
-                    connection = await socket.AcceptAsync(cancellationToken).ConfigureAwait(false);
+                    connection = await arrivals.AcceptAsync(cancellationToken).ConfigureAwait(false);
                     if (!IsFromPeer(connection))
                     {
                         connection.NoDelay = true;
@@ -84,13 +88,13 @@ internal sealed class SharedPort(Action<Socket> acceptPeer, IMemoryPoolFactory<b
 
         public ValueTask UnbindAsync(CancellationToken cancellationToken = default)
         {
-            socket.Dispose();
+            arrivals.Dispose();
             return default;
         }
 
         public ValueTask DisposeAsync()
         {
-            socket.Dispose();
+            arrivals.Dispose();
             clients.Dispose();
             memory.Dispose();
             return default;

@@ -49,7 +49,7 @@ internal sealed class DatabaseOptionGroup
     private readonly Option<string> _extensions = SettingOption.Create(
         "--extensions",
         "",
-        "Folder with SQLite extensions (*.so) to load. All nodes need the same files."
+        "Folder with SQLite extensions (*.so, *.dll or *.dylib) to load. All nodes need the same files."
     );
 
     public IEnumerable<Option> All =>

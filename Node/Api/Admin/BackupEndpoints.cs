@@ -210,7 +210,7 @@ internal static class BackupEndpoints
         {
             if (Directory.Exists(folder))
             {
-                Directory.Delete(folder, recursive: true);
+                FileRemoval.DeleteFolder(folder);
             }
         }
     }

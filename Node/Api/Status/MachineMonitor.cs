@@ -51,8 +51,8 @@ internal sealed class MachineMonitor(
             Time = time.GetUtcNow(),
             DiskFreeBytes = Try<long>(() => new DriveInfo(Path.GetFullPath(folder)).AvailableFreeSpace),
             LogSyncMs = instruments.LogSyncMs,
-            OpenFiles = Try(FileHandles.Count),
-            OpenFilesMax = FileHandles.FindMax(),
+            OpenFiles = Try(HostSystem.Current.CountOpenFiles),
+            OpenFilesMax = HostSystem.Current.FindOpenFilesMax(),
             CertificateExpiresAt = certificateExpiresAt(),
             BackupIntervalS = backups?.Interval.TotalSeconds,
         };

@@ -247,7 +247,7 @@ internal sealed class NodeGauges
     }
 
     /// <summary>The number of open files; on Linux only.</summary>
-    private static Measurement<long>[] OpenFiles() => FileHandles.Count() is { } count ? [new(count)] : [];
+    private static Measurement<long>[] OpenFiles() => HostSystem.Current.CountOpenFiles() is { } count ? [new(count)] : [];
 
     private IEnumerable<Measurement<long>> OfPeers(Func<PeerStatus, long?> value) =>
         Picture

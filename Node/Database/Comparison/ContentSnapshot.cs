@@ -169,6 +169,21 @@ internal sealed class ContentSnapshot(
         }
     }
 
+    /// <summary>Closes a database, if it is still needed. Its reader gets an error.</summary>
+    public void Lose(string name)
+    {
+        OpenDatabase? database;
+        lock (_lock)
+        {
+            if (_open.Remove(name, out database))
+            {
+                _failures[name] = ExceptionDispatchInfo.Capture(DatabaseSnapshot.Closed(name));
+            }
+        }
+
+        database?.Dispose();
+    }
+
     /// <summary>Closes the files. Threads that still read from them get an error.</summary>
     public void Dispose()
     {

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using DistDb.Node.Platform;
 
 namespace DistDb.Node.Database.Comparison;
 
@@ -37,6 +38,16 @@ internal sealed class OpenSnapshots(DatabaseCache databases, DatabaseList list)
             {
                 snapshot.NoteTime(timeMs);
             }
+        }
+    }
+
+    /// <summary>As <see cref="Preserve"/>, before an entry deletes or replaces a file. On Windows, snapshots cannot keep its content.</summary>
+    public void PreserveRemoved(string name, long index, long timeMs)
+    {
+        Preserve(name, index, timeMs);
+        foreach (var snapshot in HostSystem.Current.CanRemoveOpenFiles ? [] : _open)
+        {
+            snapshot.Lose(name);
         }
     }
 

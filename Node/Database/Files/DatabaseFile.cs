@@ -77,7 +77,7 @@ internal static class DatabaseFile
     {
         foreach (var suffix in _suffixes)
         {
-            LargeFile.Delete(path + suffix);
+            FileRemoval.Delete(path + suffix);
         }
 
         FolderSync.Flush(Path.GetDirectoryName(path)!);
@@ -114,7 +114,7 @@ internal static class DatabaseFile
             Directory.CreateDirectory(folder);
             foreach (var file in Directory.GetFiles(folder).Where(f => !names.Contains(Path.GetFileName(f))))
             {
-                File.Delete(file);
+                FileRemoval.Delete(file);
             }
 
             FolderSync.Flush(folder);
@@ -129,7 +129,7 @@ internal static class DatabaseFile
 
         if (Directory.Exists(sealedFolder))
         {
-            Directory.Delete(sealedFolder, recursive: true);
+            FileRemoval.DeleteFolder(sealedFolder);
             FolderSync.Flush(Path.GetDirectoryName(sealedFolder)!);
         }
     }
@@ -349,7 +349,7 @@ internal static class DatabaseFile
     private static void Move(string file, string target)
     {
         // If the target is on another disk, this copies the file, and deletes it only after that.
-        File.Move(file, target, overwrite: true);
+        FileRemoval.Replace(file, target);
         DurableFile.Flush(target);
     }
 }

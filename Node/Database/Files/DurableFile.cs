@@ -25,7 +25,7 @@ internal static class DurableFile
             FileSync.Sync(file);
         }
 
-        File.Move(draft, path, overwrite: true);
+        FileRemoval.Replace(draft, path);
         FolderSync.Flush(Path.GetDirectoryName(path)!);
     }
 }

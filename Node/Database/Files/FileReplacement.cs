@@ -23,9 +23,9 @@ internal static class FileReplacement
     {
         // From another disk, the file is copied, which is not atomic.
         var draft = DraftOf(path);
-        File.Move(closedFile, draft, overwrite: true);
+        FileRemoval.Replace(closedFile, draft);
         DurableFile.Flush(draft);
-        File.Move(draft, path + CommittedSuffix, overwrite: true);
+        FileRemoval.Replace(draft, path + CommittedSuffix);
         FolderSync.Flush(Path.GetDirectoryName(path)!);
     }
 
@@ -37,10 +37,10 @@ internal static class FileReplacement
     public static void Complete(string path)
     {
         var folder = Path.GetDirectoryName(path)!;
-        LargeFile.Delete(path + "-wal");
-        File.Delete(path + "-shm");
+        FileRemoval.Delete(path + "-wal");
+        FileRemoval.Delete(path + "-shm");
         FolderSync.Flush(folder);
-        LargeFile.Move(path + CommittedSuffix, path);
+        FileRemoval.Replace(path + CommittedSuffix, path);
         FolderSync.Flush(folder);
     }
 
@@ -58,7 +58,7 @@ internal static class FileReplacement
         // This includes SQLite's journals, which would be applied to the next draft.
         foreach (var draft in Directory.GetFiles(folder, $"*{DatabaseFile.Extension}{DraftSuffix}*"))
         {
-            LargeFile.Delete(draft);
+            FileRemoval.Delete(draft);
         }
     }
 }

@@ -159,7 +159,7 @@ internal sealed class ImportedFile
                 }
             }
 
-            File.Move(rewritten, _path, overwrite: true);
+            FileRemoval.Replace(rewritten, _path);
             return RefusalOfHeader(_path);
         }
         catch (SqliteException e) when ((e.SqliteErrorCode & 0xff) is SqliteErrors.Full)

@@ -45,6 +45,7 @@ internal static class PlainSqlite
             Configure(connection, SqliteConfig.LoadExtension, 0);
             SoundexFunction.Register(SqliteLibrary.Bundled, handle);
             MathFunctions.Register(SqliteLibrary.Bundled.Api, handle);
+            GeopolyFunctions.Register(SqliteLibrary.Bundled, handle);
             return connection;
         }
         catch

@@ -41,7 +41,7 @@ internal sealed class StagedDrafts(DatabaseCache databases)
         // The whole folder may have been deleted.
         if (_assembled.TryRemove(name, out _) && File.Exists(PathOf(name)))
         {
-            LargeFile.Delete(PathOf(name));
+            FileRemoval.Delete(PathOf(name));
         }
     }
 

@@ -49,15 +49,10 @@ internal sealed unsafe class Sqlite3(nint library)
     public readonly delegate* unmanaged<nint, int> sqlite3_close_v2 = (delegate* unmanaged<nint, int>)Export(library);
     public readonly delegate* unmanaged<nint, void> sqlite3_interrupt = (delegate* unmanaged<nint, void>)Export(library);
 
-    /// <summary>Variadic in C; the option used here takes an int and a function.</summary>
-    public readonly delegate* unmanaged<int, int, delegate* unmanaged<nint, nint, int>, int> sqlite3_test_control =
-        (delegate* unmanaged<int, int, delegate* unmanaged<nint, nint, int>, int>)Export(library);
+    private readonly VariadicFunction _testControl = new(Export(library, "sqlite3_test_control"));
+    private readonly VariadicFunction _config = new(Export(library, "sqlite3_config"));
+    private readonly VariadicFunction _dbConfig = new(Export(library, "sqlite3_db_config"));
 
-    /// <summary>Variadic in C; the option used here takes a pointer and two ints. Must be called before SQLite is used.</summary>
-    public readonly delegate* unmanaged<int, nint, int, int, int> sqlite3_config =
-        (delegate* unmanaged<int, nint, int, int, int>)Export(library);
-
-    /// <summary>The operating system's error code of the last failure to open or access a file.</summary>
     public readonly delegate* unmanaged<nint, int> sqlite3_system_errno = (delegate* unmanaged<nint, int>)Export(library);
     public readonly delegate* unmanaged<long, long> sqlite3_soft_heap_limit64 = (delegate* unmanaged<long, long>)Export(library);
     public readonly delegate* unmanaged<long> sqlite3_memory_used = (delegate* unmanaged<long>)Export(library);
@@ -67,11 +62,6 @@ internal sealed unsafe class Sqlite3(nint library)
     public readonly delegate* unmanaged<nint, int, int> sqlite3_busy_timeout = (delegate* unmanaged<nint, int, int>)Export(library);
     public readonly delegate* unmanaged<nint, int, int, int> sqlite3_limit = (delegate* unmanaged<nint, int, int, int>)Export(library);
 
-    /// <summary>Variadic in C; the options used here take an int and an optional out pointer.</summary>
-    public readonly delegate* unmanaged<nint, int, int, int*, int> sqlite3_db_config =
-        (delegate* unmanaged<nint, int, int, int*, int>)Export(library);
-
-    /// <summary>The last two arguments, the entry point and the error message, are optional.</summary>
     public readonly delegate* unmanaged<nint, byte*, byte*, byte**, int> sqlite3_load_extension =
         (delegate* unmanaged<nint, byte*, byte*, byte**, int>)Export(library);
     public readonly delegate* unmanaged<nint, byte*, int, void*, int> sqlite3_file_control =
@@ -163,6 +153,8 @@ internal sealed unsafe class Sqlite3(nint library)
     public readonly delegate* unmanaged<nint, int, byte*> sqlite3_bind_parameter_name =
         (delegate* unmanaged<nint, int, byte*>)Export(library);
     public readonly delegate* unmanaged<nint, int, int> sqlite3_bind_null = (delegate* unmanaged<nint, int, int>)Export(library);
+    public readonly delegate* unmanaged<nint, int, nint, int> sqlite3_bind_value =
+        (delegate* unmanaged<nint, int, nint, int>)Export(library);
     public readonly delegate* unmanaged<nint, int, long, int> sqlite3_bind_int64 =
         (delegate* unmanaged<nint, int, long, int>)Export(library);
     public readonly delegate* unmanaged<nint, int, double, int> sqlite3_bind_double =
@@ -227,6 +219,16 @@ internal sealed unsafe class Sqlite3(nint library)
             return sqlite3_open_v2(text, opened, flags, vfs);
         }
     }
+
+    /// <summary>sqlite3_test_control, for an option that takes an int and a pointer.</summary>
+    public int TestControl(int option, int value, nint pointer) => _testControl.Call(option, value, pointer, 0);
+
+    /// <summary>sqlite3_config, for an option that takes a pointer, and zeros after it. Must be called before SQLite is used.</summary>
+    public int Configure(int option, nint pointer) => _config.Call(option, pointer, 0, 0);
+
+    /// <summary>sqlite3_db_config, for an option that takes an int and a pointer for its new value.</summary>
+    public int ConfigureConnection(nint database, int option, int value, int* now) =>
+        _dbConfig.CallWithTwoFixed(database, option, value, (nint)now);
 
     /// <summary>Loads an extension into a connection; see <c>sqlite3_load_extension</c>.</summary>
     public int LoadExtension(nint database, string path)

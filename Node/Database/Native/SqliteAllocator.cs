@@ -20,13 +20,13 @@ internal static unsafe class SqliteAllocator
     public static void Install(Sqlite3 sqlite)
     {
         Methods methods;
-        if (sqlite.sqlite3_config(ConfigGetAllocator, (nint)(&methods), 0, 0) == Sqlite3.Ok)
+        if (sqlite.Configure(ConfigGetAllocator, (nint)(&methods)) == Sqlite3.Ok)
         {
             _original = methods;
             methods.Allocate = &Allocate;
             methods.Free = &Free;
             methods.Reallocate = &Reallocate;
-            IsInstalled = sqlite.sqlite3_config(ConfigSetAllocator, (nint)(&methods), 0, 0) == Sqlite3.Ok;
+            IsInstalled = sqlite.Configure(ConfigSetAllocator, (nint)(&methods)) == Sqlite3.Ok;
         }
     }
 

@@ -21,13 +21,31 @@ internal readonly ref struct UtcScope : IDisposable
     {
         const int TestControlLocalTime = 18;
         const int UseOther = 2;
-        _ = sqlite.sqlite3_test_control(TestControlLocalTime, UseOther, &SplitTime);
+        _ = sqlite.TestControl(TestControlLocalTime, UseOther, (nint)(delegate* unmanaged<nint, nint, int>)&SplitTime);
     }
 
     public void Dispose() => _isActive = _wasActive;
 
     /// <summary>Called by SQLite. Returns 0 for success.</summary>
     [UnmanagedCallersOnly]
-    private static int SplitTime(nint time, nint parts) =>
-        (_isActive ? LibC.SplitTime(time, parts) : LibC.SplitLocalTime(time, parts)) == 0 ? 1 : 0;
+    private static unsafe int SplitTime(nint time, nint parts)
+    {
+        if (!_isActive)
+        {
+            return HostSystem.Current.TrySplitLocalTime(time, parts) ? 0 : 1;
+        }
+
+        // SQLite moves all dates to the years 1970 to 2037 first. An exception would end the process.
+        var seconds = *(long*)time;
+        if (seconds is < int.MinValue or > uint.MaxValue)
+        {
+            return 1;
+        }
+
+        // struct tm begins with these fields on all systems, and SQLite uses no others.
+        var utc = DateTime.UnixEpoch.AddSeconds(seconds);
+        ReadOnlySpan<int> fields = [utc.Second, utc.Minute, utc.Hour, utc.Day, utc.Month - 1, utc.Year - 1900];
+        fields.CopyTo(new((int*)parts, fields.Length));
+        return 0;
+    }
 }

@@ -10,7 +10,7 @@ namespace DistDb.Node.Replication.Consensus;
 /// <param name="work">Does all waiting work. Returns the timestamp at which it must be called again.</param>
 internal sealed class SerialExecutor(Func<long> work, TimeProvider time)
 {
-    private readonly WakeSignal _signal = new();
+    private readonly WakeSignal _signal = HostSystem.Current.CreateWakeSignal();
     private bool _hasWork;
     private volatile bool _stopping;
 

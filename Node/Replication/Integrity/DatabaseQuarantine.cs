@@ -101,7 +101,7 @@ internal static class DatabaseQuarantine
     {
         foreach (var oldest in Directory.GetDirectories(folder.QuarantinePath, "databases-*").OrderDescending().Skip(KeptMax - 1))
         {
-            Directory.Delete(oldest, recursive: true);
+            FileRemoval.DeleteFolder(oldest);
         }
     }
 

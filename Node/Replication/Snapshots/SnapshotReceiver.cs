@@ -294,7 +294,7 @@ internal sealed class SnapshotReceiver(
         try
         {
             // The next transfer must not continue with these files: after a failed sync, a second one succeeds without writing them.
-            Directory.Delete(transfer.Folder, recursive: true);
+            FileRemoval.DeleteFolder(transfer.Folder);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -365,7 +365,7 @@ internal sealed class SnapshotReceiver(
             var folder = Path.Combine(parent, $"incoming-{Convert.ToHexStringLower(offer.Sha256.Span)}");
             foreach (var other in Directory.EnumerateDirectories(parent, "incoming-*").Where(f => f != folder))
             {
-                Directory.Delete(other, recursive: true);
+                FileRemoval.DeleteFolder(other);
             }
 
             Directory.CreateDirectory(folder);

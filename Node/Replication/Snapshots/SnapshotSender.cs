@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Comparison;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Storage;
 using DistDb.Node.Telemetry;
@@ -78,7 +79,7 @@ internal sealed class SnapshotSender(
     {
         foreach (var left in Directory.EnumerateDirectories(folder, "outgoing-*"))
         {
-            Directory.Delete(left, recursive: true);
+            FileRemoval.DeleteFolder(left);
         }
     }
 
@@ -208,7 +209,7 @@ internal sealed class SnapshotSender(
     {
         if (Directory.Exists(path))
         {
-            Directory.Delete(path, recursive: true);
+            FileRemoval.DeleteFolder(path);
         }
     }
 

@@ -1,6 +1,7 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
@@ -69,7 +70,7 @@ internal sealed class DatabaseReplacer(
     /// <summary>Deletes a snapshot that cannot be used. Needs no lane.</summary>
     public void Reject(ReceivedSnapshot snapshot)
     {
-        Directory.Delete(snapshot.Folder, recursive: true);
+        FileRemoval.DeleteFolder(snapshot.Folder);
         events.SnapshotDone(snapshot, isInstalled: false);
     }
 
@@ -80,7 +81,7 @@ internal sealed class DatabaseReplacer(
         if (snapshot.Database is { } name)
         {
             var isInstalled = repair?.Database == name && snapshot.Index >= repair.MinIndex && InstallOne(snapshot, repair);
-            Directory.Delete(snapshot.Folder, recursive: true);
+            FileRemoval.DeleteFolder(snapshot.Folder);
             events.SnapshotDone(snapshot, isInstalled);
             return;
         }

@@ -218,7 +218,7 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
     {
         try
         {
-            var signal = new WakeSignal();
+            var signal = HostSystem.Current.CreateWakeSignal();
             var worker = new Worker(signal.Set);
             // Only now, so that an error while the log is read stops the node like any other.
             Scheduler.Committed(_raft.CommitIndex);

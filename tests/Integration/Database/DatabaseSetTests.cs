@@ -500,8 +500,8 @@ public sealed partial class DatabaseSetTests : IDisposable
     public void File_handle_limit_matches_the_limit_of_the_process()
     {
         var line = File.ReadLines("/proc/self/limits").Single(line => line.StartsWith("Max open files", StringComparison.Ordinal));
-        FileHandles
-            .FindMax()
+        HostSystem
+            .Current.FindOpenFilesMax()
             .Should()
             .Be(long.Parse(line[26..].Split(' ', StringSplitOptions.RemoveEmptyEntries)[0], CultureInfo.InvariantCulture));
     }

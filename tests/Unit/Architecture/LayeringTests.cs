@@ -41,8 +41,8 @@ public sealed partial class LayeringTests
         // From Database only the helpers for files.
         ["Node/Storage"] = ["Node/Platform", "Node/Raft", "Node/Database", "Node/Telemetry"],
         ["Node/Telemetry"] = [],
-        ["Node/Tls"] = [],
-        ["Node/Transport"] = ["Node/Raft", "Node/Commands", "Node/Telemetry", "Node/Tls"],
+        ["Node/Tls"] = ["Node/Platform"],
+        ["Node/Transport"] = ["Node/Platform", "Node/Raft", "Node/Commands", "Node/Telemetry", "Node/Tls"],
         ["Node/Database"] = ["Node/Platform", "Node/Commands"],
         ["Node/Archive"] =
         [

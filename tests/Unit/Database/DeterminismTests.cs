@@ -13,6 +13,17 @@ public sealed class DeterminismTests : IDisposable
 
     public void Dispose() => _database.Dispose();
 
+    /// <summary>SQLite 3.53.4 stores the processor's NaN: FFC00000 on x64, and 7FC00000 on Arm64.</summary>
+    [Theory]
+    [InlineData("geopoly_xform('[[0,0],[1,0],[1,1],[0,0]]', 1e999, 0, 0, 1, 0, 0)")]
+    [InlineData("geopoly_regular(0, 0, 1e999, 4)")]
+    public void Polygons_have_the_same_NaN_on_all_processors(string polygon)
+    {
+        _database.Do($"CREATE TABLE t AS SELECT {polygon} AS p");
+
+        _database.Value("SELECT hex(p) FROM t").Text.Should().Contain("0000C07F").And.NotContain("0000C0FF");
+    }
+
     [Theory]
     [InlineData("CURRENT_TIMESTAMP", "2024-02-29 12:34:56")]
     [InlineData("CURRENT_DATE", "2024-02-29")]

@@ -27,9 +27,31 @@ public sealed class SqliteLibraryTests
     }
 
     [Fact]
-    public void Fingerprint_contains_the_source_id_and_is_stable()
+    public void Fingerprint_contains_the_source_id() =>
+        SqliteLibrary.Bundled.Fingerprint.Should().MatchRegex("^20[0-9-]+ [0-9:]+ [0-9a-f]+.* options [0-9a-f]{16}");
+
+    /// <summary>
+    /// A fused multiply-add rounds once where x64 rounds twice. In the package SQLite 3.53.4, the library for macOS has such instructions in
+    /// its date and geopoly functions. If a new version for Linux has them too, <c>RoundsLikeX64</c> is wrong.
+    /// </summary>
+    [Theory]
+    [InlineData("linux-arm64")]
+    [InlineData("linux-musl-arm64")]
+    public void Library_for_Linux_on_Arm64_rounds_like_x64(string runtime)
     {
-        SqliteLibrary.Bundled.Fingerprint.Should().MatchRegex("^20[0-9-]+ [0-9:]+ [0-9a-f]+.* options [0-9a-f]{16} [A-Za-z0-9]+$");
-        SqliteLibrary.Bundled.Fingerprint.Should().Be(SqliteLibrary.Bundled.Fingerprint);
+        var file = File.ReadAllBytes(Path.Combine(AppContext.BaseDirectory, "runtimes", runtime, "native", "libe_sqlite3.so"));
+
+        // The ELF header locates the sections. Each has flags, an offset and a size; flag 4 means that it has instructions.
+        var instructions = (
+            from number in Enumerable.Range(0, BitConverter.ToUInt16(file, 0x3c))
+            let section = BitConverter.ToInt32(file, 0x28) + (64 * number)
+            where (file[section + 8] & 4) != 0
+            from position in Enumerable.Range(0, BitConverter.ToInt32(file, section + 0x20) / 4)
+            select BitConverter.ToUInt32(file, BitConverter.ToInt32(file, section + 0x18) + (4 * position))
+        ).ToList();
+
+        // FMADD and its three variants, and the vector forms FMLA and FMLS.
+        instructions.Count.Should().BeGreaterThan(100_000);
+        instructions.Count(i => i >> 24 == 0x1f || (i & 0xbf20fc00) == 0x0e20cc00).Should().Be(0);
     }
 }

@@ -1,10 +1,10 @@
 namespace DistDb.Node.Platform;
 
 /// <summary>
-/// Removes files without waiting until their space is free, which takes seconds for gigabytes. The file system frees a file when its last
-/// handle is closed, so another thread does that.
+/// Deletes and replaces files. It waits for programs that prevent this for a moment, but not until the space is free, which takes seconds
+/// for gigabytes. The file system frees a file when its last handle is closed, so another thread does that.
 /// </summary>
-internal static class LargeFile
+internal static class FileRemoval
 {
     /// <summary>Smaller files are freed within milliseconds.</summary>
     private const long BytesMin = 16 << 20;
@@ -15,18 +15,21 @@ internal static class LargeFile
 
     /// <summary>Renames a file atomically, and replaces the target if it exists.</summary>
     /// <exception cref="IOException">It failed.</exception>
-    public static void Move(string source, string target) => Remove(target, () => File.Move(source, target, overwrite: true));
+    public static void Replace(string source, string target) => Remove(target, () => File.Move(source, target, overwrite: true));
+
+    /// <summary>Deletes a folder with its content.</summary>
+    /// <exception cref="IOException">It failed, or the folder does not exist.</exception>
+    public static void DeleteFolder(string path) => HostSystem.Current.Remove(() => Directory.Delete(path, recursive: true));
 
     private static void Remove(string path, Action remove)
     {
-        // Windows cannot replace an open file.
         var handle =
-            !OperatingSystem.IsWindows() && new FileInfo(path) is { Exists: true, Length: >= BytesMin }
+            HostSystem.Current.CanRemoveOpenFiles && new FileInfo(path) is { Exists: true, Length: >= BytesMin }
                 ? File.OpenHandle(path, share: FileShare.ReadWrite | FileShare.Delete)
                 : null;
         try
         {
-            remove();
+            HostSystem.Current.Remove(remove);
         }
         finally
         {

@@ -1,0 +1,47 @@
+using System.Net.Sockets;
+using System.Runtime.InteropServices;
+using Microsoft.Win32.SafeHandles;
+
+namespace DistDb.Node.Platform;
+
+/// <summary>Linux. Its socket options are described in tcp(7).</summary>
+internal sealed class Linux : Unix
+{
+    private const int TcpLevel = 6;
+
+    public override unsafe void TrimHeap()
+    {
+        // Only glibc has and needs this function.
+        if (NativeLibrary.TryGetExport(NativeLibrary.GetMainProgramHandle(), "malloc_trim", out var trim))
+        {
+            _ = ((delegate* unmanaged<nuint, int>)trim)(0);
+        }
+    }
+
+    /// <summary>.NET ignores the priority here, but each thread has a niceness. A failure only leaves it as it was.</summary>
+    public override void LowerThreadPriority()
+    {
+        // About a quarter of a busy core. With less, read snapshots would stay open for too long.
+        const int Niceness = 5;
+        _ = LibC.Nice(Niceness);
+    }
+
+    public override WakeSignal CreateWakeSignal() => FutexSignal.IsSupported ? new FutexSignal() : base.CreateWakeSignal();
+
+    public override bool TryAcceptWithData(Socket listener)
+    {
+        const int DeferAccept = 9;
+        listener.SetRawSocketOption(TcpLevel, DeferAccept, BitConverter.GetBytes(1));
+        return true;
+    }
+
+    public override void KeepAlive(Socket socket, TimeSpan interval)
+    {
+        // Otherwise it takes a quarter of an hour if sent data is not acknowledged.
+        const int UserTimeout = 18;
+        base.KeepAlive(socket, interval);
+        socket.SetRawSocketOption(TcpLevel, UserTimeout, BitConverter.GetBytes(3 * (int)interval.TotalMilliseconds));
+    }
+
+    protected override int CallSync(SafeFileHandle file, bool onlyData) => onlyData ? LibC.SyncData(file) : LibC.Sync(file);
+}

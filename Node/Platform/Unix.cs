@@ -1,0 +1,80 @@
+using System.Runtime.InteropServices;
+using Microsoft.Win32.SafeHandles;
+
+namespace DistDb.Node.Platform;
+
+/// <summary>What Linux and macOS share: POSIX.</summary>
+internal class Unix : HostSystem
+{
+    private const int NotFound = 2;
+    private const int Interrupted = 4;
+
+    /// <summary>Has an entry for each open file of the process that reads it.</summary>
+    private const string DescriptorFolder = "/dev/fd";
+
+    public override string LibraryExtension => ".so";
+
+    public override bool CanRemoveOpenFiles => true;
+
+    /// <summary>The library for Linux on Arm64 has no fused multiply-add instructions, unlike that for macOS.</summary>
+    public override bool RoundsLikeX64 =>
+        base.RoundsLikeX64 || (OperatingSystem.IsLinux() && RuntimeInformation.ProcessArchitecture == Architecture.Arm64);
+
+    public override void SyncFile(SafeFileHandle file, string path, bool onlyData)
+    {
+        while (CallSync(file, onlyData) != 0)
+        {
+            if (Marshal.GetLastPInvokeError() is var error and not Interrupted)
+            {
+                throw SyncFailed(path, error);
+            }
+        }
+    }
+
+    public override void SyncFolder(string folder)
+    {
+        // .NET does not open folders.
+        const int ReadOnly = 0;
+        var descriptor = LibC.Open(folder, ReadOnly);
+        if (descriptor < 0)
+        {
+            var error = Marshal.GetLastPInvokeError();
+            var message = $"The folder {folder} could not be synced: {Marshal.GetPInvokeErrorMessage(error)}.";
+            throw error == NotFound ? new DirectoryNotFoundException(message) : new IOException(message);
+        }
+
+        using var handle = new SafeFileHandle(descriptor, ownsHandle: true);
+        SyncFile(handle, folder, onlyData: false);
+    }
+
+    public override void Publish(string draft, string path)
+    {
+        // File.Move could replace another process's file, even without "overwrite". So it is only for file systems without hard links.
+        if (LibC.CreateHardLink(draft, path) != 0 && !File.Exists(path))
+        {
+            File.Move(draft, path);
+        }
+    }
+
+    public override bool TrySplitLocalTime(nint time, nint parts) => LibC.SplitLocalTime(time, parts) != 0;
+
+    public override void RestrictNewFiles()
+    {
+        const uint GroupAndOthers = 0b000_111_111;
+        _ = LibC.SetFileModeMask(GroupAndOthers);
+    }
+
+    public override long? CountOpenFiles() =>
+        Directory.Exists(DescriptorFolder) ? Directory.EnumerateFileSystemEntries(DescriptorFolder).LongCount() : null;
+
+    public override long? FindOpenFilesMax()
+    {
+        // RLIMIT_NOFILE
+        var resource = OperatingSystem.IsLinux() ? 7 : 8;
+        Span<ulong> limits = [0, 0];
+        return LibC.GetLimit(resource, limits) == 0 ? (long)Math.Min(limits[0], long.MaxValue) : null;
+    }
+
+    /// <summary>Makes the system call that syncs a file. Returns 0, or sets the last error.</summary>
+    protected virtual int CallSync(SafeFileHandle file, bool onlyData) => LibC.Sync(file);
+}
