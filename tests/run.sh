@@ -6,14 +6,14 @@
 #        tests/run.sh TIER [--filter TEXT]  unit, integration or system; only tests whose names contain the text
 #        tests/run.sh --filter TEXT         the same in all tiers
 #        tests/run.sh SUITE [arguments]     simulate, soak, overload, fuzz, efcore, aspire, nuget, libsql, openapi, s3, console, todo,
-#                                           packages or upgrade; see docs/testing.md
+#                                           platforms, packages or upgrade; see docs/testing.md
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . tests/Support/need.sh
 
 declare -A suites=(
   [efcore]=EfCoreSpecification [aspire]=Aspire [nuget]=NuGet [libsql]=libsql [openapi]=openapi [s3]=s3 [console]=console
-  [todo]=console/todo [packages]=packages [upgrade]=upgrade
+  [todo]=console/todo [platforms]=platforms [packages]=packages [upgrade]=upgrade
 )
 
 usage() {
@@ -82,8 +82,11 @@ run_suite() { # name required-programs arguments...
   tests/run.sh "$1" "${@:3}" || { echo "tests/run.sh $1 failed." >&2; return 1; }
 }
 
-test_console() {
-  run_suite console "Node.js $(find_chromium)"
+test_console_and_windows() {
+  local result=0
+  run_suite console "Node.js $(find_chromium)" || result=1
+  run_suite platforms "wine curl" --quick || result=1
+  return "$result"
 }
 
 test_clients() {
@@ -122,6 +125,7 @@ if [[ $tier != unit ]]; then
   programs+=(sqlite3=sqlite3 curl=curl jq=jq openssl=openssl dnsmasq=dnsmasq-base pg_ctl=postgresql)
   has clang || programs+=(gcc=build-essential)
 fi
+[[ $tier != all ]] || programs+=(wine=wine)
 if [[ $tier == all ]] && has_npm; then
   programs+=(promtool=prometheus "$(find_chromium)=chromium-headless-shell")
 fi
@@ -150,7 +154,7 @@ export NATIVE_DISTDB
 status=0
 if [[ $tier == all ]]; then
   run_both test_csharp prepare_suites || status=1
-  run_both test_console test_clients || status=1
+  run_both test_console_and_windows test_clients || status=1
 else
   test_csharp || status=1
 fi

@@ -163,7 +163,18 @@ internal sealed class DistDbProcess : IDisposable
 
     public void Resume() => Posix.Resume(_process);
 
-    public void Terminate() => Posix.Terminate(_process);
+    /// <summary>Requests a graceful stop. Windows has only Ctrl-C for that.</summary>
+    public void Terminate()
+    {
+        if (_process.StartInfo.FileName.EndsWith(".exe", StringComparison.Ordinal))
+        {
+            Posix.Interrupt(_process);
+        }
+        else
+        {
+            Posix.Terminate(_process);
+        }
+    }
 
     public void Dispose()
     {

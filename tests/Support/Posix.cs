@@ -7,12 +7,16 @@ namespace DistDb.Tests.Support;
 /// <summary>Signals for which .NET has no API.</summary>
 internal static partial class Posix
 {
+    private const int SigInt = 2;
     private const int SigTerm = 15;
     private const int SigCont = 18;
     private const int SigStop = 19;
 
     /// <summary>Requests a graceful stop.</summary>
     public static void Terminate(Process process) => Signal(process, SigTerm);
+
+    /// <summary>Like Ctrl-C.</summary>
+    public static void Interrupt(Process process) => Signal(process, SigInt);
 
     /// <summary>Pauses a process. Its sockets stay open, but it does not respond.</summary>
     public static void Pause(Process process) => Signal(process, SigStop);

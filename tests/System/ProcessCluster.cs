@@ -84,6 +84,25 @@ internal sealed class ProcessCluster : IAsyncDisposable
         }
     }
 
+    /// <summary>Starts a node on each of these systems, the master first, and waits until all are ready.</summary>
+    /// <inheritdoc cref="Create" path="/param"/>
+    public static async Task<ProcessCluster> StartOnAsync(TestSystem[] systems, string[]? options = null, CertificateTrust? trust = null)
+    {
+        var cluster = Create(systems.Length - 1, _ => options ?? [], id => systems[id].Environment, trust);
+        try
+        {
+            cluster._nodes.ForEach(node => node.Executable = systems[node.Id].Executable);
+            cluster.StartAll();
+            await cluster.WaitUntilReadyAsync();
+            return cluster;
+        }
+        catch
+        {
+            await cluster.DisposeAsync();
+            throw;
+        }
+    }
+
     /// <summary>Creates a cluster without starting it.</summary>
     /// <param name="nodeCount">Number of nodes in addition to the master.</param>
     /// <param name="options">Additional arguments for each node.</param>

@@ -6,6 +6,7 @@ namespace DistDb.Tests.System.Cluster;
 
 /// <summary>
 /// SQLite's features on real nodes: schema changes only on the master, row changes on every node, and identical content everywhere.
+/// The nodes run on different systems, if there are any.
 /// </summary>
 public sealed class SqlFeatureTests
 {
@@ -15,7 +16,7 @@ public sealed class SqlFeatureTests
     [Fact]
     public async Task SQL_features_work_in_a_cluster()
     {
-        await using var cluster = await ProcessCluster.StartAsync();
+        await using var cluster = await ProcessCluster.StartOnAsync(TestSystem.Mixed, ["--timeout", "50s"]);
         var features = SqlFeatures.All.Where(f => f.Module is null).ToList();
         await Parallel.ForEachAsync(
             Enumerable.Range(0, features.Count),
