@@ -21,7 +21,8 @@ const stamp = join(modules, '.installed-from')
 await takeLock()
 try {
   await install()
-  await exec(join(modules, '.bin', 'vite'), ['build', '--outDir', outDir, '--emptyOutDir', '--logLevel', 'warn'])
+  const vite = join(modules, 'vite', 'bin', 'vite.js')
+  await exec(process.execPath, [vite, 'build', '--outDir', outDir, '--emptyOutDir', '--logLevel', 'warn'])
 } finally {
   rmSync(lock, { force: true })
 }
@@ -32,13 +33,14 @@ async function install() {
     return
   }
 
-  await exec('npm', ['ci', '--prefer-offline', '--no-fund', '--no-audit', '--loglevel=error'])
+  // On Windows, npm is a batch file, which only a shell can start.
+  await exec('npm ci --prefer-offline --no-fund --no-audit --loglevel=error', [], { shell: true })
   writeFileSync(stamp, wanted)
 }
 
-async function exec(command, args) {
+async function exec(command, args, options) {
   try {
-    await promisify(execFile)(command, args, { cwd: here, maxBuffer: 64 << 20 })
+    await promisify(execFile)(command, args, { cwd: here, maxBuffer: 64 << 20, ...options })
   } catch (error) {
     console.error(`${error.stdout ?? ''}${error.stderr ?? ''}`.trim())
     throw new Error(`${command} failed`, { cause: error })

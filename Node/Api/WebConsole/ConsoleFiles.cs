@@ -11,22 +11,23 @@ internal static class ConsoleFiles
     private const string Prefix = "console/";
 
     private static readonly Assembly _assembly = typeof(ConsoleFiles).Assembly;
-    private static readonly HashSet<string> _names =
-    [
-        .. _assembly.GetManifestResourceNames().Where(n => n.StartsWith(Prefix, StringComparison.Ordinal)).Select(n => n[Prefix.Length..]),
-    ];
+
+    /// <summary>The resource of each file. In a build on Windows, the names of resources contain backslashes.</summary>
+    private static readonly Dictionary<string, string> _resources = _assembly
+        .GetManifestResourceNames()
+        .Where(resource => resource.StartsWith(Prefix, StringComparison.Ordinal))
+        .ToDictionary(resource => resource[Prefix.Length..].Replace('\\', '/'));
 
     /// <summary>The console's page; null if this build does not contain it.</summary>
     public static string? Index { get; } = ReadIndex();
 
     /// <summary>Whether a file exists.</summary>
     /// <param name="name">Such as <c>assets/index-3fa9.js</c>, or the same with <c>.br</c> or <c>.gz</c>.</param>
-    public static bool Has(string name) => _names.Contains(name);
+    public static bool Has(string name) => _resources.ContainsKey(name);
 
     /// <summary>Opens a file. Dispose the stream.</summary>
     /// <param name="name">The name of an existing file.</param>
-    public static Stream Open(string name) =>
-        _assembly.GetManifestResourceStream(Prefix + name) ?? throw new ArgumentException($"The file {name} does not exist.", nameof(name));
+    public static Stream Open(string name) => _assembly.GetManifestResourceStream(_resources[name])!;
 
     private static string? ReadIndex()
     {
