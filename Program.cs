@@ -6,6 +6,7 @@ using DistDb.Tools;
 using DistDb.Tools.Admin;
 using DistDb.Tools.Backup;
 using DistDb.Tools.Bench;
+using DistDb.Tools.Launcher;
 using DistDb.Tools.NodeCommands;
 using DistDb.Tools.Shell;
 using DistDb.Tools.ShowAll;
@@ -58,6 +59,7 @@ internal static class Program
             root.Add(command);
         }
 
+        root.Add(ClusterTool.Create());
         root.Add(ShellTool.Create());
         root.Add(StatusTool.Create());
         root.Add(DoctorTool.Create());

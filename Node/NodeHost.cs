@@ -85,7 +85,8 @@ internal static partial class NodeHost
                 {
                     await app.StartAsync(cancellationToken).ConfigureAwait(false);
                 }
-                catch (OperationCanceledException) when (app.Lifetime.ApplicationStopping.IsCancellationRequested)
+                catch (OperationCanceledException)
+                    when (cancellationToken.IsCancellationRequested || app.Lifetime.ApplicationStopping.IsCancellationRequested)
                 {
                     // The node was stopped during its start, or failed.
                     return node.HasFailed ? 1 : 0;

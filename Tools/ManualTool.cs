@@ -58,7 +58,7 @@ internal static class ManualTool
         );
         Text(
             page,
-            "\"distdb master\" and \"distdb node\" start nodes and run until they are stopped. All other commands "
+            "\"distdb master\", \"distdb node\" and \"distdb cluster\" start nodes and run until they are stopped. All other commands "
                 + "are tools, which connect to any node of a cluster and find the others."
         );
         page.Append(".SH COMMANDS\n");

@@ -20,6 +20,12 @@ digest_sources() {
     LC_ALL=C sort -z | xargs -0 sha256sum | sha256sum | cut -d ' ' -f 1
 }
 
+# The file loads SQLite from memory, which needs Linux. On macOS, run-cluster.sh gets this far, with bash 3.2 and without GNU's tools.
+if [[ $(uname -s) != Linux ]]; then
+  [[ ${1:-} == --find ]] || fail "native builds require Linux; use packaging/build.sh."
+  exit 1
+fi
+
 sources=$(digest_sources)
 if [[ ${1:-} == --find ]]; then
   [[ -x $program && $(cat "$folder/sources" 2>/dev/null) == "$sources" ]] || exit 1

@@ -21,6 +21,16 @@ internal static class PrivateFiles
             ? Directory.CreateDirectory(path)
             : Directory.CreateDirectory(path, ReadWrite | UnixFileMode.UserExecute);
 
+    /// <summary>Denies other users access to an existing folder, and so to all its files.</summary>
+    /// <exception cref="UnauthorizedAccessException">It belongs to another user.</exception>
+    public static void RestrictFolder(string path)
+    {
+        if (!OperatingSystem.IsWindows())
+        {
+            File.SetUnixFileMode(path, ReadWrite | UnixFileMode.UserExecute);
+        }
+    }
+
     /// <summary>Opens a file for writing.</summary>
     /// <exception cref="IOException">It cannot be opened.</exception>
     /// <exception cref="UnauthorizedAccessException">It cannot be opened.</exception>

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Globalization;
 using DistDb.Node;
+using DistDb.Tools.Launcher;
 
 namespace DistDb.Tools.NodeCommands;
 
@@ -94,9 +95,10 @@ internal static class NodeCommand
     /// <summary>Runs a node until it stops. Exit code 0 after a normal shutdown, 1 if it failed, 2 if a setting is invalid.</summary>
     private static async Task<int> RunAsync(Func<NodeSettings> read, CancellationToken cancellationToken)
     {
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, LaunchedNode.Attach());
         try
         {
-            return await NodeHost.RunAsync(read(), cancellationToken);
+            return await NodeHost.RunAsync(read(), stop.Token);
         }
         catch (SettingsException e)
         {

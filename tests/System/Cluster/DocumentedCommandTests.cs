@@ -29,7 +29,14 @@ public sealed class DocumentedCommandTests : IDisposable
     private static readonly string[] _commandStarts = ["distdb ", "openssl rand -hex 32 >", TokenVariable];
 
     /// <summary>Other tests start nodes and follow changes.</summary>
-    private static readonly string[] _testedElsewhere = ["distdb master ", "distdb node ", "distdb recover ", "distdb changes "];
+    private static readonly string[] _testedElsewhere =
+    [
+        "distdb cluster ",
+        "distdb master ",
+        "distdb node ",
+        "distdb recover ",
+        "distdb changes ",
+    ];
 
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("distdb-documents-");
     private string _token = "";

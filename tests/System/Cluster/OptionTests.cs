@@ -146,6 +146,7 @@ public sealed class OptionTests : IDisposable
 
         await ShouldPrintAsync("man", ".TH");
         await ShouldGiveUpAsync();
+        await ShouldLaunchAsync();
 
         foreach (var id in (int[])[1, 0])
         {
@@ -290,6 +291,17 @@ public sealed class OptionTests : IDisposable
             tool.HasExited.Should().BeFalse($"{all}: {tool.Errors}");
             tool.Dispose();
         }
+    }
+
+    /// <summary><see cref="ClusterToolTests"/> checks the other effects of the options.</summary>
+    private async Task ShouldLaunchAsync()
+    {
+        var port = FreePorts.Find(1);
+        var arguments = Split($"cluster 0 --base-port {port} --data launched --fresh --tls -- distdb members");
+        Note(arguments);
+        using var launcher = DistDbProcess.Start(_cluster.Folder, new Dictionary<string, string>(), arguments);
+        (await launcher.WaitForExitAsync(TimeSpan.FromMinutes(2))).Should().Be(0, launcher.Errors);
+        launcher.Output.Should().Contain($"https://127.0.0.1:{port}");
     }
 
     /// <summary>Runs tools against a server that accepts connections but never responds.</summary>

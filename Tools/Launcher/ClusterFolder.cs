@@ -1,0 +1,63 @@
+using DistDb.Node.Platform;
+using DistDb.Node.Storage;
+
+namespace DistDb.Tools.Launcher;
+
+/// <summary>The data folder of <c>distdb cluster</c>: the nodes' folders and their secret, <c>logs/</c> and <c>tls/</c>.</summary>
+internal sealed class ClusterFolder(string path)
+{
+    private const string NodePrefix = "node-";
+
+    public string Root { get; } = Path.TrimEndingDirectorySeparator(Path.GetFullPath(path));
+
+    public string Logs => Path.Combine(Root, "logs");
+
+    public TemporaryCertificates Certificates => new(Path.Combine(Root, "tls"));
+
+    public string LogOf(int id) => Path.Combine(Logs, $"{NodePrefix}{id}.log");
+
+    /// <summary>Deletes the files of earlier runs, but no others.</summary>
+    /// <exception cref="ToolException">A node is running; nothing was deleted.</exception>
+    public void Clear()
+    {
+        if (!Directory.Exists(Root))
+        {
+            return;
+        }
+
+        var nodes = Directory
+            .GetDirectories(Root, NodePrefix + "*")
+            .Where(folder => Path.GetFileName(folder)[NodePrefix.Length..] is [_, ..] id && id.All(char.IsAsciiDigit))
+            .ToList();
+        foreach (var node in nodes)
+        {
+            try
+            {
+                NodeLock.Acquire(node).Dispose();
+            }
+            catch (NodeLockedException)
+            {
+                throw new ToolException($"A running node uses {node}; stop it, or use another --data folder.", ExitCode.Failure);
+            }
+        }
+
+        foreach (var folder in nodes.Append(Certificates.Folder).Append(Logs).Where(Directory.Exists))
+        {
+            Directory.Delete(folder, recursive: true);
+        }
+
+        File.Delete(ClusterSecret.PathIn(Root));
+    }
+
+    /// <summary>Creates the folder, and an empty log for each node. Only this user can read logs.</summary>
+    public void CreateLogs(IEnumerable<int> ids)
+    {
+        PrivateFiles.CreateFolder(Root);
+        PrivateFiles.CreateFolder(Logs);
+        PrivateFiles.RestrictFolder(Logs);
+        foreach (var id in ids)
+        {
+            PrivateFiles.OpenWrite(LogOf(id)).Dispose();
+        }
+    }
+}
