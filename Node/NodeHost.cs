@@ -81,12 +81,14 @@ internal static partial class NodeHost
                 var node = app.Services.GetRequiredService<ClusterNode>();
                 RequireTokens(settings, node);
                 RequireNoVote(settings, node);
+
+                // Cancellation must act like a signal. If it only cancelled the start, the host would report its services as failed.
+                using var stopping = cancellationToken.Register(app.Lifetime.StopApplication);
                 try
                 {
-                    await app.StartAsync(cancellationToken).ConfigureAwait(false);
+                    await app.StartAsync(CancellationToken.None).ConfigureAwait(false);
                 }
-                catch (OperationCanceledException)
-                    when (cancellationToken.IsCancellationRequested || app.Lifetime.ApplicationStopping.IsCancellationRequested)
+                catch (OperationCanceledException) when (app.Lifetime.ApplicationStopping.IsCancellationRequested)
                 {
                     // The node was stopped during its start, or failed.
                     return node.HasFailed ? 1 : 0;

@@ -42,7 +42,7 @@ internal sealed class LaunchedNode : IDisposable
     /// <summary>Completes when the process has exited and its log is complete.</summary>
     public Task Exited { get; }
 
-    /// <summary>Called in a node's process. If the node was launched, sends its output to its log, and watches its standard input.</summary>
+    /// <summary>Called by a node. If it was launched, sends its output to its log, and watches its standard input.</summary>
     /// <returns>Cancelled when the node must stop.</returns>
     public static CancellationToken Attach()
     {

@@ -131,6 +131,18 @@ public sealed class ClusterToolTests : IDisposable
     }
 
     [Fact]
+    public async Task Node_stops_without_errors_if_its_launcher_is_gone_before_its_start()
+    {
+        var log = _environment["DISTDB_LAUNCHER_LOG"] = Path.Combine(_folder, "node.log");
+
+        // The input of this process is closed at once.
+        var node = StartProgram(DistDbProcess.Executable, ["master", .. Arguments("0")]);
+
+        await ShouldExitAsync(node, 0);
+        (node.Errors + File.ReadAllText(log)).Should().NotContainAny("Exception", "crit:", "fail:");
+    }
+
+    [Fact]
     public async Task Node_that_does_not_stop_is_killed()
     {
         var launcher = await StartReadyAsync("0");
