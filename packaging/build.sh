@@ -1,53 +1,92 @@
 #!/usr/bin/env bash
-# Builds all packages in artifacts/packages: a native executable that does not need .NET, a Debian package, a .NET tool, and the providers
-# for ADO.NET and EF Core. Native code is linked with this machine's compiler, so each machine builds only for its own architecture.
-# Usage: packaging/build.sh [linux-x64 | linux-arm64]; default: this machine's architecture
+# Builds packages. Any machine with the .NET SDK 10 can build them for all systems.
+#
+# Usage: packaging/build.sh [--output FOLDER] [TARGET...]     default: artifacts/packages, and all targets
+#   nuget        the NuGet packages for applications
+#   tool         the .NET tool
+#   linux-x64, linux-arm64, osx-arm64, win-x64
+#                an archive with a program that does not need .NET. For this machine's Linux, it is a native executable, which is also
+#                packaged for Debian. For other systems, and without clang or gcc, it contains the .NET runtime.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+root=$(cd "$(dirname "$0")/.." && pwd)
 
-fail() {
-  echo "packaging/build.sh: $1" >&2
-  exit 1
+usage() {
+  sed -nE '/^# Usage/,/^set /s/^# //p' "$root/packaging/build.sh"
 }
 
-case $(uname -m) in
-  x86_64) runtime=linux-x64 architecture=amd64 ;;
-  aarch64) runtime=linux-arm64 architecture=arm64 ;;
-  *) fail "native builds do not support $(uname -m)." ;;
-esac
-[[ ${1:-$runtime} == "$runtime" ]] || fail "this machine can only build $runtime; build $1 on a machine with that architecture."
-command -v dpkg-deb >/dev/null || fail "dpkg-deb is missing; build on Debian or a derivative."
-out=$PWD/artifacts/packages
-mkdir -p "$out"
-version=$(dotnet msbuild DistDb.csproj -getProperty:Version)
-work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
+has() { # program
+  command -v "$1" >/dev/null
+}
+
+# Native code is linked with this machine's compiler and C library.
+can_compile() { # runtime
+  case "$1 on $(uname -sm)" in
+    "linux-x64 on Linux x86_64" | "linux-arm64 on Linux aarch64") has clang || has gcc ;;
+    *) return 1 ;;
+  esac
+}
+
+# The regular build already analyzes the code. With a separate folder, neither build invalidates the other.
+build() { # pack|publish project arguments...
+  dotnet "$@" -c Release -p:RunAnalyzers=false -p:ContinuousIntegrationBuild=true --artifacts-path "$root/artifacts/packages-build" \
+    --nologo -v quiet
+}
+
+build_archive() { # runtime
+  local name=distdb-$version-$1 program
+  local folder=$work/$name
+  mkdir "$folder"
+  if can_compile "$1"; then
+    program=$(packaging/native.sh --find || packaging/native.sh)
+    cp "$program" "$folder"
+    if has dpkg-deb; then
+      build_debian_package "$program"
+    fi
+  else
+    # SQLite's library stays beside the program, so that nothing is unpacked at run time. A composite image would take minutes, because
+    # it compiles all of .NET again.
+    build publish DistDb.csproj -r "$1" --self-contained -p:PublishSingleFile=true -p:PublishReadyToRunComposite=false \
+      -p:PublishDocumentationFiles=false -o "$work/publish-$1"
+    cp "$work/publish-$1"/distdb* "$work/publish-$1"/*e_sqlite3.* "$folder"
+  fi
+  cp LICENSE README.md CHANGELOG.md "$folder"
+  chmod -R u=rwX,go=rX "$folder"
+  if [[ $1 == win-* ]]; then
+    rm -f "$out/$name.zip"
+    (cd "$work" && zip -qrX "$out/$name.zip" "$name")
+  else
+    tar -C "$work" --owner=0 --group=0 -czf "$out/$name.tar.gz" "$name"
+  fi
+}
 
 # Prints the minimum version of glibc: the newest version of all symbols that the program uses.
-glibc_needed() {
-  objdump -T "$program" | grep -oE 'GLIBC_[0-9.]+' | cut -d _ -f 2 | sort -V | tail -n 1
+glibc_needed() { # program
+  objdump -T "$1" | grep -oE 'GLIBC_[0-9.]+' | cut -d _ -f 2 | sort -V | tail -n 1
 }
 
-debian_package() {
-  local root=$work/deb
-  install -D -m 0755 "$program" "$root/usr/bin/distdb"
-  install -D -m 0644 packaging/distdb.service "$root/lib/systemd/system/distdb.service"
-  install -D -m 0640 packaging/distdb.env "$root/etc/distdb/distdb.env"
-  install -D -m 0644 LICENSE "$root/usr/share/doc/distdb/copyright"
-  install -D -m 0644 "$work/distdb.1.gz" "$root/usr/share/man/man1/distdb.1.gz"
-  install -m 0644 README.md CHANGELOG.md SECURITY.md "$root/usr/share/doc/distdb/"
-  find docs -type f -exec install -D -m 0644 {} "$root/usr/share/doc/distdb/{}" \;
-  install -d "$root/DEBIAN"
-  install -m 0755 packaging/debian/postinst packaging/debian/prerm packaging/debian/postrm "$root/DEBIAN/"
-  echo /etc/distdb/distdb.env >"$root/DEBIAN/conffiles"
+build_debian_package() { # program
+  local program=$1 tree=$work/deb architecture
+  architecture=$(dpkg --print-architecture)
+  # The program prints its manual page. An empty environment keeps the documented defaults.
+  (cd "$work" && env -i PATH="$PATH" HOME="$work" "$program" man) | gzip -9n >"$work/distdb.1.gz"
+  install -D -m 0755 "$program" "$tree/usr/bin/distdb"
+  install -D -m 0644 packaging/distdb.service "$tree/lib/systemd/system/distdb.service"
+  install -D -m 0640 packaging/distdb.env "$tree/etc/distdb/distdb.env"
+  install -D -m 0644 LICENSE "$tree/usr/share/doc/distdb/copyright"
+  install -D -m 0644 "$work/distdb.1.gz" "$tree/usr/share/man/man1/distdb.1.gz"
+  install -m 0644 README.md CHANGELOG.md SECURITY.md "$tree/usr/share/doc/distdb/"
+  find docs -type f -exec install -D -m 0644 {} "$tree/usr/share/doc/distdb/{}" \;
+  install -d "$tree/DEBIAN"
+  install -m 0755 packaging/debian/postinst packaging/debian/prerm packaging/debian/postrm "$tree/DEBIAN/"
+  echo /etc/distdb/distdb.env >"$tree/DEBIAN/conffiles"
   # For dpkg, a tilde marks a version before a release.
-  cat >"$root/DEBIAN/control" <<CONTROL
+  cat >"$tree/DEBIAN/control" <<CONTROL
 Package: distdb
 Version: ${version/-/\~}
 Architecture: $architecture
 Maintainer: The DistDb maintainers <maintainers@distdb.invalid>
-Installed-Size: $(du -sk --exclude=DEBIAN "$root" | cut -f1)
-Depends: libc6 (>= $(glibc_needed)), libssl3 | libssl3t64, adduser
+Installed-Size: $(du -sk --exclude=DEBIAN "$tree" | cut -f1)
+Depends: libc6 (>= $(glibc_needed "$program")), libssl3 | libssl3t64, adduser
 Recommends: ca-certificates
 Section: database
 Priority: optional
@@ -55,22 +94,42 @@ Description: replicated SQL database based on SQLite
  Every node has complete SQLite databases and accepts reads and writes over
  HTTP. Writes are replicated to all nodes exactly once and in the same order.
 CONTROL
-  (cd "$root" && find . -path ./DEBIAN -prune -o -type f -printf '%P\0' | sort -z | xargs -0 md5sum) >"$root/DEBIAN/md5sums"
-  dpkg-deb --build --root-owner-group -Zxz "$root" "$out/distdb_${version}_$architecture.deb" >/dev/null
+  (cd "$tree" && find . -path ./DEBIAN -prune -o -type f -printf '%P\0' | sort -z | xargs -0 md5sum) >"$tree/DEBIAN/md5sums"
+  dpkg-deb --build --root-owner-group -Zxz "$tree" "$out/distdb_${version}_$architecture.deb" >/dev/null
 }
 
-echo "Building the .NET tool ..."
-dotnet pack DistDb.csproj -c Release -p:PackAsTool=true -o "$out" --nologo -v quiet
+out=$root/artifacts/packages
+if [[ ${1:-} == --output && $# -ge 2 ]]; then
+  out=$2
+  shift 2
+fi
+(($# > 0)) || set -- nuget tool linux-x64 linux-arm64 osx-arm64 win-x64
+for target in "$@"; do
+  case $target in
+    nuget | tool | linux-x64 | linux-arm64 | osx-arm64) ;;
+    win-x64) has zip || { echo "packaging/build.sh: win-x64 requires zip; install it (on Debian: apt-get install zip)." >&2; exit 1; } ;;
+    -h | --help) usage; exit ;;
+    *) usage >&2; exit 2 ;;
+  esac
+done
 
-echo "Building the packages for applications ..."
-packaging/packages.sh "$out"
+mkdir -p "$out"
+out=$(cd "$out" && pwd)
+cd "$root"
+version=$(dotnet msbuild DistDb.csproj -getProperty:Version)
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
 
-echo "Building for $runtime, which takes several minutes ..."
-program=$(packaging/native.sh)
-install -m 0755 "$program" "$out/distdb-$version-$runtime"
-
-# The program prints its manual page. An empty environment keeps the documented defaults.
-(cd "$work" && env -i PATH="$PATH" HOME="$work" "$program" man) | gzip -9n >"$work/distdb.1.gz"
-debian_package
-
-du -h --apparent-size "$out"/distdb*"$version"*
+for target in "$@"; do
+  echo "Building $target ..."
+  case $target in
+    nuget)
+      for project in Clients/Data Clients/EntityFrameworkCore Node Clients/Hosting Clients/Aspire; do
+        build pack "$project" -o "$out"
+      done
+      ;;
+    tool) build pack DistDb.csproj -p:PackAsTool=true -o "$out" ;;
+    *) build_archive "$target" ;;
+  esac
+done
+du -h "$out"/*"$version"*

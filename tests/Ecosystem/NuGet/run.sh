@@ -7,7 +7,7 @@ root=$(cd "$(dirname "$0")/../../.." && pwd)
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-"$root/packaging/packages.sh" "$work/packages"
+"$root/packaging/build.sh" --output "$work/packages" nuget
 version=$(sed -nE 's/.*EntityFrameworkCore.Sqlite.Core" Version="\[([0-9.]+).*/\1/p' "$root/Directory.Packages.props")
 
 # A separate cache, because the user's may contain an older build with the same version.

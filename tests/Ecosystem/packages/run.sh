@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Tests the packages that packaging/build.sh creates. Requires root, and a machine without DistDb.
+# - Archives: checks that the program and SQLite are for the right system; the packages for .NET must have SQLite for all.
 # - Debian package: installs it, runs a node, removes and purges it, and checks each step.
 # - Native executable: uses all features on a cluster of three nodes, because the compiler removes code that it considers unused.
 # - .NET tool and packages for applications: installs and runs them in a temporary folder.
@@ -8,6 +9,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 . tests/Support/free-port.sh
+. tests/Support/need.sh
 
 fail() {
   echo "tests/run.sh packages: $1" >&2
@@ -18,7 +20,8 @@ fail() {
 ! dpkg -s distdb >/dev/null 2>&1 || fail "the package distdb is already installed, and would be purged with its data. Use another machine."
 [[ ! -e /var/lib/distdb && ! -e /etc/distdb ]] || fail "/var/lib/distdb or /etc/distdb exists and would be deleted. Use another machine."
 runtime=linux-$([[ $(dpkg --print-architecture) = arm64 ]] && echo arm64 || echo x64)
-[[ ${1:-} = --no-build ]] || packaging/build.sh "$runtime"
+need file=file zip=zip unzip=unzip
+[[ ${1:-} = --no-build ]] || packaging/build.sh
 
 version=$(dotnet msbuild DistDb.csproj -getProperty:Version)
 package=artifacts/packages/distdb_${version}_$(dpkg --print-architecture).deb
@@ -49,6 +52,43 @@ check_mode() { # path expected
   mode=$(stat -c '%U:%G %a' "$1")
   [[ $mode = "$2" ]] || fail "$1 has the owner and mode $mode instead of $2."
 }
+
+# For each system: its program, its SQLite library, and how the command "file" describes both.
+systems=(
+  "linux-x64 distdb libe_sqlite3.so ELF.64-bit.*x86-64"
+  "linux-arm64 distdb libe_sqlite3.so ELF.64-bit.*aarch64"
+  "osx-arm64 distdb libe_sqlite3.dylib Mach-O.64-bit.arm64"
+  "win-x64 distdb.exe e_sqlite3.dll PE32\\+.*x86-64"
+)
+
+check_format() { # file pattern
+  [[ $(file -b "$1") =~ $2 ]] || fail "$1 does not match $2: $(file -b "$1")"
+}
+
+check_libraries() { # folder
+  local system name library format
+  for system in "${systems[@]}"; do
+    read -r name _ library format <<<"$system"
+    check_format "$1/runtimes/$name/native/$library" "$format"
+  done
+}
+
+step "unpacking the archives"
+for system in "${systems[@]}"; do
+  read -r name program library format <<<"$system"
+  archive=artifacts/packages/distdb-$version-$name folder=$work/distdb-$version-$name
+  if [[ $name = win-* ]]; then unzip -q "$archive.zip" -d "$work"; else tar -xzf "$archive.tar.gz" -C "$work"; fi
+  expected=(CHANGELOG.md LICENSE README.md "$program")
+  check_format "$folder/$program" "$format"
+  [[ -x $folder/$program ]] || fail "the program for $name is not executable."
+  grep -qaF console/index.html "$folder/$program" || fail "the program for $name has no web console."
+  # The native executable contains SQLite.
+  if [[ $name != "$runtime" ]]; then
+    expected+=("$library")
+    check_format "$folder/$library" "$format"
+  fi
+  [[ $(LC_ALL=C ls "$folder") = "$(printf '%s\n' "${expected[@]}")" ]] || fail "the archive for $name contains: $(ls "$folder")"
+done
 
 step "installing the Debian package"
 dpkg -i "$package" >"$work/install.log" || { cat "$work/install.log" >&2; fail "the installation failed."; }
@@ -134,7 +174,7 @@ dpkg --purge distdb >/dev/null
 ! getent passwd distdb >/dev/null || fail "the user distdb still exists."
 
 step "using all features of the native executable on three nodes, with TLS, tokens and traces"
-file=$PWD/artifacts/packages/distdb-$version-$runtime
+file=$work/distdb-$version-$runtime/distdb
 echo "    $(($(stat -c %s "$file") >> 20)) MiB"
 (($(stat -c %s "$file") < 80 << 20)) || fail "the file has 80 MiB or more."
 (
@@ -248,6 +288,13 @@ step "installing the .NET tool"
 dotnet tool install distdb --tool-path "$work/tool" --source "$PWD/artifacts/packages" --version "$version" >"$work/tool.log" ||
   { cat "$work/tool.log" >&2; fail "the installation failed."; }
 "$work/tool/distdb" --version | grep -q "^distdb $version\$" || fail "the installed tool has another version."
+check_libraries "$work/tool/.store/distdb/$version/distdb/$version/tools/net10.0/any"
+
+step "starting a cluster with one command, with the native executable and with the tool"
+for program in "$file" "$work/tool/distdb"; do
+  "$program" cluster 2 --tls --fresh --base-port "$(free_port)" --data "$work/launched" -- "$program" send-dummy >"$work/out" 2>&1 ||
+    { cat "$work/out" >&2; fail "$program cluster failed."; }
+done
 
 step "using the ADO.NET provider in a new program"
 port=$(free_port)
@@ -332,4 +379,5 @@ port=$(free_port)
 dotnet run --project "$work/application" -- "http://127.0.0.1:$((port + 1))" "http://127.0.0.1:$port" "$work/embedded" >"$work/out" 2>&1 ||
   { cat "$work/out" >&2; fail "the application failed."; }
 grep -q "^1 note" "$work/out" || fail "the application printed $(cat "$work/out")."
+check_libraries "$work/application/bin/Debug/net10.0"
 echo "All packages passed."
