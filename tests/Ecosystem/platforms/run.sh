@@ -95,6 +95,7 @@ test_embedded_sample() (
   for id in 0 1 2; do
     /usr/lib/wine/wine64 "$builds/todo/todo.exe" "$id" &>"todo-$id.log" </dev/null &
     pids+=($!)
+    disown
   done
 
   for id in 0 1 2; do

@@ -81,6 +81,19 @@ public sealed class PlatformTests
     }
 
     [Fact]
+    public async Task One_command_runs_a_cluster()
+    {
+        await using var folder = ProcessCluster.CreateEmpty();
+        var (executable, environment) = TestSystem.Windows;
+        string[] arguments = ["cluster", "2", "--base-port", $"{FreePorts.Find(3)}", "--", "distdb", "send-dummy", "--count", "3"];
+
+        using var launcher = DistDbProcess.StartProgram(folder.Folder, environment, executable, arguments);
+
+        (await launcher.WaitForExitAsync(TimeSpan.FromMinutes(2))).Should().Be(0, launcher.Errors);
+        File.ReadAllText(Path.Combine(folder.Folder, "data", "logs", "node-2.log")).Should().Contain("The node is stopping");
+    }
+
+    [Fact]
     public async Task Silent_connections_delay_nobody_and_can_still_send_requests()
     {
         await using var cluster = await ProcessCluster.StartOnAsync([TestSystem.Windows]);
