@@ -47,7 +47,12 @@ internal static class ClusterSecret
     /// <summary>Reads the secrets in a file, like <see cref="Parse"/>.</summary>
     /// <exception cref="InvalidDataException">The secret in the file is too short.</exception>
     /// <exception cref="IOException">The file cannot be read.</exception>
-    public static IReadOnlyList<byte[]> ReadFile(string path) => Parse(File.ReadAllText(path), path);
+    public static IReadOnlyList<byte[]> ReadFile(string path)
+    {
+        // On Windows, another node may not have finished its rename of the file.
+        using var reader = new StreamReader(new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.Read | FileShare.Delete));
+        return Parse(reader.ReadToEnd(), path);
+    }
 
     /// <summary>
     /// Reads the data folder's own secret, or creates it if it does not exist. Safe if several nodes start at the same time.

@@ -146,7 +146,7 @@ public sealed class QuarantineTests : IDisposable
     private static Dictionary<string, string> Contents(string folder) =>
         Directory
             .GetFiles(folder, "*", SearchOption.AllDirectories)
-            .Select(f => Path.GetRelativePath(folder, f))
+            .Select(f => Path.GetRelativePath(folder, f).Replace('\\', '/'))
             .Order(StringComparer.Ordinal)
             .ToDictionary(f => f, f => f == "node.lock" ? "" : File.ReadAllText(Path.Combine(folder, f)));
 }

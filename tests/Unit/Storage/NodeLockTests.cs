@@ -1,4 +1,5 @@
 using System.Globalization;
+using DistDb.Node.Platform;
 using DistDb.Node.Storage;
 
 namespace DistDb.Tests.Unit.Storage;
@@ -36,6 +37,7 @@ public sealed class NodeLockTests : IDisposable
     [Fact]
     public void Deleted_and_replaced_lock_files_are_detected()
     {
+        Assert.SkipUnless(HostSystem.Current.CanRemoveOpenFiles, "Requires a system that can delete open files");
         var path = Path.Combine(_folder.FullName, "node.lock");
         using var deleted = NodeLock.Acquire(_folder.FullName);
         File.SetLastWriteTimeUtc(path, DateTime.UtcNow.AddMinutes(-1));

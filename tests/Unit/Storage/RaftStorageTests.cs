@@ -301,10 +301,12 @@ public sealed class RaftStorageTests : IDisposable
     {
         Fill(3, 1, 10);
         Reopen();
-        var bytes = File.ReadAllBytes(FilePath);
+        using var file = File.OpenHandle(FilePath, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite);
+        var bytes = new byte[RandomAccess.GetLength(file)];
+        RandomAccess.Read(file, bytes, 0).Should().Be(bytes.Length);
         var second = bytes.AsSpan().IndexOf("0000000002"u8);
-        bytes[second]++;
-        File.WriteAllBytes(FilePath, isCutOff ? bytes[..second] : bytes);
+        RandomAccess.Write(file, "1"u8, second);
+        RandomAccess.SetLength(file, isCutOff ? second : bytes.Length);
 
         this.Invoking(_ => Read(1, 3)).Should().Throw<RaftStorageException>().WithMessage("*entry 2 is corrupted*");
     }
