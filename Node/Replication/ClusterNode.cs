@@ -402,6 +402,12 @@ internal sealed class ClusterNode : BackgroundService
     public Task<Failure?> RemoveMemberAsync(NodeId node, CancellationToken cancellationToken) =>
         _replica.Members.ChangeAsync(new RemoveChange(node), cancellationToken);
 
+    /// <inheritdoc cref="Members.MemberChanges.LeaveAsync"/>
+    public Task<Failure?> LeaveAsync(CancellationToken cancellationToken) => _replica.Members.LeaveAsync(cancellationToken);
+
+    /// <inheritdoc cref="Members.MemberChanges.WasRemoved"/>
+    public bool WasRemoved => _replica.Members.WasRemoved;
+
     /// <summary>Changes the address of a member. Returns null when that is committed, otherwise the reason for the failure.</summary>
     /// <param name="address">Its base URL without a trailing slash.</param>
     /// <param name="cancellationToken">Cancels the wait, not the change.</param>

@@ -61,8 +61,9 @@ internal static class ClusterEndpoints
             );
     }
 
+    /// <summary>Also succeeds for a former member, because clients repeat a request whose response was lost.</summary>
     private static async Task<IResult> RemoveAsync(int id, HttpContext context, ClusterNode node, StatusBuilder status) =>
-        node.Membership.Find(new(id)) is null
+        node.Membership is var members && members.Find(new(id)) is null && !members.Removed.ContainsKey(new(id))
             ? Problem.ToResult(MembershipPolicy.NoSuchNode(new(id), node.Membership))
             : Answer(await node.RemoveMemberAsync(new(id), context.RequestAborted).ConfigureAwait(false), status);
 

@@ -24,15 +24,20 @@ internal sealed partial class MemberChanges(
 )
 {
     private readonly TaskCompletionSource<string> _removed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource _expelled = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly ClusterBootstrap _formation = new([.. cluster.Nodes.Where(n => n != self)], formationTimeout, time)
     {
         ExpectsMoreNodes = cluster.HasSeeds,
     };
     private string? _loggedMembers;
     private bool _hasLoggedCluster;
+    private volatile bool _isLeaving;
 
     /// <summary>Completes with the reason if this node must stop, because it is no longer a member.</summary>
     public Task<string> Removed => _removed.Task;
+
+    /// <summary>Whether this node knows that its removal is committed.</summary>
+    public bool WasRemoved => _expelled.Task.IsCompleted;
 
     /// <summary>Makes a change. Returns null when it is committed, otherwise the reason for the failure.</summary>
     public async Task<Failure?> ChangeAsync(MembershipChange change, CancellationToken cancellationToken)
@@ -42,6 +47,11 @@ internal sealed partial class MemberChanges(
         {
             return await manager.ChangeAsync(change, timeout.Token).ConfigureAwait(false);
         }
+        catch (OperationCanceledException) when (WasRemoved && change == new RemoveChange(self))
+        {
+            // The removal has stopped this node.
+            return null;
+        }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
             return new(
@@ -50,6 +60,20 @@ internal sealed partial class MemberChanges(
                     + "send the request again, this is safe."
             );
         }
+    }
+
+    /// <summary>Removes this node during its stop. Returns null when that is committed, otherwise the reason for the failure.</summary>
+    /// <exception cref="OperationCanceledException">Cancelled; the node may still be removed.</exception>
+    public async Task<Failure?> LeaveAsync(CancellationToken cancellationToken)
+    {
+        _isLeaving = true;
+        using var waiting = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        var change = manager.ChangeAsync(new RemoveChange(self), waiting.Token);
+
+        // The leader sends a removed node no more entries, so the news often comes from the next handshake instead of the log.
+        await Task.WhenAny(change, _expelled.Task).ConfigureAwait(false);
+        await waiting.CancelAsync().ConfigureAwait(false);
+        return WasRemoved ? null : await change.ConfigureAwait(false);
     }
 
     /// <summary>Called every few dozen milliseconds.</summary>
@@ -78,12 +102,18 @@ internal sealed partial class MemberChanges(
         }
     }
 
-    /// <summary>Stops this node. Its files may be outdated, and the cluster no longer counts on it.</summary>
-    public void Expel(string reason) =>
-        _removed.TrySetResult(
-            $"{char.ToUpperInvariant(reason[0])}{reason[1..]}. Its files are kept in {folder.Path}; to add it "
-                + "again, start it once with --rebuild and --join <address of any node>."
-        );
+    /// <summary>Stops this node, unless it is leaving. Its files may be outdated, and the cluster no longer counts on it.</summary>
+    public void Expel(string reason)
+    {
+        _expelled.TrySetResult();
+        if (!_isLeaving)
+        {
+            _removed.TrySetResult(
+                $"{char.ToUpperInvariant(reason[0])}{reason[1..]}. Its files are kept in {folder.Path}; to add it "
+                    + "again, start it once with --rebuild and --join <address of any node>."
+            );
+        }
+    }
 
     /// <summary>
     /// The cluster has continued without entries that are committed in this node's log. This node's files may be the only ones that contain

@@ -37,7 +37,8 @@ public sealed class MembershipTests(ITestOutputHelper output)
             (await witness.DeleteAsync($"/cluster/members/{victim.Id}")).Status.Should().Be(200);
             (await victim.WaitForExitAsync()).Should().Be(1);
             await Wait.ForAsync(() => victim.Log.Should().Contain("was removed from this cluster"));
-            (await witness.DeleteAsync($"/cluster/members/{victim.Id}")).Code.Should().Be("no_such_node");
+            (await witness.DeleteAsync($"/cluster/members/{victim.Id}")).Status.Should().Be(200, "clients may repeat the request");
+            (await witness.DeleteAsync("/cluster/members/7")).Code.Should().Be("no_such_node");
 
             victim.Start();
             (await victim.WaitForExitAsync()).Should().Be(1, "the cluster rejects it again");
@@ -47,6 +48,19 @@ public sealed class MembershipTests(ITestOutputHelper output)
             await cluster.WaitForMembersAsync("0 1 2");
             await cluster.WaitUntilReadyAsync();
             await cluster.ConvergeAsync();
+        });
+
+    [Fact]
+    public Task Node_confirms_its_own_removal() => RunAsync([], async cluster =>
+        {
+            Answer answer = null!;
+            await cluster.WaitUntilAsync("the leader reaches the other nodes", async () =>
+                (answer = await cluster[2].DeleteAsync("/cluster/members/2")).Code != "conflict"
+            );
+
+            answer.Status.Should().Be(200, answer.Text);
+            (await cluster[2].WaitForExitAsync()).Should().Be(1);
+            await cluster.WaitForMembersAsync("0 1");
         });
 
     [Fact]
