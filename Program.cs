@@ -62,6 +62,7 @@ internal static class Program
         root.Add(ClusterTool.Create());
         root.Add(ShellTool.Create());
         root.Add(StatusTool.Create());
+        root.Add(HealthTool.Create());
         root.Add(DoctorTool.Create());
         root.Add(ShowAllTool.Create());
         root.Add(ChangesTool.Create());

@@ -91,11 +91,15 @@ internal static partial class NodeHost
                 catch (OperationCanceledException) when (app.Lifetime.ApplicationStopping.IsCancellationRequested)
                 {
                     // The node was stopped during its start, or failed.
+                    PrepareToRejoin(settings, node, logger);
                     return node.HasFailed ? 1 : 0;
                 }
 
                 ReportStart(settings, [.. Banner(settings, node, app.Services.GetRequiredService<AccessControl>().Mode)], logger);
-                await app.WaitForShutdownAsync(cancellationToken).ConfigureAwait(false);
+                var shutdown = app.WaitForShutdownAsync(cancellationToken);
+                await ShowGeneratedTokenAsync(settings, node, shutdown).ConfigureAwait(false);
+                await shutdown.ConfigureAwait(false);
+                PrepareToRejoin(settings, node, logger);
 
                 // If a service fails, the host stops and treats this as a normal shutdown.
                 var hasFailed = app
@@ -170,6 +174,38 @@ internal static partial class NodeHost
         }
     }
 
+    /// <summary>If a removed node is in a StatefulSet, its next start is that of a new node. It cannot return with its old log.</summary>
+    private static void PrepareToRejoin(NodeSettings settings, ClusterNode node, ILogger logger)
+    {
+        if (settings.StatefulSet is not null && node.WasRemoved)
+        {
+            var quarantine = Quarantine.Begin(new(settings.Location.DataFolder, node.Id), DateTimeOffset.UtcNow);
+            LogWillRejoin(logger, quarantine);
+        }
+    }
+
+    /// <summary>
+    /// Prints the token that this node has generated, when the cluster has stored it. It is not a log event, which the log level could
+    /// hide. Prints nothing if the cluster has other tokens.
+    /// </summary>
+    private static async Task ShowGeneratedTokenAsync(NodeSettings settings, ClusterNode node, Task shutdown)
+    {
+        if (settings.Secrets is not { IsTokenGenerated: true, InitialToken: { } token })
+        {
+            return;
+        }
+
+        while (node.AwaitsFirstToken && !shutdown.IsCompleted)
+        {
+            await Task.Delay(TimeSpan.FromMilliseconds(10)).ConfigureAwait(false);
+        }
+
+        if (node.Tokens?.Find(BearerToken.HashOf(token)) is not null)
+        {
+            await Console.Error.WriteLineAsync($"The admin token is shown only once; store it safely: {token}").ConfigureAwait(false);
+        }
+    }
+
     /// <summary>Logs the risks of a node's port, for a node in an application, which has no start-up banner.</summary>
     internal static void WarnAboutAccess(NodeSettings settings, AccessMode mode, ILogger logger)
     {
@@ -196,7 +232,9 @@ internal static partial class NodeHost
     /// <summary>Refuses to make a cluster without tokens available on a network.</summary>
     private static void RequireTokens(NodeSettings settings, ClusterNode node)
     {
-        if (!settings.Location.IsLoopback && settings.Secrets.InitialToken is null && node.FoundNoTokens)
+        // A generated token would lock out the clients of other nodes without notice.
+        var hasToken = settings.Secrets.InitialToken is not null && (!settings.Secrets.IsTokenGenerated || node.Peers.Count == 0);
+        if (!settings.Location.IsLoopback && !hasToken && node.FoundNoTokens)
         {
             throw new SettingsException(
                 $"Listening on \"{settings.Location.Host}\" is not allowed, because the cluster has no tokens and everyone "
@@ -370,7 +408,9 @@ internal static partial class NodeHost
     private static void AddServices(IServiceCollection services, NodeSettings settings)
     {
         var (location, secrets) = (settings.Location, settings.Secrets);
-        services.Configure<HostOptions>(host => host.ShutdownTimeout = _shutdownTimeout);
+        services.Configure<HostOptions>(host =>
+            host.ShutdownTimeout = _shutdownTimeout + (settings.StatefulSet is null ? TimeSpan.Zero : ScaleDown.DurationMax)
+        );
         services.ConfigureHttpJsonOptions(json => json.SerializerOptions.TypeInfoResolverChain.Insert(0, ApiJsonContext.Default));
         services.AddProblemDetails(Problem.AddCode);
         services.AddExceptionHandler<ConnectionResetHandler>();
@@ -496,6 +536,11 @@ internal static partial class NodeHost
             ));
         }
 
+        services.AddSingleton(provider => new ScaleDown(
+            settings,
+            provider.GetRequiredService<ClusterNode>(),
+            provider.GetRequiredService<ILogger<ScaleDown>>()
+        ));
         services.AddHostedService<OrderlyStop>();
     }
 
@@ -563,11 +608,16 @@ internal static partial class NodeHost
             AccessMode.Open or AccessMode.Unknown =>
                 "open        the cluster has no tokens, so all users of this machine can read and write",
             AccessMode.ByToken => $"clients     token required; the cluster has {node.Tokens!.All.Count}",
+            _ when secrets.IsTokenGenerated => "clients     token required; if the cluster has none, a new one is printed",
             _ when secrets.InitialToken is not null =>
                 "clients     token required; if the cluster has none, the one in the settings is added as \"initial\"",
             _ => "clients     token required; the tokens are not yet known",
         };
-        if (mode == AccessMode.ByToken && secrets.InitialToken is { } given && node.Tokens!.Find(BearerToken.HashOf(given)) is null)
+        if (
+            mode == AccessMode.ByToken
+            && secrets is { InitialToken: { } given, IsTokenGenerated: false }
+            && node.Tokens!.Find(BearerToken.HashOf(given)) is null
+        )
         {
             yield return $"ignored     the token in {secrets.InitialTokenSource}: the cluster has other tokens";
         }
@@ -599,20 +649,29 @@ internal static partial class NodeHost
         ClientConnections connections,
         ClusterNode node,
         PeerTransport transport,
+        ScaleDown scaleDown,
         ILogger<OrderlyStop> logger
     ) : IHostedLifecycleService
     {
         public async Task StoppingAsync(CancellationToken cancellationToken)
         {
+            var isLeaving = await scaleDown.PrepareAsync().ConfigureAwait(false);
             LogStopping(logger);
+            using var closing = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+            closing.CancelAfter(_shutdownTimeout);
             using var timeout = new CancellationTokenSource(_requestsShutdownTimeout);
             timeout.Token.Register(node.StopRequests);
             await connections.CloseAsync().ConfigureAwait(false);
 
             // Completes after the last request.
-            var stopped = server.StopAsync(cancellationToken);
+            var stopped = server.StopAsync(closing.Token);
             await node.DrainAsync().ConfigureAwait(false);
             await stopped.ConfigureAwait(false);
+            if (isLeaving)
+            {
+                await scaleDown.LeaveAsync().ConfigureAwait(false);
+            }
+
             transport.EndIncomingLinks();
         }
 
@@ -646,6 +705,13 @@ internal static partial class NodeHost
         Message = "The node's files were moved to {Quarantine}; it copies all data from the other nodes."
     )]
     private static partial void LogSetAside(ILogger logger, string quarantine);
+
+    [LoggerMessage(
+        EventId = 104,
+        Level = LogLevel.Information,
+        Message = "This node is no longer a member. At its next start, it moves its files to {Quarantine}, and joins as a new node."
+    )]
+    private static partial void LogWillRejoin(ILogger logger, string quarantine);
 
     [LoggerMessage(
         EventId = 110,

@@ -35,6 +35,9 @@ internal sealed record NodeLocation(
     /// <inheritdoc cref="Transport.PeerIdentity.IsAdvertised"/>
     public bool IsAdvertised { get; init; }
 
+    /// <summary>Whether this node forms a cluster alone, so that no other node needs its address or its secret.</summary>
+    public bool IsAlone => Nodes.Count == 1 && Seeds.Count == 0;
+
     /// <summary>Whether the node is reachable only from this machine.</summary>
     public bool IsLoopback => Host == "localhost" || IPAddress.IsLoopback(IPAddress.Parse(Host));
 }

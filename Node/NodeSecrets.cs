@@ -14,4 +14,7 @@ internal sealed record NodeSecrets(
 {
     /// <summary>The file with the cluster secrets, which is loaded again when it changes; null if they have another source.</summary>
     public string? ClusterSecretFile { get; init; }
+
+    /// <summary>Whether the node has generated the initial token, so that the operator does not know it yet.</summary>
+    public bool IsTokenGenerated { get; init; }
 }

@@ -2,6 +2,7 @@ using System.Globalization;
 using DistDb.Master;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Backups;
+using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication;
@@ -27,6 +28,9 @@ internal sealed record NodeSettings
 
     /// <summary>The node from which this read replica gets the writes; null for the leader.</summary>
     public NodeId? Upstream { get; init; }
+
+    /// <summary>The StatefulSet whose size decides whether this node is a member; null for none.</summary>
+    public StatefulSet? StatefulSet { get; init; }
 
     /// <summary>Whether to move this node's files away and copy all data from the other nodes.</summary>
     public required bool IsRebuilding { get; init; }
@@ -155,6 +159,16 @@ internal sealed record NodeSettings
         if (Location.Seeds.Count > 0)
         {
             yield return $"discovery   {string.Join(", ", Location.Seeds.Select(s => s.Authority))}";
+        }
+
+        if (StatefulSet is { } set)
+        {
+            yield return $"kubernetes  StatefulSet {set.Name}";
+        }
+
+        if (Replication.SchemaPolicy == SchemaPolicy.Forward)
+        {
+            yield return "schema      changes on all nodes, if the cluster is new";
         }
 
         if (Join.Count > 0)

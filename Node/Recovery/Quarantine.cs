@@ -90,8 +90,9 @@ internal static class Quarantine
 
     private static IEnumerable<string> FoldersWithin => ["databases", "snapshots"];
 
-    /// <summary>Creates the marker. From now on, an interrupted move is completed at the next start.</summary>
-    private static string Begin(NodeFolder folder, DateTimeOffset now)
+    /// <summary>Creates the marker, and returns the new folder. From now on, the next start completes the move.</summary>
+    /// <exception cref="IOException">The marker cannot be written.</exception>
+    public static string Begin(NodeFolder folder, DateTimeOffset now)
     {
         Directory.CreateDirectory(folder.QuarantinePath);
         FolderSync.Flush(folder.Path);

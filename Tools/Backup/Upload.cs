@@ -20,8 +20,11 @@ internal sealed class Upload(ConnectionSettings settings, InvocationConfiguratio
 
         // Find the master first instead of trying each node: repeating a completed restore would overwrite newer writes.
         var status = await cluster.SendAsync(node => cluster.Client.GetClusterAsync(node, cancellation), cancellation);
-        var master = status.Nodes.FirstOrDefault(n => n.Id == status.Master)?.Address is { } address
-            ? new Uri(address)
+
+        // Prefer the address that has worked. Behind a published port, the master does not know it.
+        var master =
+            status.Node == status.Master ? cluster.Current
+            : status.Nodes.FirstOrDefault(n => n.Id == status.Master)?.Address is { } address ? new Uri(address)
             : throw new ToolException("The master's address is not known yet. Nothing was sent; try again in a moment.", ExitCode.Failure);
         await using var file = File.OpenRead(path);
         try

@@ -24,6 +24,9 @@ internal sealed class ClusterClient : IDisposable
     /// <summary>Replaces the timeout for one request.</summary>
     private static readonly HttpRequestOptionsKey<TimeSpan> _waitOption = new("wait");
 
+    /// <summary>An error status whose body is a regular response, not a problem.</summary>
+    private static readonly HttpRequestOptionsKey<HttpStatusCode> _answerStatusOption = new("answer status");
+
     private readonly TimeSpan _timeout;
     private readonly HttpClient _http;
 
@@ -65,6 +68,15 @@ internal sealed class ClusterClient : IDisposable
     /// <exception cref="NodeException">The node did not respond, or the response is invalid.</exception>
     public Task<HealthStatus> GetHealthAsync(Uri node, CancellationToken cancellation) =>
         GetAsync(node, "/health/live", ApiJsonContext.Default.HealthStatus, cancellation);
+
+    /// <summary>Gets whether a node is ready. No token is required.</summary>
+    /// <exception cref="NodeException">The node did not respond, or the response is invalid.</exception>
+    public Task<HealthStatus> GetReadinessAsync(Uri node, CancellationToken cancellation)
+    {
+        var request = new HttpRequestMessage(HttpMethod.Get, new Uri(node, "/health/ready"));
+        request.Options.Set(_answerStatusOption, HttpStatusCode.ServiceUnavailable);
+        return SendAsync(node, request, answer => answer.Deserialize(ApiJsonContext.Default.HealthStatus)!, cancellation);
+    }
 
     /// <summary>Gets the members of the cluster.</summary>
     /// <exception cref="NodeException">The node did not respond, or the response is invalid.</exception>
@@ -353,7 +365,10 @@ internal sealed class ClusterClient : IDisposable
             using var response = await _http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, limit.Token);
             await using (var stream = await response.Content.ReadAsStreamAsync(limit.Token))
             {
-                if (response.IsSuccessStatusCode)
+                if (
+                    response.IsSuccessStatusCode
+                    || (request.Options.TryGetValue(_answerStatusOption, out var status) && status == response.StatusCode)
+                )
                 {
                     return await read(response, stream, limit);
                 }

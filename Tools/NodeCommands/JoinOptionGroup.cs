@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Globalization;
 using DistDb.Node;
 using DistDb.Node.Raft;
 using DistDb.Node.Storage;
@@ -33,7 +34,21 @@ internal sealed class JoinOptionGroup
         "Id of the node from which this read replica gets the writes. Default: the leader."
     );
 
-    public IEnumerable<Option> All => [_join, _readReplica, _upstream, _rebuild];
+    private readonly Option<string> _statefulSet = SettingOption.Create(
+        "--stateful-set",
+        "",
+        "Name of this node's StatefulSet in Kubernetes. The node leaves the cluster at a scale-down, and joins it again at a scale-up."
+    );
+
+    private readonly Option<string> _serviceAccount = SettingOption.Create(
+        "--service-account-folder",
+        "/var/run/secrets/kubernetes.io/serviceaccount",
+        "For tests: folder with the pod's credentials."
+    );
+
+    public JoinOptionGroup() => _serviceAccount.Hidden = true;
+
+    public IEnumerable<Option> All => [_join, _readReplica, _upstream, _rebuild, _statefulSet, _serviceAccount];
 
     /// <summary>Reads the URLs of nodes in the cluster to join; empty for a node of a new cluster.</summary>
     /// <exception cref="SettingsException">A URL is invalid, or missing although the node is not an initial one.</exception>
@@ -55,6 +70,13 @@ internal sealed class JoinOptionGroup
             );
         }
 
+        if (addresses.Count > 0 && LocationOptionGroup.IsWildcard(location.Host) && !location.GivenAddresses.ContainsKey(location.Id))
+        {
+            throw new SettingsException(
+                $"A node that listens on \"{location.Host}\" needs --advertise with its address to join a cluster."
+            );
+        }
+
         if (IsReadReplica(parsed) && addresses.Count == 0 && !NodeFolder.HasLog(location.DataFolder, location.Id))
         {
             throw new SettingsException(
@@ -73,6 +95,30 @@ internal sealed class JoinOptionGroup
             ? throw new SettingsException("Only read replicas can have an upstream. Add --read-replica, or remove --upstream.")
         : LocationOptionGroup.ParseId(text) is { } id && id != self ? id
         : throw new SettingsException($"--upstream is \"{text}\"; it must be the id of another node.");
+
+    /// <summary>Reads the StatefulSet in which the node runs; null for none.</summary>
+    /// <exception cref="SettingsException">The node does not run in Kubernetes, or could not find its cluster again.</exception>
+    public StatefulSet? ReadStatefulSet(ParseResult parsed, NodeLocation location)
+    {
+        if (parsed.GetValue(_statefulSet) is not { Length: > 0 } name)
+        {
+            return null;
+        }
+
+        if (location.Seeds.Count == 0)
+        {
+            throw new SettingsException("--stateful-set requires --peers with the DNS name of all pods, such as distdb-nodes:8080.");
+        }
+
+        return
+            Environment.GetEnvironmentVariable("KUBERNETES_SERVICE_HOST") is { } host
+            && Uri.CheckHostName(host) != UriHostNameType.Unknown
+            && ushort.TryParse(Environment.GetEnvironmentVariable("KUBERNETES_SERVICE_PORT"), CultureInfo.InvariantCulture, out var port)
+            ? new(name, new UriBuilder(Uri.UriSchemeHttps, host, port).Uri, parsed.GetValue(_serviceAccount)!)
+            : throw new SettingsException(
+                "--stateful-set works only in Kubernetes, which sets KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT."
+            );
+    }
 
     /// <summary>Whether the node never votes.</summary>
     public bool IsReadReplica(ParseResult parsed) => parsed.GetValue(_readReplica);

@@ -15,7 +15,7 @@ internal sealed class LocationOptionGroup
     private readonly Option<string> _host = SettingOption.Create(
         "--host",
         "localhost",
-        "Address to listen on. Other addresses than loopback (localhost, 127.0.0.1, ::1) require a cluster secret and an initial token."
+        "Address to listen on. On other addresses than loopback (localhost, 127.0.0.1, ::1), clients need a token."
     );
 
     private readonly Option<int> _basePort = SettingOption.Create(
@@ -92,16 +92,18 @@ internal sealed class LocationOptionGroup
             IsAdvertised = advertised is not null || seeds.Count > 0,
         };
 
+        // Use a numeric address instead of localhost, which could mean two addresses. A connection might try the wrong one first.
+        var defaultHost = host == "localhost" || IsWildcard(host) ? "127.0.0.1" : host;
+
         // Addresses of other nodes are not guessed if they come from discovery, or from the cluster that an advertised node joins.
         var guessesOthers = seeds.Count == 0 && (advertised is null || id.Value <= nodeCount);
         foreach (var node in location.Nodes.Where(n => n == id || guessesOthers || given.ContainsKey(n)))
         {
-            // Use a numeric address instead of localhost, which could mean two addresses. A connection might try the wrong one first.
             addresses[node] = given.GetValueOrDefault(node)
-                ?? new UriBuilder(scheme, host == "localhost" ? "127.0.0.1" : host, node == id ? port : basePort + node.Value).Uri;
+                ?? new UriBuilder(scheme, defaultHost, node == id ? port : basePort + node.Value).Uri;
         }
 
-        if (IsWildcard(host) && addresses.Keys.Except(given.Keys).ToList() is { Count: > 0 } unknown)
+        if (IsWildcard(host) && !location.IsAlone && addresses.Keys.Except(given.Keys).ToList() is { Count: > 0 } unknown)
         {
             throw new SettingsException(
                 $"\"{host}\" stands for all addresses of this machine, so the nodes' addresses are unknown. Add "
@@ -147,7 +149,8 @@ internal sealed class LocationOptionGroup
                 $"\"{host}\" is not a valid address to listen on; use localhost, or an IP address of this machine."
             );
 
-    private static bool IsWildcard(string host) =>
+    /// <summary>Whether a host stands for all addresses of this machine.</summary>
+    public static bool IsWildcard(string host) =>
         IPAddress.TryParse(host, out var address) && (address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any));
 
     private int? ReadPort(ParseResult parsed) =>

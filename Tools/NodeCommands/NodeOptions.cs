@@ -54,6 +54,7 @@ internal sealed class NodeOptions
         };
         var join = _join.ReadAddresses(parsed, location);
         var upstream = _join.ReadUpstream(parsed, id);
+        var statefulSet = _join.ReadStatefulSet(parsed, location);
         var backups = _backups.ReadBackups(parsed);
         var (logFormat, logLevel) = (_log.ReadFormat(parsed), _log.ReadLevel(parsed));
 
@@ -65,6 +66,7 @@ internal sealed class NodeOptions
             Join = join,
             IsReadReplica = _join.IsReadReplica(parsed),
             Upstream = upstream,
+            StatefulSet = statefulSet,
             IsRebuilding = _join.IsRebuilding(parsed),
             Secrets = secrets,
             Tls = tls,

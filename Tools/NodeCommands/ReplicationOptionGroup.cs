@@ -1,10 +1,11 @@
 using System.CommandLine;
 using DistDb.Node;
+using DistDb.Node.Commands;
 using DistDb.Node.Replication;
 
 namespace DistDb.Tools.NodeCommands;
 
-/// <summary>The options for the log, interactive transactions, verification, dead nodes and the clock.</summary>
+/// <summary>The options for the log, interactive transactions, verification, dead nodes, schema changes and the clock.</summary>
 internal sealed class ReplicationOptionGroup
 {
     private static readonly ReplicationOptions _replication = new();
@@ -57,6 +58,12 @@ internal sealed class ReplicationOptionGroup
         "Remove nodes that have not responded for this long, such as 1h, but keep three voters and the master."
     );
 
+    private readonly Option<string> _schemaChanges = SettingOption.Create(
+        "--schema-changes",
+        "master",
+        "Which nodes of a new cluster accept schema changes: master or forward (all). Later, use \"distdb settings\"."
+    );
+
     private readonly Option<string> _clockOffsetFile = SettingOption.Create(
         "--clock-offset-file",
         "",
@@ -77,6 +84,7 @@ internal sealed class ReplicationOptionGroup
             _scrubEvery,
             _analyzeEvery,
             _removeDeadAfter,
+            _schemaChanges,
             _clockOffsetFile,
             _applyDelay,
         ];
@@ -106,6 +114,12 @@ internal sealed class ReplicationOptionGroup
                 ScrubInterval = ReadInterval(parsed, _scrubEvery, TimeSpan.FromSeconds(1)),
                 AnalyzeInterval = ReadInterval(parsed, _analyzeEvery, TimeSpan.FromSeconds(1)),
                 RemoveDeadAfter = ReadInterval(parsed, _removeDeadAfter, TimeSpan.FromSeconds(10)),
+            },
+            SchemaPolicy = parsed.GetValue(_schemaChanges) switch
+            {
+                "master" => SchemaPolicy.Master,
+                "forward" => SchemaPolicy.Forward,
+                var other => throw new SettingsException($"--schema-changes is \"{other}\"; it must be master or forward."),
             },
             TimeProvider = parsed.GetValue(_clockOffsetFile) is { Length: > 0 } file ? new OffsetTimeProvider(file) : TimeProvider.System,
         };

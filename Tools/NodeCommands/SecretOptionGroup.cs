@@ -23,7 +23,8 @@ internal sealed class SecretOptionGroup
     private readonly Option<string> _tokenFile = SettingOption.Create(
         "--token-file",
         "",
-        "File with the initial admin token, used if the cluster has no tokens. Default: DISTDB_TOKEN, else none."
+        "File with the initial admin token, used if the cluster has no tokens. Default: DISTDB_TOKEN. Without it, "
+            + "a single node that other machines can reach prints a new one."
     );
 
     public IEnumerable<Option> All => [_secretFile, _tokenFile];
@@ -37,7 +38,8 @@ internal sealed class SecretOptionGroup
     {
         var secretFile = parsed.GetValue(_secretFile)!;
         var (token, tokenSource) = ReadToken(parsed.GetValue(_tokenFile)!);
-        if (!location.IsLoopback)
+        var isAlone = location.IsAlone && !isJoining;
+        if (!location.IsLoopback && !isAlone)
         {
             RequireSecrets(
                 location.Host,
@@ -47,10 +49,15 @@ internal sealed class SecretOptionGroup
         }
 
         var (secrets, path) = ReadSecret(secretFile, location.DataFolder);
-        return new(secrets, path ?? SecretVariable, token, tokenSource) { ClusterSecretFile = path };
+        var generates = !location.IsLoopback && isAlone && token is null;
+        return new(secrets, path ?? SecretVariable, generates ? BearerToken.Create() : token, tokenSource)
+        {
+            ClusterSecretFile = path,
+            IsTokenGenerated = generates,
+        };
     }
 
-    /// <summary>Requires a secret and a token, because an open database on a network is found within hours (docs/adr/0011).</summary>
+    /// <summary>Requires a secret and a token, because all nodes need the same ones (docs/adr/0011).</summary>
     private static void RequireSecrets(string host, bool hasSecret, bool mayHaveToken)
     {
         if (!hasSecret || !mayHaveToken)

@@ -148,14 +148,20 @@ internal sealed class ProcessCluster : IAsyncDisposable
     }
 
     /// <summary>Adds a node whose options make it listen at <paramref name="address"/>, without starting it.</summary>
-    public ProcessNode Add(int id, Uri address, CertificateTrust? trust, IEnumerable<string> options)
+    public ProcessNode Add(
+        int id,
+        Uri address,
+        CertificateTrust? trust,
+        IEnumerable<string> options,
+        IReadOnlyDictionary<string, string>? environment = null
+    )
     {
         var node = new ProcessNode(
             id,
             address,
             _folder.FullName,
             ["node", $"{id}", "2", "--data", _folder.FullName, .. options],
-            new Dictionary<string, string>(),
+            environment ?? new Dictionary<string, string>(),
             trust
         );
         node.Seen = Seen;

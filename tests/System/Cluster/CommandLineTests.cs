@@ -45,8 +45,8 @@ public sealed class CommandLineTests : IDisposable
     [InlineData("master 2 --host 0.0.0.0", "0.0.0.0")]
     [InlineData("master 2 --host ::", "::")]
     [InlineData("master 2 --host example.org", "example.org")]
-    [InlineData("master 0 --host 192.0.2.1", "DISTDB_CLUSTER_SECRET")]
-    [InlineData("master 0 --host 192.0.2.1", "DISTDB_TOKEN")]
+    [InlineData("master 1 --host 192.0.2.1", "DISTDB_CLUSTER_SECRET")]
+    [InlineData("master 1 --host 192.0.2.1", "DISTDB_TOKEN")]
     [InlineData("master 0 --token-file missing", "missing")]
     [InlineData("master 2 --peers 1", "--peers")]
     [InlineData("master 2 --peers 100=http://127.0.0.1:1", "--peers")]
@@ -56,6 +56,9 @@ public sealed class CommandLineTests : IDisposable
     [InlineData("master 2 --advertise 0.0.0.0:8080", "--advertise")]
     [InlineData("master 2 --advertise 127.0.0.1:0", "--advertise")]
     [InlineData("master 2 --advertise http://127.0.0.1:8080/path", "--advertise")]
+    [InlineData("master 0 --host 0.0.0.0 --join 127.0.0.1:1", "--advertise")]
+    [InlineData("master 2 --schema-changes all", "master or forward")]
+    [InlineData("master 2 --stateful-set db", "--peers")]
     [InlineData("master 2 --port 65536", "--port")]
     [InlineData("master 2 --dns-server dns.test", "--dns-server")]
     [InlineData("node 1 2 --upstream 0", "--read-replica")]
@@ -82,7 +85,7 @@ public sealed class CommandLineTests : IDisposable
     [Theory]
     [InlineData("DISTDB_BASE_PORT", "http", "DISTDB_BASE_PORT")]
     [InlineData("DISTDB_TIMEOUT", "10", "--timeout")]
-    [InlineData("DISTDB_HOST", "0.0.0.0", "0.0.0.0")]
+    [InlineData("DISTDB_HOST", "example.org", "example.org")]
     [InlineData("DISTDB_CLUSTER_SECRET", "too short", "DISTDB_CLUSTER_SECRET")]
     [InlineData("DISTDB_TOKEN", "too-short", "DISTDB_TOKEN")]
     public async Task Invalid_environment_variables_are_rejected(string name, string value, string named) =>
@@ -97,25 +100,32 @@ public sealed class CommandLineTests : IDisposable
             missing,
             new Dictionary<string, string> { [given] = "a secret that is long enough".Replace(' ', '-') },
             "master",
-            "0",
+            "1",
             "--host",
             "192.0.2.1"
         );
 
     [Fact]
-    public async Task Network_address_requires_tokens()
+    public async Task Network_address_requires_tokens_in_a_cluster_that_has_grown()
     {
-        var secret = new Dictionary<string, string> { ["DISTDB_CLUSTER_SECRET"] = "a secret that is long enough" };
-        string[] arguments = ["master", "0", "--base-port", FreePort()];
-        using (var node = new ProcessNode(0, new($"http://127.0.0.1:{arguments[3]}"), _folder.FullName, arguments, secret))
-        {
-            node.Start();
-            await WaitUntilAsync(node, node.IsReadyAsync);
-            (await node.StopAsync()).Should().Be(0);
-        }
+        await using var cluster = await ProcessCluster.StartAsync(0);
+        cluster.Add(3, "--join", $"{cluster.Master.Address}").Start();
+        await cluster.WaitForMembersAsync("0 3");
+        (await cluster.Master.StopAsync()).Should().Be(0);
 
-        string[] everywhere = [.. arguments, "--host", "0.0.0.0", "--peers", $"0=http://127.0.0.1:{arguments[3]}"];
-        await ShouldFailAsync(2, "no tokens", secret, everywhere);
+        await ShouldFailAsync(
+            2,
+            "no tokens",
+            _noVariables,
+            "master",
+            "0",
+            "--data",
+            cluster.Folder,
+            "--host",
+            "0.0.0.0",
+            "--port",
+            FreePort()
+        );
     }
 
     [Fact]

@@ -44,6 +44,7 @@ public sealed class OptionTests : IDisposable
         ("--scrub-every", "3d", "scrub every 3.00:00:00"),
         ("--analyze-every", "55m", "every 00:55:00"),
         ("--remove-dead-after", "2h", "removed after 02:00:00"),
+        ("--schema-changes", "forward", "schema changes on all nodes"),
         ("--backup-to", "backups-{id}", "/backups-{id}"),
         ("--backup-every", "40m", "00:40:00"),
         ("--backup-keep", "7", "7"),
@@ -97,6 +98,7 @@ public sealed class OptionTests : IDisposable
         await ShouldPrintAsync("shell --command \"SELECT count(*) AS n FROM users WHERE username LIKE 'option%'\" --csv", "n\r\n6");
         await ShouldPrintAsync("status", "node");
         await ShouldPrintAsync("status --csv", ",");
+        await ShouldPrintAsync("health", "ready");
         await ShouldPrintAsync("doctor", "All 3 nodes are up.");
         await ShouldFollowAsync("status --watch --interval 1", "\"nodes\"");
         await ShouldPrintAsync("show-all --rows 1 --database main --table items", "lamp");
@@ -154,6 +156,9 @@ public sealed class OptionTests : IDisposable
         }
 
         await ShouldRecoverAsync();
+
+        // StatefulSetTests runs this option, which needs Kubernetes.
+        _run.UnionWith(["master --stateful-set", "node --stateful-set"]);
         Options(DistDb.Program.CreateRoot(), "").Except(_run).Should().BeEmpty("each option is run above");
     }
 
@@ -314,6 +319,7 @@ public sealed class OptionTests : IDisposable
         [
             "shell -c .tables",
             "status",
+            "health",
             "show-all",
             "changes",
             "send-dummy",

@@ -14,6 +14,7 @@ public sealed partial class LayeringTests
     private static readonly string[] Parts =
     [
         "Node/Raft",
+        "Node/Commands",
         "Node/Storage",
         "Node/Telemetry",
         "Node/Tls",
