@@ -1,8 +1,4 @@
-# A cluster of three nodes for Kubernetes 1.28 or newer, with IPv4. Build the image (packaging/Dockerfile), set its name below, then run
-#   kubectl create secret generic distdb \
-#     --from-literal=DISTDB_CLUSTER_SECRET=$(openssl rand -hex 32) --from-literal=DISTDB_TOKEN=$(openssl rand -hex 32)
-#   kubectl apply -f packaging/kubernetes.yaml
-# Clients connect to http://distdb:8080 with the token. Not tested yet, because no Kubernetes cluster was available.
+# A cluster of three nodes for Kubernetes 1.30 or newer, with IPv4; see docs/containers.md.
 apiVersion: v1
 kind: Service
 metadata:
@@ -31,12 +27,32 @@ spec:
   selector:
     matchLabels: { app: distdb }
 ---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: distdb
+---
+# A stopping node reads the number of replicas, to distinguish a scale-down from a restart.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: distdb
+rules:
+  - { apiGroups: [apps], resources: [statefulsets/scale], resourceNames: [distdb], verbs: [get] }
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: distdb
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: distdb }
+subjects: [{ kind: ServiceAccount, name: distdb }]
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: distdb
 spec:
-  # Additional pods join automatically. Before you lower the number, remove the last nodes with "distdb members remove".
+  # Three or more. Pods join and leave the cluster by themselves.
   replicas: 3
   serviceName: distdb-nodes
   podManagementPolicy: Parallel
@@ -48,10 +64,28 @@ spec:
     spec:
       # Otherwise, Kubernetes sets DISTDB_PORT to the URL of the service.
       enableServiceLinks: false
-      securityContext: { runAsUser: 999, fsGroup: 999, fsGroupChangePolicy: OnRootMismatch }
+      serviceAccountName: distdb
+      # Enough for the pause, the last requests, and leaving the cluster.
+      terminationGracePeriodSeconds: 60
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 999
+        runAsGroup: 999
+        fsGroup: 999
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: { type: RuntimeDefault }
+      affinity:
+        podAntiAffinity:
+          # Not required, so that the pods also start in a cluster with fewer machines.
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: { app: distdb }
       containers:
         - name: distdb
-          image: distdb
+          image: distdb:0.3.0-dev
           args: [node, "$(POD_INDEX)", "2"]
           envFrom:
             - secretRef: { name: distdb }
@@ -62,10 +96,11 @@ spec:
             - name: POD_IP
               valueFrom:
                 fieldRef: { fieldPath: status.podIP }
-            - { name: DISTDB_HOST, value: 0.0.0.0 }
-            - { name: DISTDB_PORT, value: "8080" }
             - { name: DISTDB_ADVERTISE, value: "$(POD_IP):8080" }
             - { name: DISTDB_PEERS, value: "distdb-nodes:8080" }
+            - { name: DISTDB_STATEFUL_SET, value: distdb }
+            # The service sends a request to any node, not only to the master.
+            - { name: DISTDB_SCHEMA_CHANGES, value: forward }
           ports: [{ name: http, containerPort: 8080 }]
           startupProbe:
             httpGet: { path: /health/live, port: http }
@@ -77,7 +112,20 @@ spec:
           readinessProbe:
             httpGet: { path: /health/ready, port: http }
             periodSeconds: 2
-          volumeMounts: [{ name: data, mountPath: /var/lib/distdb }]
+          lifecycle:
+            # The service sends new connections to a deleted pod for a moment.
+            preStop:
+              sleep: { seconds: 5 }
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+          volumeMounts:
+            - { name: data, mountPath: /var/lib/distdb }
+            - { name: tmp, mountPath: /tmp }
+      volumes:
+        # For SQLite's temporary files.
+        - { name: tmp, emptyDir: {} }
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -6,14 +6,15 @@
 #        tests/run.sh TIER [--filter TEXT]  unit, integration or system; only tests whose names contain the text
 #        tests/run.sh --filter TEXT         the same in all tiers
 #        tests/run.sh SUITE [arguments]     simulate, soak, overload, fuzz, efcore, aspire, nuget, libsql, openapi, s3, console, todo,
-#                                           platforms, packages or upgrade; see docs/testing.md
+#                                           platforms, packages, upgrade, docker or kubernetes; see docs/testing.md
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . tests/Support/need.sh
 
 declare -A suites=(
   [efcore]=EfCoreSpecification [aspire]=Aspire [nuget]=NuGet [libsql]=libsql [openapi]=openapi [s3]=s3 [console]=console
-  [todo]=console/todo [platforms]=platforms [packages]=packages [upgrade]=upgrade
+  [todo]=console/todo [packages]=packages [upgrade]=upgrade
+  [platforms]=platforms [docker]=containers/docker [kubernetes]=containers/kubernetes
 )
 
 usage() {
