@@ -19,7 +19,7 @@ internal static class MembersTool
             """
             List, remove and move the nodes of the cluster
 
-            Exits with 1 if a node cannot be reached.
+            The list exits with 1 if a node cannot be reached.
 
             Examples:
               distdb members --csv
@@ -111,7 +111,9 @@ internal static class MembersTool
             Show(answer).Write(output, settings.Csv);
         }
 
-        return answer.Members.All(m => m.Reachable) ? ExitCode.Success : ExitCode.Failure;
+        // A change has succeeded at this point. A node that has removed itself reaches no other node.
+        var isChange = parsed.CommandResult.Command.Subcommands.Count == 0;
+        return isChange || answer.Members.All(m => m.Reachable) ? ExitCode.Success : ExitCode.Failure;
     }
 
     private static ToolTable Show(MembersAnswer answer)

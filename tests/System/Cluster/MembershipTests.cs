@@ -64,6 +64,21 @@ public sealed class MembershipTests(ITestOutputHelper output)
         });
 
     [Fact]
+    public async Task Removal_exits_with_0_although_another_node_is_down()
+    {
+        await using var cluster = await ProcessCluster.StartAsync(3);
+        string[] url = ["--url", $"{cluster.Master.Address}"];
+        cluster[2].Kill();
+        await cluster.WaitUntilAsync("it is reported", async () => (await FakeCluster.RunToolAsync(["members", .. url])).ExitCode == 1);
+
+        await cluster.WaitUntilAsync("the removal succeeds", async () =>
+            (await FakeCluster.RunToolAsync(["members", "remove", "3", .. url])).ExitCode == 0
+        );
+
+        await cluster.WaitForMembersAsync("0 1 2");
+    }
+
+    [Fact]
     public async Task Dead_node_is_removed_and_can_join_again()
     {
         await using var cluster = await ProcessCluster.StartAsync(3, "--remove-dead-after", "10s");

@@ -132,7 +132,7 @@ test_kubernetes() {
 
   step "a pod that is removed by hand joins again"
   stop_clients
-  in_pod 0 distdb members remove 3 --url "http://$(kubectl get pod distdb-3 -o 'jsonpath={.status.podIP}'):8080" >/dev/null
+  in_pod 0 distdb members remove 3 >/dev/null
   wait_until prints 3 quarantines 3
   wait_for_nodes 5
 
