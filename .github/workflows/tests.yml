@@ -50,6 +50,13 @@ jobs:
         shell: bash
         run: dotnet run -c Release -- cluster 2 --tls -- distdb verify
 
+      - name: Back up a database, and restore it
+        if: ${{ !cancelled() && runner.os != 'Linux' }}
+        shell: bash
+        run: |
+          dotnet run -c Release -- cluster 2 -- distdb backup main --to main.db
+          dotnet run -c Release -- cluster 2 -- distdb restore copy --from main.db
+
       - name: Load the web console
         if: ${{ !cancelled() && runner.os != 'Linux' }}
         shell: bash

@@ -51,6 +51,10 @@ internal abstract class HostSystem
     /// <returns>Whether it succeeded.</returns>
     public abstract bool TrySplitLocalTime(nint time, nint parts);
 
+    /// <summary>Opens an existing file only to sync it, while SQLite locks and writes it.</summary>
+    /// <exception cref="IOException">It cannot be opened.</exception>
+    public virtual SafeFileHandle OpenForSync(string path) => File.OpenHandle(path, FileMode.Open, FileAccess.Write, FileShare.ReadWrite);
+
     /// <summary>Runs an action that deletes or renames files.</summary>
     /// <exception cref="IOException">It failed.</exception>
     /// <exception cref="UnauthorizedAccessException">It failed.</exception>

@@ -33,18 +33,23 @@ internal class Unix : HostSystem
 
     public override void SyncFolder(string folder)
     {
-        // .NET does not open folders.
+        using var handle = OpenForSync(folder);
+        SyncFile(handle, folder, onlyData: false);
+    }
+
+    /// <summary>.NET does not open folders. It would also lock a file with flock, which conflicts with SQLite's locks on macOS.</summary>
+    public override SafeFileHandle OpenForSync(string path)
+    {
         const int ReadOnly = 0;
-        var descriptor = LibC.Open(folder, ReadOnly);
-        if (descriptor < 0)
+        var descriptor = LibC.Open(path, ReadOnly);
+        if (descriptor >= 0)
         {
-            var error = Marshal.GetLastPInvokeError();
-            var message = $"The folder {folder} could not be synced: {Marshal.GetPInvokeErrorMessage(error)}.";
-            throw error == NotFound ? new DirectoryNotFoundException(message) : new IOException(message);
+            return new(descriptor, ownsHandle: true);
         }
 
-        using var handle = new SafeFileHandle(descriptor, ownsHandle: true);
-        SyncFile(handle, folder, onlyData: false);
+        var error = Marshal.GetLastPInvokeError();
+        var message = $"{path} could not be synced: {Marshal.GetPInvokeErrorMessage(error)}.";
+        throw error == NotFound ? new DirectoryNotFoundException(message) : new IOException(message);
     }
 
     public override void Publish(string draft, string path)

@@ -183,7 +183,8 @@ internal sealed class ImportedFile
     /// <summary>Rewrites the file, and syncs the copy while it grows. One sync of gigabytes would delay those of the log.</summary>
     private static void Rewrite(SqliteConnection connection, string path)
     {
-        using var copy = File.OpenHandle(path, FileMode.CreateNew, FileAccess.Write, FileShare.ReadWrite);
+        File.WriteAllBytes(path, []);
+        using var copy = HostSystem.Current.OpenForSync(path);
         var rewriting = Task.Run(() => PlainSqlite.Rewrite(connection, path));
         try
         {
