@@ -41,12 +41,13 @@ internal sealed class ClusterFolder(string path)
             }
         }
 
-        foreach (var folder in nodes.Append(Certificates.Folder).Append(Logs).Where(Directory.Exists))
+        nodes.ForEach(FileRemoval.DeleteFolder);
+        string[] logs = Directory.Exists(Logs) ? Directory.GetFiles(Logs, $"{NodePrefix}*.log") : [];
+        string[] files = [ClusterSecret.PathIn(Root), Certificates.CaPath, Certificates.CertificatePath, Certificates.KeyPath, .. logs];
+        foreach (var file in files.Where(File.Exists))
         {
-            Directory.Delete(folder, recursive: true);
+            File.Delete(file);
         }
-
-        File.Delete(ClusterSecret.PathIn(Root));
     }
 
     /// <summary>Creates the folder, and an empty log for each node. Only this user can read logs.</summary>

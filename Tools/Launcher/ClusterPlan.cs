@@ -27,13 +27,11 @@ internal sealed record ClusterPlan(int NodeCount, int BasePort, ClusterFolder Fo
     {
         string[] role = id == 0 ? ["master"] : ["node", Format(id)];
         var tls = Folder.Certificates;
+        string[] certificate = HasTls ? ["--cert", tls.CertificatePath, "--key", tls.KeyPath, "--ca", tls.CaPath] : [];
 
-        // Nodes use the addresses in their files unless --peers is set. After a run with --tls, these begin with https://.
-        string[] protocol =
-            HasTls ? ["--cert", tls.CertificatePath, "--key", tls.KeyPath, "--ca", tls.CaPath]
-            : Directory.Exists(tls.Folder) ? ["--peers", string.Join(',', Ids.Select(node => $"{node}={UrlOf(node)}"))]
-            : [];
-        return [.. Program, .. role, Format(NodeCount), "--base-port", Format(BasePort), "--data", Folder.Root, .. protocol];
+        // Without --peers, nodes use the addresses in their files. An earlier run may have had other ports, or another protocol.
+        string[] addresses = ["--base-port", Format(BasePort), "--peers", string.Join(',', Ids.Select(node => $"{node}={UrlOf(node)}"))];
+        return [.. Program, .. role, Format(NodeCount), .. addresses, "--data", Folder.Root, .. certificate];
     }
 
     private static string Format(int number) => number.ToString(CultureInfo.InvariantCulture);

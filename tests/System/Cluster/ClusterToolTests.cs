@@ -70,7 +70,7 @@ public sealed class ClusterToolTests : IDisposable
             launcher
                 .Errors.Should()
                 .Contain($"Node 1 exited unexpectedly (exit code 137). Its log is {LogOf(1)}.")
-                .And.Contain($"distdb node 1 2 --base-port {_port} --data {Data}\n")
+                .And.Match($"*distdb node 1 2 --base-port {_port} --peers 0=* --data {Data}\n*")
         );
         await PostAsync(
             UrlOf(2),
@@ -200,7 +200,12 @@ public sealed class ClusterToolTests : IDisposable
     {
         var running = await StartReadyAsync("0");
         await PostAsync(UrlOf(0), new { command = "exec", query = "CREATE TABLE t (a)" });
-        var notes = Directory.CreateDirectory(Path.Combine(Data, "node-notes"));
+        string[] foreign = [$"{Data}/node-notes/a", $"{Data}/logs/app.log", $"{Data}/tls/app.key"];
+        foreach (var file in foreign)
+        {
+            Directory.CreateDirectory(Path.GetDirectoryName(file)!);
+            await File.WriteAllTextAsync(file, "");
+        }
 
         var refused = StartProgram(DistDbProcess.Executable, ["cluster", "0", "--fresh", "--base-port", $"{_port + 1}"]);
         await ShouldExitAsync(refused, 1);
@@ -213,7 +218,18 @@ public sealed class ClusterToolTests : IDisposable
         var fresh = Start(["0", "--fresh", .. read]);
         await ShouldExitAsync(fresh, 1);
         fresh.Errors.Should().Contain("no such table");
-        Directory.Exists(notes.FullName).Should().BeTrue();
+        foreign.Should().OnlyContain(file => File.Exists(file));
+    }
+
+    [Fact]
+    public async Task Cluster_starts_again_on_other_ports()
+    {
+        await ShouldExitAsync(Start("2", "--", "true"), 0);
+
+        await ShouldExitAsync(
+            StartProgram(DistDbProcess.Executable, ["cluster", "2", "--base-port", $"{FreePorts.Find(3)}", "--", "true"]),
+            0
+        );
     }
 
     [Fact]
