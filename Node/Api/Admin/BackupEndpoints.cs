@@ -6,6 +6,7 @@ using DistDb.Node.Backups;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Database.Statements;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication;
@@ -201,8 +202,10 @@ internal static class BackupEndpoints
             return Problem.ToResult(
                 new(
                     FailureCode.Overloaded,
-                    "This node could not write a copy to its disk, which may be full; see the node's log. "
-                        + "Nothing was changed; free disk space, or use another node."
+                    e is StorageFailedException { SqliteCode: SqliteErrors.Interrupt }
+                        ? "A database was dropped, replaced or closed while this node copied it. Nothing was changed; try again."
+                        : "This node could not write a copy to its disk, which may be full; see the node's log. "
+                            + "Nothing was changed; free disk space, or use another node."
                 )
             );
         }
