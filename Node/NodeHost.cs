@@ -174,10 +174,13 @@ internal static partial class NodeHost
         }
     }
 
-    /// <summary>If a removed node is in a StatefulSet, its next start is that of a new node. It cannot return with its old log.</summary>
+    /// <summary>
+    /// If a removed node is in a StatefulSet, its next start is that of a new node. It cannot return with its old log. The operator decides
+    /// for an initial node, because a majority of these with empty folders could form another cluster.
+    /// </summary>
     private static void PrepareToRejoin(NodeSettings settings, ClusterNode node, ILogger logger)
     {
-        if (settings.StatefulSet is not null && node.WasRemoved)
+        if (settings.StatefulSet is not null && node.WasRemoved && !settings.Location.IsInitial)
         {
             var quarantine = Quarantine.Begin(new(settings.Location.DataFolder, node.Id), DateTimeOffset.UtcNow);
             LogWillRejoin(logger, quarantine);

@@ -35,6 +35,9 @@ internal sealed record NodeLocation(
     /// <inheritdoc cref="Transport.PeerIdentity.IsAdvertised"/>
     public bool IsAdvertised { get; init; }
 
+    /// <summary>Whether this is one of the nodes that form a new cluster.</summary>
+    public bool IsInitial => Id.Value <= NodeCount;
+
     /// <summary>Whether this node forms a cluster alone, so that no other node needs its address or its secret.</summary>
     public bool IsAlone => Nodes.Count == 1 && Seeds.Count == 0;
 

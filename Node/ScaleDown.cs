@@ -20,7 +20,7 @@ internal sealed partial class ScaleDown(NodeSettings settings, ClusterNode node,
     public async Task<bool> PrepareAsync()
     {
         // The initial nodes always stay: with empty folders, a majority of them could form another cluster.
-        if (settings.StatefulSet is not { } set || node.Id.Value <= settings.Location.NodeCount || node.HasFailed)
+        if (settings.StatefulSet is not { } set || settings.Location.IsInitial || node.HasFailed)
         {
             return false;
         }

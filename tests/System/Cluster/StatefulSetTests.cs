@@ -125,6 +125,19 @@ public sealed class StatefulSetTests : IAsyncLifetime, IDisposable
         node.QuarantineFiles.Should().NotBeEmpty();
     }
 
+    [Fact]
+    public async Task Removed_initial_node_keeps_its_files_so_that_it_cannot_form_another_cluster()
+    {
+        var node = _cluster[2];
+        await _cluster.WaitUntilAsync("it is removed", async () => (await _cluster[0].DeleteAsync("/cluster/members/2")).Status == 200);
+        await node.WaitForExitAsync();
+
+        node.Start();
+
+        (await node.WaitForExitAsync()).Should().Be(1);
+        node.QuarantineFiles.Should().BeEmpty();
+    }
+
     private async Task WaitForAllAsync()
     {
         await _cluster.WaitUntilReadyAsync();
