@@ -269,7 +269,8 @@ public sealed class DistDbConnection : DbConnection
     /// <param name="work">Executes commands in the transaction. It must have no other effects, and must not end the transaction.</param>
     /// <param name="cancellationToken">Cancels the commit and the retries.</param>
     /// <returns>The result of the attempt that was committed.</returns>
-    /// <exception cref="DistDbException">An error is not transient, or the time is over. See its <see cref="DistDbException.Outcome"/>.</exception>
+    /// <exception cref="DistDbException">An error is not transient, or the time is over. See its
+    /// <see cref="DistDbException.Outcome"/>.</exception>
     public async Task<T> RunInTransactionAsync<T>(Func<DistDbTransaction, Task<T>> work, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(work);

@@ -5,10 +5,10 @@ using DistDb.Data.Core;
 namespace DistDb.Data;
 
 /// <summary>
-/// A transaction. It is committed when <see cref="CommitAsync"/> returns; otherwise it has no effect. It begins with its first command, whose node manages
-/// it. If that node fails or the leader changes, the transaction is lost, and commands throw a transient <see cref="DistDbException"/>: run
-/// the whole transaction again. Statements in a transaction are never retried. The node rolls the transaction back after five seconds
-/// without a request (<c>--transaction-idle</c>).
+/// A transaction. It is committed when <see cref="CommitAsync"/> returns; otherwise it has no effect. It begins with its first command,
+/// whose node manages it. If that node fails or the leader changes, the transaction is lost, and commands throw a transient
+/// <see cref="DistDbException"/>: run the whole transaction again. Statements in a transaction are never retried. The node rolls the
+/// transaction back after five seconds without a request (<c>--transaction-idle</c>).
 /// </summary>
 public sealed class DistDbTransaction : DbTransaction
 {

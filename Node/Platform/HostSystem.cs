@@ -67,8 +67,8 @@ internal abstract class HostSystem
     public virtual void UseUtf8Console() { }
 
     /// <summary>
-    /// Returns a certificate, whose key was read from a file, in a form that a TLS server can use. That of Windows rejects a key that exists
-    /// only in this process.
+    /// Returns a certificate, whose key was read from a file, in a form that a TLS server can use. That of Windows rejects a key that
+    /// exists only in this process.
     /// </summary>
     public virtual X509Certificate2 PrepareForTls(X509Certificate2 certificate) =>
         X509CertificateLoader.LoadPkcs12(certificate.Export(X509ContentType.Pkcs12), password: null);

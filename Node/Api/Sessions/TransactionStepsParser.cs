@@ -26,7 +26,9 @@ internal sealed record TransactionSteps(
     public BeginTransactionRequest? Begin { get; init; }
 }
 
-/// <summary>Parses the bodies of <c>POST /transactions</c> and <c>/transactions/{id}</c>, as strictly as <see cref="QueryRequestParser"/>.</summary>
+/// <summary>
+/// Parses the bodies of <c>POST /transactions</c> and <c>/transactions/{id}</c>, as strictly as <see cref="QueryRequestParser"/>.
+/// </summary>
 internal static class TransactionStepsParser
 {
     /// <exception cref="RequestRejectedException">The request is invalid.</exception>

@@ -41,7 +41,9 @@ internal sealed class OpenSnapshots(DatabaseCache databases, DatabaseList list)
         }
     }
 
-    /// <summary>As <see cref="Preserve"/>, before an entry deletes or replaces a file. On Windows, snapshots cannot keep its content.</summary>
+    /// <summary>
+    /// As <see cref="Preserve"/>, before an entry deletes or replaces a file. On Windows, snapshots cannot keep its content.
+    /// </summary>
     public void PreserveRemoved(string name, long index, long timeMs)
     {
         Preserve(name, index, timeMs);

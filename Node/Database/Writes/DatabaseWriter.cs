@@ -465,8 +465,8 @@ internal sealed class DatabaseWriter : IDisposable
     }
 
     /// <summary>
-    /// On the leader, executes a statement of an interactive transaction, so that its client sees the result. No other client sees it. If an
-    /// entry is open, the statement sees its writes, and may be <see cref="StepOutcome.IsPostponed"/>.
+    /// On the leader, executes a statement of an interactive transaction, so that its client sees the result. No other client sees it. If
+    /// an entry is open, the statement sees its writes, and may be <see cref="StepOutcome.IsPostponed"/>.
     /// </summary>
     /// <param name="transaction">The transaction. It is over if one of its earlier results has changed.</param>
     /// <param name="statement">A single statement other than BEGIN, COMMIT and ROLLBACK.</param>

@@ -21,7 +21,9 @@ internal sealed class InteractiveSession(
     /// <summary>Whether the database contains effects of an interactive transaction.</summary>
     public bool IsActive => _current is not null;
 
-    /// <summary>Set when the whole SQLite transaction is rolled back, including an entry below the savepoint. The owner resets it.</summary>
+    /// <summary>
+    /// Set when the whole SQLite transaction is rolled back, including an entry below the savepoint. The owner resets it.
+    /// </summary>
     public bool HasRolledBackAll { get; set; }
 
     /// <summary>Whether the database contains the effects of this transaction.</summary>

@@ -16,8 +16,8 @@ internal sealed class ConflictQueues(TimeProvider time)
     private const int ContendedMax = 10_000;
 
     /// <summary>
-    /// A statement is contended for a period after a conflict. Waiting hides whether it still is, so the period ends in any case. It doubles
-    /// if the next conflict follows soon.
+    /// A statement is contended for a period after a conflict. Waiting hides whether it still is, so the period ends in any case. It
+    /// doubles if the next conflict follows soon.
     /// </summary>
     private static readonly TimeSpan _periodMin = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan _periodMax = TimeSpan.FromSeconds(32);

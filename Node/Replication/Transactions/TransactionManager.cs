@@ -13,8 +13,9 @@ namespace DistDb.Node.Replication.Transactions;
 
 /// <summary>
 /// The interactive transactions of all clients, at the leader (docs/adr/0018). It executes their statements in their database's lane,
-/// concurrently or during their turn (<see cref="WriteQueue"/>), and ends transactions that take too long. A commit is queued like any other
-/// write and receives the statements here. Transactions end with the leader's term. Thread safe; its lock is not held during a statement.
+/// concurrently or during their turn (<see cref="WriteQueue"/>), and ends transactions that take too long. A commit is queued like any
+/// other write and receives the statements here. Transactions end with the leader's term. Thread safe; its lock is not held during a
+/// statement.
 /// </summary>
 /// <param name="send">Sends a response to a node.</param>
 internal sealed class TransactionManager(

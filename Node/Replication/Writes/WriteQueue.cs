@@ -8,8 +8,8 @@ namespace DistDb.Node.Replication.Writes;
 /// <summary>
 /// The writes that the leader has received and not executed yet, and the interactive transactions that wait for their turn. Empty at other
 /// nodes. Thread safe.
-/// <para>Each lane has a queue, in order of arrival. A transaction's turn begins when all earlier writes to its database are executed. Until
-/// the turn ends, only its commit leaves the queue. So neither transactions nor writes overtake each other. Operations have no
+/// <para>Each lane has a queue, in order of arrival. A transaction's turn begins when all earlier writes to its database are executed.
+/// Until the turn ends, only its commit leaves the queue. So neither transactions nor writes overtake each other. Operations have no
 /// order.</para>
 /// </summary>
 /// <param name="options">The limits.</param>

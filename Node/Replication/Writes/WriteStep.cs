@@ -15,7 +15,9 @@ internal abstract record WriteStep(EntryScope? Scope)
         public bool IsTrial { get; init; }
     }
 
-    /// <summary>Execute the waiting statements of a database's interactive transactions, begin a turn, or undo one that has ended.</summary>
+    /// <summary>
+    /// Execute the waiting statements of a database's interactive transactions, begin a turn, or undo one that has ended.
+    /// </summary>
     /// <param name="IsOnEntry">Whether the lane has an open entry, which <see cref="OpenEntry.AllowsStatements"/>.</param>
     public sealed record Transact(EntryScope Scope, bool IsOnEntry = false) : WriteStep(Scope);
 

@@ -31,8 +31,8 @@ public sealed class SqliteLibraryTests
         SqliteLibrary.Bundled.Fingerprint.Should().MatchRegex("^20[0-9-]+ [0-9:]+ [0-9a-f]+.* options [0-9a-f]{16}");
 
     /// <summary>
-    /// A fused multiply-add rounds once where x64 rounds twice. In the package SQLite 3.53.4, the library for macOS has such instructions in
-    /// its date and geopoly functions. If a new version for Linux has them too, <c>RoundsLikeX64</c> is wrong.
+    /// A fused multiply-add rounds once where x64 rounds twice. In the package SQLite 3.53.4, the library for macOS has such instructions
+    /// in its date and geopoly functions. If a new version for Linux has them too, <c>RoundsLikeX64</c> is wrong.
     /// </summary>
     [Theory]
     [InlineData("linux-arm64")]
