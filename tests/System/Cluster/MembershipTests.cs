@@ -75,6 +75,7 @@ public sealed class MembershipTests(ITestOutputHelper output)
             (await FakeCluster.RunToolAsync(["members", "remove", "3", .. url])).ExitCode == 0
         );
 
+        await cluster[3].WaitForExitAsync();
         await cluster.WaitForMembersAsync("0 1 2");
     }
 
