@@ -45,7 +45,9 @@ public sealed class VerificationTests(ITestOutputHelper output)
         await FindAndHealAsync(cluster, victim, Harm.DroppedTable, "table t: node 2 does not have it", "type = 'table', name = 't'");
         await FindAndHealAsync(cluster, victim, Harm.OverwrittenPage, "node 2 is damaged", "id = ");
         await FindAndHealAsync(cluster, victim, Harm.TruncatedFile, "damaged", "Repair: requesting a copy");
-        await FindAndHealAsync(cluster, victim, Harm.OlderCopy, "older copy", "Repair: requesting a copy");
+
+        // The node's checkpoint reveals this. If it was killed before it had one, the next entry does.
+        await FindAndHealAsync(cluster, victim, Harm.OlderCopy, "older copy|replaced by another copy", "Repair: requesting a copy");
         await FindAndHealAsync(cluster, victim, Harm.DeletedFile, "is missing", "Repair: requesting a copy");
         await FindAndHealAsync(cluster, victim, Harm.NoDatabase, "not a database", "is damaged");
     }
@@ -189,7 +191,7 @@ public sealed class VerificationTests(ITestOutputHelper output)
 
         string.Concat(cluster.Nodes.Select(node => node.Log[told[node]..]))
             .Should()
-            .Contain(finding)
+            .MatchRegex(finding)
             .And.Contain(key)
             .And.Contain("accepts requests again");
         (await victim.StrongQueryAsync(Sum)).Rows.Should().Be(expected);
