@@ -252,6 +252,9 @@ internal sealed class SoakRun : IAsyncDisposable
             _arena.Log("comparing replicas");
             await _arena.Cluster.WaitUntilAsync("the cluster finds its replicas equal", _arena.IsEqualAsync, _convergenceTimeout);
             await _arena.Cluster.ConvergeAsync().WaitAsync(_convergenceTimeout);
+            await _arena.Cluster.WaitUntilAsync("all nodes have recorded the history, which they do later", () =>
+                _arena.Cluster.Nodes.Select(node => ContentHash.Of(node.PathOf("history_query"))).Distinct().Count() == 1
+            );
             CompareFiles();
             await _longWriter.CheckAsync();
         }

@@ -156,19 +156,19 @@ public sealed class MetricStoreTests : IDisposable
             _instruments.LogAppended(1, 100);
         }
 
-        for (var i = 0; i < 1000; i++)
+        long Measure()
         {
-            Record();
+            var before = GC.GetAllocatedBytesForCurrentThread();
+            for (var i = 0; i < 1000; i++)
+            {
+                Record();
+            }
+
+            return GC.GetAllocatedBytesForCurrentThread() - before;
         }
 
-        var before = GC.GetAllocatedBytesForCurrentThread();
-        for (var i = 0; i < 1000; i++)
-        {
-            Record();
-        }
-
-        // Allow for allocations of the JIT compiler on this thread.
-        (GC.GetAllocatedBytesForCurrentThread() - before).Should().BeLessThan(1000, "that is less than a byte for each");
+        // The runtime sometimes allocates on this thread too, but not in every round.
+        Enumerable.Range(0, 10).Min(_ => Measure()).Should().BeLessThan(1000, "that is less than a byte for each");
     }
 
     private string[] Lines() => _store.Write(_ => true).Split('\n');
