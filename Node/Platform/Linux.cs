@@ -1,5 +1,6 @@
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
+using System.Security.Cryptography.X509Certificates;
 using Microsoft.Win32.SafeHandles;
 
 namespace DistDb.Node.Platform;
@@ -8,6 +9,9 @@ namespace DistDb.Node.Platform;
 internal sealed class Linux : Unix
 {
     private const int TcpLevel = 6;
+
+    /// <summary>OpenSSL can use the key as it is.</summary>
+    public override X509Certificate2 PrepareForTls(X509Certificate2 certificate) => certificate;
 
     public override unsafe void TrimHeap()
     {
