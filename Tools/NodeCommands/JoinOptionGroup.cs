@@ -60,9 +60,9 @@ internal sealed class JoinOptionGroup
                 LocationOptionGroup.ParseSeed(part, location.Addresses[location.Id].Scheme)
                 ?? throw new SettingsException($"\"{part}\" in --join is not a valid node address. Example: http://127.0.0.1:8080.")
             )
-            .Concat(location.Id.Value > location.NodeCount ? location.Seeds : [])
+            .Concat(location.IsInitial ? [] : location.Seeds)
             .ToList();
-        if (location.Id.Value > location.NodeCount && addresses.Count == 0 && !NodeFolder.HasLog(location.DataFolder, location.Id))
+        if (!location.IsInitial && addresses.Count == 0 && !NodeFolder.HasLog(location.DataFolder, location.Id))
         {
             throw new SettingsException(
                 $"Node {location.Id} is not an initial node of the cluster; these are 0 to {location.NodeCount}. To add it to a "

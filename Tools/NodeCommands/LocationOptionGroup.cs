@@ -96,7 +96,7 @@ internal sealed class LocationOptionGroup
         var defaultHost = host == "localhost" || IsWildcard(host) ? "127.0.0.1" : host;
 
         // Addresses of other nodes are not guessed if they come from discovery, or from the cluster that an advertised node joins.
-        var guessesOthers = seeds.Count == 0 && (advertised is null || id.Value <= nodeCount);
+        var guessesOthers = seeds.Count == 0 && (advertised is null || location.IsInitial);
         foreach (var node in location.Nodes.Where(n => n == id || guessesOthers || given.ContainsKey(n)))
         {
             addresses[node] = given.GetValueOrDefault(node)
