@@ -30,7 +30,7 @@ internal static class MembersTool
         connection.AddTo(command, hasTable: true);
         command.SetTool(
             (parsed, cancellation) =>
-                RunAsync(parsed, connection, (client, node) => client.GetMembersAsync(node, cancellation), cancellation)
+                RunAsync(parsed, connection, isChange: false, (client, node) => client.GetMembersAsync(node, cancellation), cancellation)
         );
         command.Add(CreateRemove());
         command.Add(CreateUpdate());
@@ -56,6 +56,7 @@ internal static class MembersTool
                 RunAsync(
                     parsed,
                     connection,
+                    isChange: true,
                     (client, node) => client.RemoveMemberAsync(node, parsed.GetValue(id), cancellation),
                     cancellation
                 )
@@ -79,6 +80,7 @@ internal static class MembersTool
                 RunAsync(
                     parsed,
                     connection,
+                    isChange: true,
                     (client, node) =>
                         client.MoveMemberAsync(
                             node,
@@ -94,6 +96,7 @@ internal static class MembersTool
     private static async Task<int> RunAsync(
         ParseResult parsed,
         ConnectionOptions connection,
+        bool isChange,
         Func<ClusterClient, Uri, Task<MembersAnswer>> send,
         CancellationToken cancellation
     )
@@ -112,7 +115,6 @@ internal static class MembersTool
         }
 
         // A change has succeeded at this point. A node that has removed itself reaches no other node.
-        var isChange = parsed.CommandResult.Command.Subcommands.Count == 0;
         return isChange || answer.Members.All(m => m.Reachable) ? ExitCode.Success : ExitCode.Failure;
     }
 
