@@ -141,7 +141,7 @@ internal sealed partial class PeerLink
                 when (e is IOException or SocketException or AuthenticationException or InvalidDataException or ObjectDisposedException)
             {
                 _hasTlsAfterAll = false;
-                ReportProblem(TlsFailure.Describe(e) ?? (e.GetBaseException() as SocketException)?.Message.TrimEnd('.') ?? e.Message);
+                ReportProblem(TlsFailure.Describe(e) ?? (e.GetBaseException() as SocketException)?.Message ?? e.Message);
             }
             finally
             {
@@ -408,7 +408,7 @@ internal sealed partial class PeerLink
         if (_loggedProblem != problem && !IsEnded)
         {
             _loggedProblem = problem;
-            LogProblem(Peer is { } peer ? $"node {peer}" : "a node", Address, problem);
+            LogProblem(Peer is { } peer ? $"node {peer}" : "a node", Address, problem.TrimEnd('.'));
         }
     }
 
