@@ -12,3 +12,13 @@ free_port() {
     return
   done
 }
+
+# Exports free ports for the pages and the nodes of samples/todo.
+export_todo_ports() {
+  TODO_PORT=$(free_port)
+  TODO_NODE_PORT=$TODO_PORT
+  while ((TODO_NODE_PORT > TODO_PORT - 3 && TODO_NODE_PORT < TODO_PORT + 3)); do
+    TODO_NODE_PORT=$(free_port)
+  done
+  export TODO_PORT TODO_NODE_PORT
+}

@@ -85,12 +85,7 @@ test_embedded_sample() (
 
   # EF Core needs generated code. With 1 GiB for new objects, none of it is freed during this test.
   export DOTNET_GCgen0size=0x40000000
-  TODO_PORT=$(free_port)
-  TODO_NODE_PORT=$TODO_PORT
-  while ((TODO_NODE_PORT > TODO_PORT - 3 && TODO_NODE_PORT < TODO_PORT + 3)); do
-    TODO_NODE_PORT=$(free_port)
-  done
-  export TODO_PORT TODO_NODE_PORT
+  export_todo_ports
   pids=()
   for id in 0 1 2; do
     /usr/lib/wine/wine64 "$builds/todo/todo.exe" "$id" &>"todo-$id.log" </dev/null &

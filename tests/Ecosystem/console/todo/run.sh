@@ -11,10 +11,5 @@ dotnet build ../../../samples/todo -c Release --nologo -v quiet
 need_npm_packages .
 npx tsc --project todo
 
-TODO_PORT=$(free_port)
-TODO_NODE_PORT=$TODO_PORT
-while ((TODO_NODE_PORT > TODO_PORT - 3 && TODO_NODE_PORT < TODO_PORT + 3)); do
-  TODO_NODE_PORT=$(free_port)
-done
-export TODO_PORT TODO_NODE_PORT
+export_todo_ports
 npx playwright test --config todo "$@"
