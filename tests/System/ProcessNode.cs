@@ -234,6 +234,12 @@ internal sealed class ProcessNode : IDisposable
         }
     }
 
+    /// <summary>Whether it knows the result of a verification, and runs no other.</summary>
+    public async Task<bool> HasVerifiedAsync() =>
+        await StatusAsync() is { } status
+        && status.GetProperty("verifying").ValueKind == JsonValueKind.Null
+        && status.GetProperty("verification").ValueKind == JsonValueKind.Object;
+
     public async Task<bool> IsReadyAsync()
     {
         try

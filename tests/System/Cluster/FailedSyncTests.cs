@@ -99,16 +99,19 @@ public sealed class FailedSyncTests : IAsyncLifetime
         cluster.StartAll();
         await cluster.WaitUntilReadyAsync();
         (await cluster.Master.ExecAsync("CREATE TABLE t (a)")).IsOk.Should().BeTrue();
+        await cluster.WaitUntilAsync(
+            "the verification after the start is over, so that the write gets the error",
+            cluster.Master.HasVerifiedAsync
+        );
         Arm(pattern);
 
-        // The node may answer, or stop first. The sync that fails may even be that of one of its own, earlier entries.
-        var isAcknowledged = false;
-        await Record.ExceptionAsync(async () => isAcknowledged = (await cluster.Master.ExecAsync(write)).IsOk);
+        // The node may answer, or stop first.
+        await Record.ExceptionAsync(() => cluster.Master.ExecAsync(write));
         (await cluster.Master.WaitForExitAsync()).Should().Be(1);
         cluster.Master.Log.Should().Contain(pattern[2..]).And.Contain("start the node again").And.NotContain("   at ");
 
         await cluster.RestartAsync(cluster.Master);
-        (await cluster.Master.StrongQueryAsync("SELECT count(*) FROM t")).Scalar.GetInt32().Should().BeInRange(isAcknowledged ? 1 : 0, 1);
+        (await cluster.Master.StrongQueryAsync("SELECT count(*) FROM t")).Rows.Should().Be("[[1]]");
     }
 
     [Fact]
