@@ -246,7 +246,7 @@ internal sealed class NodeGauges
         return self.Threads.Count;
     }
 
-    /// <summary>The number of open files; on Linux only.</summary>
+    /// <summary>The number of open files; not on Windows.</summary>
     private static Measurement<long>[] OpenFiles() => HostSystem.Current.CountOpenFiles() is { } count ? [new(count)] : [];
 
     private IEnumerable<Measurement<long>> OfPeers(Func<PeerStatus, long?> value) =>

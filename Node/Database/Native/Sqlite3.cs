@@ -53,6 +53,7 @@ internal sealed unsafe class Sqlite3(nint library)
     private readonly VariadicFunction _config = new(Export(library, "sqlite3_config"));
     private readonly VariadicFunction _dbConfig = new(Export(library, "sqlite3_db_config"));
 
+    /// <summary>The operating system's error code of the last failure to open or access a file.</summary>
     public readonly delegate* unmanaged<nint, int> sqlite3_system_errno = (delegate* unmanaged<nint, int>)Export(library);
     public readonly delegate* unmanaged<long, long> sqlite3_soft_heap_limit64 = (delegate* unmanaged<long, long>)Export(library);
     public readonly delegate* unmanaged<long> sqlite3_memory_used = (delegate* unmanaged<long>)Export(library);
@@ -62,6 +63,7 @@ internal sealed unsafe class Sqlite3(nint library)
     public readonly delegate* unmanaged<nint, int, int> sqlite3_busy_timeout = (delegate* unmanaged<nint, int, int>)Export(library);
     public readonly delegate* unmanaged<nint, int, int, int> sqlite3_limit = (delegate* unmanaged<nint, int, int, int>)Export(library);
 
+    /// <summary>The last two arguments, the entry point and the error message, are optional.</summary>
     public readonly delegate* unmanaged<nint, byte*, byte*, byte**, int> sqlite3_load_extension =
         (delegate* unmanaged<nint, byte*, byte*, byte**, int>)Export(library);
     public readonly delegate* unmanaged<nint, byte*, int, void*, int> sqlite3_file_control =

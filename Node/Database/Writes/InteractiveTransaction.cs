@@ -131,7 +131,7 @@ internal sealed class InteractiveTransaction(TransactionContext context, bool wi
         return Busy($"another client has changed the result of this transaction's statement {step.Quoted}.");
     }
 
-    /// <summary>The writer rejects a read, such as one from a snapshot. Nobody knows whether its result has changed.</summary>
+    /// <summary>The error if the writer rejects a read from a snapshot, so that its result cannot be compared.</summary>
     internal Failure Incomparable(InteractiveStep step, Failure refusal) =>
         Busy(
             $"another client has written, and the leader cannot check this transaction's statement {step.Quoted}: "
