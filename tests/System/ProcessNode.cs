@@ -234,11 +234,12 @@ internal sealed class ProcessNode : IDisposable
         }
     }
 
-    /// <summary>Whether it knows the result of a verification, and runs no other.</summary>
+    /// <summary>Whether its last verification found equal replicas, and no other is running.</summary>
     public async Task<bool> HasVerifiedAsync() =>
         await StatusAsync() is { } status
         && status.GetProperty("verifying").ValueKind == JsonValueKind.Null
-        && status.GetProperty("verification").ValueKind == JsonValueKind.Object;
+        && status.GetProperty("verification") is { ValueKind: JsonValueKind.Object } verification
+        && verification.GetProperty("outcome").GetString() == "equal";
 
     public async Task<bool> IsReadyAsync()
     {

@@ -126,11 +126,9 @@ public sealed class VerificationTests(ITestOutputHelper output)
         await cluster.WaitUntilReadyAsync();
         foreach (var node in cluster.Nodes)
         {
-            await cluster.WaitUntilAsync("the comparison after the start is over, so that the write finds the damage", async () =>
-                await node.StatusAsync() is { } status
-                && status.GetProperty("verifying").ValueKind == JsonValueKind.Null
-                && status.GetProperty("verification") is { ValueKind: JsonValueKind.Object } verification
-                && verification.GetProperty("outcome").GetString() == "equal"
+            await cluster.WaitUntilAsync(
+                "the comparison after the start is over, so that the write finds the damage",
+                node.HasVerifiedAsync
             );
         }
 
