@@ -51,15 +51,17 @@ internal sealed class AnswerReader(HttpResponseMessage response, Stream stream) 
     /// <summary>The connection's new counters; null if they are unchanged. Known only at the end.</summary>
     public SessionCounters? Counters { get; private set; }
 
-    /// <summary>Reads the response to a single statement: a query up to its first row, a write to its end.</summary>
+    /// <summary>Reads the response to a single statement: a write to its end, a query to its end or first row.</summary>
+    /// <param name="streams">Whether to stop at the first row of a query.</param>
+    /// <param name="cancellation">Cancels the reading.</param>
     /// <returns>The result. If its <see cref="StatementResult.Rest"/> is set, the result owns this reader.</returns>
-    public async Task<StatementResult> ReadHeadAsync(CancellationToken cancellation)
+    public async Task<StatementResult> ReadResultAsync(bool streams, CancellationToken cancellation)
     {
         while (true)
         {
             switch (await NextAsync(cancellation).ConfigureAwait(false))
             {
-                case Piece.Head when _result!.RowsAffected is null:
+                case Piece.Head when streams && _result!.RowsAffected is null:
                     var query = _result;
                     query.Rest = this;
                     if (await ReadRowAsync(cancellation).ConfigureAwait(false) is { } first)

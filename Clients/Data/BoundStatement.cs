@@ -25,8 +25,42 @@ internal sealed record BoundStatement(string Sql, IReadOnlyList<SqlValue> Values
     /// <summary>Whether the first keyword guarantees that the statement is read-only. Other statements may be read-only, too.</summary>
     public bool IsKnownRead { get; } = FirstWord(Sql) is "SELECT" or "VALUES" or "EXPLAIN";
 
+    /// <summary>The parsed statement if it is a <c>PRAGMA</c>; otherwise null.</summary>
+    public Pragma? Pragma { get; } = Pragma.Parse(Sql);
+
+    /// <summary>The parsed statement if it begins or ends a transaction or savepoint; otherwise null.</summary>
+    public TransactionControl? Control { get; } =
+        FirstWord(Sql) is "BEGIN" or "COMMIT" or "END" or "ROLLBACK" or "SAVEPOINT" or "RELEASE" ? TransactionControl.Parse(Sql) : null;
+
     /// <summary>Whether the statement may be read-only. All others write or are invalid.</summary>
     public bool MayRead => IsKnownRead || FirstWord(Sql) is "WITH" or "PRAGMA";
+
+    /// <summary>Whether the statement is read-only if it is valid. Slower than <see cref="IsKnownRead"/>, and complete.</summary>
+    public bool IsRead =>
+        IsKnownRead
+        || Pragma is { IsStored: false } or { Argument: null }
+        || (MayRead && new ScriptStatement(Sql, 1).Verb is "SELECT" or "VALUES");
+
+    /// <summary>Whether the <see cref="Session"/> executes it, not a node.</summary>
+    public bool IsOfSession => Control is not null || Pragma is { IsOfSession: true };
+
+    /// <summary>Whether only the master may accept it.</summary>
+    public bool MayChangeSchema =>
+        FirstWord(Sql) is "CREATE" or "ALTER" or "DROP" or "ANALYZE" or "REINDEX" || Pragma is { IsStored: true, Argument: not null };
+
+    /// <summary>Whether it cannot share a write with other statements: its result depends on the node, or it is about a database.</summary>
+    public bool StandsAlone =>
+        Pragma is { IsStored: false }
+        || (IsRead && ReadsStateOfNode(Sql))
+        || (MayChangeSchema && new ScriptStatement(Sql, 1).FirstWords(2) is ["CREATE" or "DROP", "DATABASE"]);
+
+    /// <summary>Whether it creates a temporary table or view.</summary>
+    public bool CreatesTemporary =>
+        FirstWord(Sql) is "CREATE"
+        && new ScriptStatement(Sql, 1).FirstWords(7)
+            is [_, "TEMP" or "TEMPORARY", ..]
+                or [_, _, "TEMP" or "temp", ".", ..]
+                or [_, _, "IF", _, _, "TEMP" or "temp", "."];
 
     /// <summary>Splits a command text into statements and binds their parameters.</summary>
     /// <exception cref="InvalidOperationException">A value is missing or has a type that SQLite cannot store; nothing was sent.</exception>
@@ -53,6 +87,10 @@ internal sealed record BoundStatement(string Sql, IReadOnlyList<SqlValue> Values
             "PRAGMA" when !Sql.Contains('=') => this,
             _ => null,
         };
+
+    /// <summary>Returns a query for the origin of this statement's columns; null for a statement whose columns have none.</summary>
+    public BoundStatement? DescribeColumns() =>
+        Pragma is null && FirstWord(Sql) != "EXPLAIN" ? new($"PRAGMA {Pragma.ResultInfo}({SqlName.Quote(Sql)})", []) : null;
 
     private static BoundStatement Bind(string sql, ParameterLookup parameters)
     {
@@ -81,6 +119,20 @@ internal sealed record BoundStatement(string Sql, IReadOnlyList<SqlValue> Values
             : throw new InvalidOperationException(
                 $"Values are missing for these parameters: {string.Join(", ", missing)}. Nothing was sent."
             );
+    }
+
+    private static bool ReadsStateOfNode(string sql)
+    {
+        var tokens = new SqlTokens(sql);
+        while (!tokens.AtEnd && !tokens.IsKeyword("EXPLAIN") && !tokens.IsKeyword("sqlite_version"))
+        {
+            if (tokens.Take() is (SqlTokenKind.Word, var word) && word.StartsWith("pragma_", StringComparison.OrdinalIgnoreCase))
+            {
+                return true;
+            }
+        }
+
+        return !tokens.AtEnd;
     }
 
     private static string FirstWord(string sql)

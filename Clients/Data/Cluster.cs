@@ -51,7 +51,7 @@ internal sealed class Cluster
     /// <summary>The node in this process, if any.</summary>
     public ILocalNode? Local { get; private init; }
 
-    /// <summary>The version of the first node contacted; null before.</summary>
+    /// <summary>The SQLite version of the first node contacted; null before.</summary>
     public string? ServerVersion { get; set; }
 
     /// <summary>The highest log index reflected by any response.</summary>
@@ -221,14 +221,7 @@ internal sealed class Cluster
             // Report the most informative failure: a node's error rather than a connection error, and any other error rather than
             // "not_master".
             reported =
-                next is not null && failure.Code == DistDbException.Unreachable
-                    ? new(
-                        server,
-                        "not_master",
-                        $"Only the master may change the schema, and {failure.Message} Wait until it is available, or "
-                            + "make another node the master with 'distdb promote <id>'.",
-                        failure
-                    )
+                next is not null && failure.Code == DistDbException.Unreachable ? NodeFailure.WithoutMaster(failure)
                 : reported is null || failure.Code is not (DistDbException.Unreachable or "not_master") ? failure
                 : reported;
             if (failure is { Code: "not_master", Master: { } master } && next is null && master.Scheme == server.Scheme)
@@ -307,6 +300,12 @@ internal sealed class Cluster
 
         return await exchange.ConfigureAwait(false);
     }
+
+    /// <summary>The servers that may be the master, the most likely first, after one has reported that it is not.</summary>
+    public IEnumerable<Uri> FindMaster(NodeFailure refusal) =>
+        (refusal.Master is { } master && master.Scheme == refusal.Server.Scheme ? _servers.Prepend(master) : _servers).Except([
+            refusal.Server,
+        ]);
 
     /// <summary>How long to wait for a node that responds within a finite timeout.</summary>
     public static TimeSpan WithGrace(TimeSpan timeout) => timeout + _grace;

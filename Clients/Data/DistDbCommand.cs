@@ -5,7 +5,7 @@ using System.Diagnostics.CodeAnalysis;
 namespace DistDb.Data;
 
 /// <summary>
-/// SQL with parameters. Several statements, separated by semicolons, are executed atomically as one write, unless all of them only read.
+/// SQL with parameters. Several statements, separated by semicolons, are executed atomically, up to the next <c>BEGIN</c> or <c>PRAGMA</c>.
 /// Each write has an idempotency key, so it is applied once even if it must be sent several times.
 /// </summary>
 public sealed class DistDbCommand : DbCommand
@@ -96,7 +96,8 @@ public sealed class DistDbCommand : DbCommand
     public override void Cancel() => DistDbDataReader.Cancel(_executing);
 
     /// <summary>Has no effect: nodes cache prepared statements automatically.</summary>
-    public override void Prepare() { }
+    /// <exception cref="InvalidOperationException">The connection is closed.</exception>
+    public override void Prepare() => _ = (Connection ?? throw new InvalidOperationException("The command has no connection.")).Cluster;
 
     /// <inheritdoc cref="ExecuteNonQueryAsync"/>
     public override int ExecuteNonQuery() => ExecuteNonQueryAsync(CancellationToken.None).GetAwaiter().GetResult();

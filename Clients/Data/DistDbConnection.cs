@@ -19,9 +19,6 @@ public sealed class DistDbConnection : DbConnection
     /// <summary>A week. Longer timeouts count as unlimited, because timers do not support multiples of them.</summary>
     private const int TimeoutSecondsMax = 7 * 24 * 3600;
 
-    /// <summary>After this many conflicts in a row, the next transaction is immediate, so that retries cannot starve.</summary>
-    private const int ConflictsMax = 3;
-
     private DistDbConnectionStringBuilder _settings = [];
     private string _connectionString = "";
     private string _database = "main";
@@ -29,7 +26,7 @@ public sealed class DistDbConnection : DbConnection
     private ConnectionState _state;
 
     /// <summary>Creates a connection to <c>http://localhost:8080</c>, unless <see cref="ConnectionString"/> is set.</summary>
-    public DistDbConnection() { }
+    public DistDbConnection() => Session = new(this, _settings);
 
     /// <summary>Creates a connection from a connection string (see <see cref="DistDbConnectionStringBuilder"/>).</summary>
     /// <exception cref="ArgumentException">The connection string is invalid.</exception>
@@ -44,6 +41,7 @@ public sealed class DistDbConnection : DbConnection
     public override string ConnectionString
     {
         get => _connectionString;
+        [MemberNotNull(nameof(Session))]
         set
         {
             if (_state != ConnectionState.Closed)
@@ -55,7 +53,7 @@ public sealed class DistDbConnection : DbConnection
             _connectionString = value ?? "";
             _database = _settings.Database;
             _cluster = null;
-            Counters = SessionCounters.Initial;
+            Session = new(this, _settings);
         }
     }
 
@@ -65,7 +63,7 @@ public sealed class DistDbConnection : DbConnection
     /// <summary>The address of the current node; before the first request, the first server.</summary>
     public override string DataSource => (_cluster?.Current ?? _settings.ServerAddresses[0]).GetLeftPart(UriPartial.Authority);
 
-    /// <summary>The DistDb version of the first node contacted.</summary>
+    /// <summary>The version of SQLite on the first node contacted. Libraries choose their SQL by it.</summary>
     /// <exception cref="InvalidOperationException">The connection is closed.</exception>
     public override string ServerVersion => Cluster.ServerVersion ?? "";
 
@@ -104,15 +102,12 @@ public sealed class DistDbConnection : DbConnection
     protected override DbProviderFactory DbProviderFactory => DistDbProviderFactory.Instance;
 
     /// <summary>
-    /// The values of <c>last_insert_rowid()</c> and <c>changes()</c>. As with the pooled connections of Microsoft.Data.Sqlite, they are
-    /// kept while the connection is closed, because libraries open it for each command.
+    /// As with the pooled connections of Microsoft.Data.Sqlite, its counters and settings are kept while the connection is closed, because
+    /// libraries open it for each command.
     /// </summary>
-    internal SessionCounters Counters { get; private set; } = SessionCounters.Initial;
+    internal Session Session { get; private set; }
 
-    /// <summary>The transactions that have failed with <c>busy</c> since the last commit.</summary>
-    internal int ConflictCount { get; set; }
-
-    /// <summary>The open transaction, or null.</summary>
+    /// <summary>The object from <see cref="BeginTransaction()"/>, or null. A transaction that SQL has begun has none.</summary>
     internal DistDbTransaction? Transaction { get; set; }
 
     /// <exception cref="InvalidOperationException">The connection is closed.</exception>
@@ -122,16 +117,17 @@ public sealed class DistDbConnection : DbConnection
     /// <inheritdoc cref="OpenAsync"/>
     public override void Open() => OpenAsync(CancellationToken.None).GetAwaiter().GetResult();
 
-    /// <summary>Opens the connection. The process's first connection to these servers contacts a node; further ones send nothing.</summary>
+    /// <summary>
+    /// Opens the connection, unless it is open. The process's first connection to these servers contacts a node; further ones send nothing.
+    /// </summary>
     /// <exception cref="DistDbException">No node responded, or the token is not valid.</exception>
     /// <exception cref="ArgumentException">The CA file cannot be read.</exception>
-    /// <exception cref="InvalidOperationException">The connection is already open.</exception>
     public override async Task OpenAsync(CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
         if (_state != ConnectionState.Closed)
         {
-            throw new InvalidOperationException("The connection is already open.");
+            return;
         }
 
         var cluster = _cluster ??= Cluster.Of(_settings);
@@ -149,7 +145,7 @@ public sealed class DistDbConnection : DbConnection
                             using var json = JsonDocument.Parse(body);
                             return
                                 json.RootElement.TryGetProperty("versions", out var versions)
-                                && versions.TryGetProperty("distdb", out var version)
+                                && versions.TryGetProperty("sqlite", out var version)
                                 ? version.GetString() ?? ""
                                 : throw new FormatException("The status contains no versions.");
                         }
@@ -184,6 +180,7 @@ public sealed class DistDbConnection : DbConnection
             await transaction.DisposeAsync().ConfigureAwait(false);
         }
 
+        await Session.RollbackAsync(CancellationToken.None).ConfigureAwait(false);
         SetState(ConnectionState.Closed);
     }
 
@@ -192,7 +189,7 @@ public sealed class DistDbConnection : DbConnection
     public override void ChangeDatabase(string databaseName)
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(databaseName);
-        _database = Transaction is null
+        _database = Session.Transaction is null
             ? databaseName
             : throw new InvalidOperationException("The database cannot be changed within a transaction; commit or roll back first.");
     }
@@ -231,6 +228,7 @@ public sealed class DistDbConnection : DbConnection
     /// </summary>
     /// <param name="options">For example, whether the transaction will change the schema.</param>
     /// <exception cref="InvalidOperationException">The connection is closed, or already has a transaction.</exception>
+    /// <exception cref="DistDbException">A command has begun a transaction with <c>BEGIN</c>.</exception>
     public DistDbTransaction BeginTransaction(DistDbTransactionOptions options)
     {
         ArgumentNullException.ThrowIfNull(options);
@@ -241,8 +239,8 @@ public sealed class DistDbConnection : DbConnection
             );
         }
 
-        var isStarving = ConflictCount >= ConflictsMax && options.Mode != DistDbTransactionMode.ReadOnly;
-        return Transaction = new(this, isStarving ? options with { Mode = DistDbTransactionMode.Immediate } : options);
+        Session.Begin(options);
+        return Transaction = new(this);
     }
 
     /// <inheritdoc cref="BeginTransaction(DistDbTransactionMode)"/>
@@ -336,8 +334,8 @@ public sealed class DistDbConnection : DbConnection
     public override DataTable GetSchema(string collectionName) => GetSchema(collectionName, []);
 
     /// <summary>
-    /// Returns schema information. Collections: <c>MetaDataCollections</c>, <c>Tables</c> (restrictions: catalog, schema, table, type),
-    /// <c>Columns</c> (catalog, schema, table, column).
+    /// Returns schema information. The restrictions of <c>Tables</c>, <c>Columns</c>, <c>Indexes</c> and <c>ForeignKeys</c> are catalog,
+    /// schema, table, and the type or name; <c>IndexColumns</c> also has the column. <c>MetaDataCollections</c> lists all collections.
     /// </summary>
     /// <exception cref="ArgumentException">The collection does not exist.</exception>
     public override DataTable GetSchema(string collectionName, string?[] restrictionValues) =>
@@ -368,15 +366,6 @@ public sealed class DistDbConnection : DbConnection
     {
         await CloseAsync().ConfigureAwait(false);
         await base.DisposeAsync().ConfigureAwait(false);
-    }
-
-    /// <summary>Stores the counters of a response, if it has any.</summary>
-    internal void Record(SessionCounters? counters)
-    {
-        if (counters is not null)
-        {
-            Counters = counters;
-        }
     }
 
     internal static TimeSpan ToTimeout(int seconds) =>

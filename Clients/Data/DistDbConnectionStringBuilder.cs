@@ -19,10 +19,21 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
     private const string CaKey = "Ca";
     private const string TimeoutKey = "Command Timeout";
     private const string ModeKey = "Transaction Mode";
+    private const string ForeignKeysKey = "Foreign Keys";
 
     private const int TimeoutDefault = 30;
 
-    private static readonly string[] _keys = [ServersKey, DatabaseKey, TokenKey, ConsistencyKey, CaKey, TimeoutKey, ModeKey];
+    private static readonly string[] _keys =
+    [
+        ServersKey,
+        DatabaseKey,
+        TokenKey,
+        ConsistencyKey,
+        CaKey,
+        TimeoutKey,
+        ModeKey,
+        ForeignKeysKey,
+    ];
 
     private static readonly Dictionary<string, string> _names = new(StringComparer.OrdinalIgnoreCase)
     {
@@ -40,6 +51,7 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
         ["Default Timeout"] = TimeoutKey,
         [ModeKey] = ModeKey,
         ["TransactionMode"] = ModeKey,
+        [ForeignKeysKey] = ForeignKeysKey,
     };
 
     /// <summary>Creates a connection string with default values.</summary>
@@ -104,6 +116,13 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
         set => this[ModeKey] = value.ToString();
     }
 
+    /// <summary>False begins like <c>PRAGMA foreign_keys = OFF</c>. Default: true, which enforces them if the database does.</summary>
+    public bool ForeignKeys
+    {
+        get => Text(ForeignKeysKey) is not { } text || bool.Parse(text);
+        set => this[ForeignKeysKey] = value;
+    }
+
     /// <inheritdoc/>
     public override ICollection Keys => _keys;
 
@@ -126,6 +145,7 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
                 ConsistencyKey => Consistency,
                 CaKey => Ca!,
                 ModeKey => TransactionMode,
+                ForeignKeysKey => ForeignKeys,
                 _ => CommandTimeout,
             };
         set
@@ -183,6 +203,8 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
                 throw new ArgumentException($"The connection string's \"{ConsistencyKey}\" is \"{text}\"; use local or strong.");
             case ModeKey when text.ToUpperInvariant() is not ("IMMEDIATE" or "CONCURRENT"):
                 throw new ArgumentException($"The connection string's \"{ModeKey}\" is \"{text}\"; use immediate or concurrent.");
+            case ForeignKeysKey when !bool.TryParse(text, out _):
+                throw new ArgumentException($"The connection string's \"{ForeignKeysKey}\" is \"{text}\"; use true or false.");
             case TimeoutKey when !int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out _):
                 throw new ArgumentException(
                     $"The connection string's \"{TimeoutKey}\" is \"{text}\"; use a number of seconds, or 0 for no limit."

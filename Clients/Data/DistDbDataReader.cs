@@ -140,8 +140,12 @@ public sealed class DistDbDataReader : DbDataReader
     /// <inheritdoc/>
     public override string GetName(int ordinal) => Columns()[Checked(ordinal)];
 
-    /// <summary>Returns the index of a column. An exact match of the name has priority over a case-insensitive match.</summary>
-    /// <exception cref="ArgumentOutOfRangeException">No column matches, or several columns differ only in case.</exception>
+    /// <summary>
+    /// Returns the index of a column. An exact match has priority over one in another case. As in Microsoft.Data.Sqlite, the last of several
+    /// equal names counts.
+    /// </summary>
+    /// <exception cref="ArgumentOutOfRangeException">No column matches.</exception>
+    /// <exception cref="InvalidOperationException">Several columns match, and differ only in case.</exception>
     public override int GetOrdinal(string name)
     {
         if (_ordinals is null)
@@ -150,7 +154,7 @@ public sealed class DistDbDataReader : DbDataReader
             var columns = Columns();
             for (var i = 0; i < columns.Count; i++)
             {
-                _ordinals.TryAdd(columns[i], i);
+                _ordinals[columns[i]] = i;
             }
         }
 
@@ -160,13 +164,12 @@ public sealed class DistDbDataReader : DbDataReader
         }
 
         var alike = _ordinals.Where(column => column.Key.Equals(name, StringComparison.OrdinalIgnoreCase)).ToArray();
-        return alike.Length == 1
-            ? alike[0].Value
-            : throw new ArgumentOutOfRangeException(
-                nameof(name),
-                name,
-                alike.Length == 0 ? "The result has no column with this name." : "Several columns have this name and differ only in case."
-            );
+        return alike switch
+        {
+            [var only] => only.Value,
+            [] => throw new ArgumentOutOfRangeException(nameof(name), name, "The result has no column with this name."),
+            _ => throw new InvalidOperationException($"Several columns match \"{name}\" and differ only in case. Use the exact name."),
+        };
     }
 
     /// <summary>
@@ -305,8 +308,8 @@ public sealed class DistDbDataReader : DbDataReader
     public override DataTable GetSchemaTable() => GetSchemaTableAsync().GetAwaiter().GetResult()!;
 
     /// <summary>
-    /// Returns a row for each column with its name, ordinal, types and size. In SQLite, each value has its own type. So the remaining rows
-    /// are read into memory, to find a type for each column that can store all its values.
+    /// Returns a row for each column with its name, types, table and constraints, for which it sends a request. In SQLite, each value has its
+    /// own type, and joins do not keep constraints. So the remaining rows are read into memory, and the description fits all of them.
     /// </summary>
     /// <exception cref="DistDbException">The connection was lost.</exception>
     public override async Task<DataTable?> GetSchemaTableAsync(CancellationToken cancellationToken = default)
@@ -321,21 +324,14 @@ public sealed class DistDbDataReader : DbDataReader
             result.Rows.Add(row);
         }
 
-        var table = new DataTable("SchemaTable") { Locale = CultureInfo.InvariantCulture };
-        table.Columns.Add(SchemaTableColumn.ColumnName, typeof(string));
-        table.Columns.Add(SchemaTableColumn.ColumnOrdinal, typeof(int));
-        table.Columns.Add(SchemaTableColumn.ColumnSize, typeof(int));
-        table.Columns.Add(SchemaTableColumn.DataType, typeof(Type));
-        table.Columns.Add("DataTypeName", typeof(string));
-        table.Columns.Add(SchemaTableColumn.AllowDBNull, typeof(bool));
-        table.Columns.Add(SchemaTableOptionalColumn.IsReadOnly, typeof(bool));
-        for (var i = 0; i < FieldCount; i++)
-        {
-            var type = FieldValue.CommonType(result!.Rows.Append(_row).Select(row => row?[i] ?? SqlValue.Null));
-            table.Rows.Add(GetName(i), i, -1, type ?? GetFieldType(i), GetDataTypeName(i), true, true);
-        }
-
-        return table;
+        _ = Columns();
+        var origins = await _execution.DescribeAsync(cancellationToken).ConfigureAwait(false);
+        return ResultSchema.Describe(
+            this,
+            _connection,
+            _row is null || result!.Rows.Contains(_row) ? result!.Rows : [_row, .. result.Rows],
+            origins
+        );
     }
 
     /// <inheritdoc cref="CloseAsync"/>

@@ -17,6 +17,9 @@ public sealed class DistDbException : DbException
         Outcome = outcome;
     }
 
+    /// <inheritdoc/>
+    public override string Message => Advice is null ? base.Message : $"{base.Message.TrimEnd('.')}. {Advice}";
+
     /// <summary>
     /// The server's stable error code, such as <c>constraint</c>, <c>sql_error</c>, <c>no_quorum</c>, <c>transaction_lost</c>,
     /// <c>timeout</c>; or <see cref="Unreachable"/>.
@@ -38,8 +41,8 @@ public sealed class DistDbException : DbException
     /// <summary>SQLite's primary result code, such as 19 for a constraint, or 0.</summary>
     public int SqliteErrorCode => SqliteExtendedErrorCode & 0xff;
 
-    /// <summary>Index, from 0, of the failed statement among those sent together; null if the whole request failed.</summary>
-    public int? Statement { get; internal init; }
+    /// <summary>Index, from 0, of the failed statement in its command or batch; null if a whole request failed.</summary>
+    public int? Statement { get; internal set; }
 
     /// <summary>The address of the node that reported the error or could not be reached; null if no node was contacted.</summary>
     public Uri? Server { get; internal init; }
@@ -49,6 +52,9 @@ public sealed class DistDbException : DbException
 
     /// <summary>The HTTP status of the response; 0 if there was none.</summary>
     public int HttpStatus { get; internal init; }
+
+    /// <summary>A sentence that completes the node's message, or null.</summary>
+    internal string? Advice { get; set; }
 
     /// <summary>The connection's new counters; null if they are unchanged.</summary>
     internal SessionCounters? Counters { get; init; }

@@ -13,7 +13,7 @@ public sealed record DistDbTransactionOptions
     public bool ForeignKeys { get; init; } = true;
 
     /// <summary>
-    /// Whether the transaction will change the schema. It then begins at the master, because other nodes reject schema changes.
+    /// Whether the transaction begins at the master. Otherwise only its schema changes are sent there, and fail at once if it is down.
     /// </summary>
     public bool Schema { get; init; }
 }

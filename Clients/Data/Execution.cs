@@ -3,19 +3,20 @@ using DistDb.Data.Core;
 namespace DistDb.Data;
 
 /// <summary>
-/// Executes the statements of a command. A single statement is sent alone. Several read-only statements are sent one by one, when their
-/// results are read; several others together as one atomic write. Within a transaction, all statements are sent together.
+/// Executes the statements of a command. Outside of a transaction, queries are sent one by one when their results are read, and their rows
+/// are streamed. All other commands are executed to their end at once, with as few requests as possible.
 /// </summary>
 internal sealed class Execution
 {
     private readonly DistDbConnection _connection;
+    private readonly Session _session;
     private readonly IReadOnlyList<BoundStatement> _statements;
     private readonly TimeSpan _timeout;
     private IReadOnlyList<StatementResult>? _results;
     private int _next;
 
     public Execution(DistDbConnection connection, IReadOnlyList<BoundStatement> statements, TimeSpan timeout) =>
-        (_connection, _statements, _timeout) = (connection, statements, timeout);
+        (_connection, _session, _statements, _timeout) = (connection, connection.Session, statements, timeout);
 
     /// <summary>The shared state of the cluster.</summary>
     public Cluster Cluster { get; private init; } = null!;
@@ -41,6 +42,7 @@ internal sealed class Execution
     )
     {
         var cluster = (connection ?? throw new InvalidOperationException("The command has no connection.")).Cluster;
+        connection.Transaction?.Open();
         return connection.Transaction == transaction
             ? new(connection, statements, DistDbConnection.ToTimeout(seconds)) { Cluster = cluster }
             : throw new InvalidOperationException(
@@ -71,7 +73,17 @@ internal sealed class Execution
             return null;
         }
 
-        var result = await FetchAsync(cancellation).ConfigureAwait(false);
+        StatementResult result;
+        try
+        {
+            result = await FetchAsync(cancellation).ConfigureAwait(false);
+        }
+        catch (DistDbException e) when (_session.HadTemporaryTables && e.Message.StartsWith("no such table", StringComparison.Ordinal))
+        {
+            e.Advice = "Temporary tables exist only until the end of their transaction.";
+            throw;
+        }
+
         if (result.IsChange)
         {
             Executed?.Invoke(_next, result.RowsAffected ?? 0);
@@ -81,28 +93,140 @@ internal sealed class Execution
         return result;
     }
 
+    /// <summary>Returns the rows of <c>PRAGMA result_info</c> for the current result; none if its columns have no origin.</summary>
+    /// <exception cref="DistDbException">No node responded.</exception>
+    public async Task<IReadOnlyList<SqlValue[]>> DescribeAsync(CancellationToken cancellation)
+    {
+        try
+        {
+            return _statements[_next - 1].DescribeColumns() is { } query
+                ? (await RunNextAsync(new[] { query }, cancellation).ConfigureAwait(false))[0].Rows
+                : [];
+        }
+        catch (DistDbException e) when (e.Code == "sql_error")
+        {
+            // A later statement of the command has dropped the table.
+            return [];
+        }
+    }
+
     private async ValueTask<StatementResult> FetchAsync(CancellationToken cancellation)
     {
-        if (
-            _results is null
-            && _connection.Transaction is null
-            && (_statements.Count == 1 || _statements.All(statement => statement.IsKnownRead))
-        )
+        if (_results is null && _session.Transaction is null && _statements.All(statement => !statement.IsOfSession && statement.IsRead))
         {
-            return await QueryAsync(_statements[_next], cancellation).ConfigureAwait(false);
+            return await QueryAsync(_statements[_next], streams: true, cancellation).ConfigureAwait(false);
         }
 
-        _results ??= _connection.Transaction is { } transaction
-            ? await transaction.RunAsync(_statements, _timeout, cancellation).ConfigureAwait(false)
-            : await WriteAsync(_statements, cancellation).ConfigureAwait(false);
+        _results ??= await RunAllAsync(cancellation).ConfigureAwait(false);
         return _results[_next];
     }
 
-    private async Task<StatementResult> QueryAsync(BoundStatement statement, CancellationToken cancellation)
+    private async Task<IReadOnlyList<StatementResult>> RunAllAsync(CancellationToken cancellation)
+    {
+        var statements = _statements.ToArray();
+        var results = new List<StatementResult>(statements.Length);
+        _session.HadTemporaryTables |= Array.Exists(statements, statement => statement.CreatesTemporary);
+        try
+        {
+            while (results.Count < statements.Length)
+            {
+                var rest = new ArraySegment<BoundStatement>(statements)[results.Count..];
+                results.AddRange(await RunNextAsync(rest, cancellation).ConfigureAwait(false));
+            }
+        }
+        catch (DistDbException e) when (statements.Length > 1)
+        {
+            e.Statement = e.Statement + results.Count ?? (e.SqliteErrorCode == 0 ? null : results.Count);
+            throw;
+        }
+
+        return results;
+    }
+
+    /// <summary>Executes the first statement, and those after it that can share its request.</summary>
+    /// <returns>The complete result of each executed statement.</returns>
+    private async Task<IReadOnlyList<StatementResult>> RunNextAsync(ArraySegment<BoundStatement> statements, CancellationToken cancellation)
+    {
+        var first = statements[0];
+        if (first.Control is not null && await TryWriteTransactionAsync(statements, cancellation).ConfigureAwait(false) is { } whole)
+        {
+            return whole;
+        }
+
+        if (first.IsOfSession && await _session.ExecuteAsync(first, _timeout, cancellation).ConfigureAwait(false) is { } own)
+        {
+            return [own];
+        }
+
+        var following = statements.Skip(1).TakeWhile(statement => !statement.IsOfSession);
+        if (_session.Transaction is not null)
+        {
+            return await _session.RunInTransactionAsync(following.Prepend(first), _timeout, cancellation).ConfigureAwait(false);
+        }
+
+        BoundStatement[] group = first.StandsAlone ? [first] : [first, .. following.TakeWhile(statement => !statement.StandsAlone)];
+        if (
+            !first.StandsAlone
+            && !Array.TrueForAll(group, statement => statement.IsRead)
+            && (group.Length > 1 || _session.Settings.Bits != 0)
+        )
+        {
+            return await WriteAsync(group, cancellation).ConfigureAwait(false);
+        }
+
+        return [await QueryAsync(first, streams: false, cancellation).ConfigureAwait(false)];
+    }
+
+    /// <summary>
+    /// Sends the statements from BEGIN to COMMIT as one write, which needs one round trip, blocks no other client, and survives a failover.
+    /// </summary>
+    /// <returns>Null if they must be executed one by one. That includes a failed statement, after which the transaction is open.</returns>
+    private async Task<IReadOnlyList<StatementResult>?> TryWriteTransactionAsync(
+        ArraySegment<BoundStatement> statements,
+        CancellationToken cancellation
+    )
+    {
+        if (
+            _session.Transaction is not null
+            || statements[0].Control is not { Verb: TransactionVerb.Begin, Mode: not TransactionMode.ReadOnly }
+        )
+        {
+            return null;
+        }
+
+        BoundStatement[] body = [.. statements.Skip(1).TakeWhile(statement => !statement.IsOfSession && !statement.StandsAlone)];
+        if (
+            statements.ElementAtOrDefault(body.Length + 1)?.Control?.Verb != TransactionVerb.Commit
+            || body.All(statement => statement.IsRead)
+        )
+        {
+            return null;
+        }
+
+        var (counters, settings) = (_session.Counters, _session.Settings.Bits);
+        try
+        {
+            return [StatementResult.Nothing, .. await WriteAsync(body, cancellation).ConfigureAwait(false), StatementResult.Nothing];
+        }
+        catch (DistDbException e)
+            when (e is { Outcome: DistDbOutcome.NotDone, Code: "sql_error" or "constraint" or "forbidden" or "too_large" or "bad_request" })
+        {
+            _session.Record(counters);
+            _session.Settings = new(settings);
+            return null;
+        }
+        catch (DistDbException e)
+        {
+            e.Statement++;
+            throw;
+        }
+    }
+
+    private async Task<StatementResult> QueryAsync(BoundStatement statement, bool streams, CancellationToken cancellation)
     {
         var id = statement.IsKnownRead ? null : NewId();
         var seen = Cluster.Index;
-        var (database, consistency, counters) = (_connection.Database, _connection.Consistency, _connection.Counters);
+        var (database, consistency, counters) = (_connection.Database, _connection.Consistency, _session.Counters);
         if (
             id is null
             && Cluster.Local is { } local
@@ -126,7 +250,7 @@ internal sealed class Execution
         };
         try
         {
-            return await SendAsync(request, (_, response, limit) => ReadHeadAsync(response, seen, limit), cancellation)
+            return await SendAsync(request, (_, response, limit) => ReadAsync(response, seen, streams, limit), cancellation)
                 .ConfigureAwait(false);
         }
         catch (DistDbException e) when (e.Code == "timeout" && e.SqliteErrorCode == 0 && statement.MayRead && seen > 0)
@@ -136,18 +260,18 @@ internal sealed class Execution
         }
     }
 
-    private async Task<StatementResult> ReadHeadAsync(HttpResponseMessage response, long seen, CancellationToken cancellation)
+    private async Task<StatementResult> ReadAsync(HttpResponseMessage response, long seen, bool streams, CancellationToken cancellation)
     {
         var reader = new AnswerReader(response, await response.Content.ReadAsStreamAsync(cancellation).ConfigureAwait(false));
         var isHandedOn = false;
         try
         {
-            var result = await reader.ReadHeadAsync(cancellation).ConfigureAwait(false);
+            var result = await reader.ReadResultAsync(streams, cancellation).ConfigureAwait(false);
             isHandedOn = result.Rest is not null;
             if (result.RowsAffected is not null)
             {
                 Cluster.RecordLogEnd(reader.Index, seen);
-                _connection.Record(reader.Counters);
+                _session.Record(reader.Counters);
             }
 
             return result;
@@ -164,18 +288,29 @@ internal sealed class Execution
     private async Task<IReadOnlyList<StatementResult>> WriteAsync(IReadOnlyList<BoundStatement> statements, CancellationToken cancellation)
     {
         var id = NewId();
-        var (database, seen, counters) = (_connection.Database, Cluster.Index, _connection.Counters);
+        var (database, seen, counters) = (_connection.Database, Cluster.Index, _session.Counters);
+        var (preamble, withoutForeignKeys) = (_session.Settings.Preamble, _session.Settings.WithoutForeignKeys);
+        statements = [.. preamble.Select(sql => new BoundStatement(sql, [])), .. statements];
+        _session.Settings.Used();
         var request = new ServerRequest("/query")
         {
-            Body = timeoutMs => RequestJson.Transaction(statements, counters, database, id, timeoutMs),
+            Body = timeoutMs => RequestJson.Transaction(statements, counters, database, id, timeoutMs, withoutForeignKeys),
             MayWrite = true,
             Id = id,
             Timeout = _timeout,
         };
-        var answer = await SendAsync(request, AnswerReader.ReadAllAsync, cancellation).ConfigureAwait(false);
-        Cluster.RecordLogEnd(answer.Index, seen);
-        _connection.Record(answer.Counters);
-        return answer.Results;
+        try
+        {
+            var answer = await SendAsync(request, AnswerReader.ReadAllAsync, cancellation).ConfigureAwait(false);
+            Cluster.RecordLogEnd(answer.Index, seen);
+            _session.Record(answer.Counters);
+            return [.. answer.Results.Skip(preamble.Count)];
+        }
+        catch (DistDbException e)
+        {
+            e.Statement = e.Statement >= preamble.Count ? e.Statement - preamble.Count : null;
+            throw;
+        }
     }
 
     /// <summary>Sends a request, and updates the connection's counters if it fails.</summary>
@@ -191,7 +326,7 @@ internal sealed class Execution
         }
         catch (Exception e) when (request.MayWrite && e is DistDbException or OperationCanceledException)
         {
-            _connection.Record(e is DistDbException failure ? failure.Counters : SessionCounters.Unknown);
+            _session.Record(e is DistDbException failure ? failure.Counters : SessionCounters.Unknown);
             throw;
         }
     }

@@ -66,6 +66,16 @@ internal sealed class NodeFailure(Uri server, string code, string message, Excep
             MayHaveBeenExecuted = mayBeDone,
         };
 
+    /// <summary>A schema change was not executed, because the master cannot be reached.</summary>
+    public static NodeFailure WithoutMaster(NodeFailure unreachable) =>
+        new(
+            unreachable.Server,
+            "not_master",
+            $"Only the master may change the schema, and {unreachable.Message} Wait until it is available, or make another node the master "
+                + "with 'distdb promote <id>'.",
+            unreachable
+        );
+
     /// <param name="server">The node.</param>
     /// <param name="response">The node's error response.</param>
     /// <param name="body">The response body.</param>

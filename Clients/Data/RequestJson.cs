@@ -55,11 +55,13 @@ internal static class RequestJson
         SessionCounters? counters,
         string database,
         string id,
-        int timeoutMs
+        int timeoutMs,
+        bool withoutForeignKeys = false
     ) =>
         Write(json =>
         {
             json.WriteString("command", "exec");
+            WriteForeignKeys(json, !withoutForeignKeys);
             WriteStatements(json, "transaction", statements);
             SessionCountersJson.Write(json, counters);
             json.WriteString("database", database);
@@ -89,11 +91,7 @@ internal static class RequestJson
                     _ => "immediate",
                 }
             );
-            if (!options.ForeignKeys)
-            {
-                json.WriteBoolean("foreign_keys", false);
-            }
-
+            WriteForeignKeys(json, options.ForeignKeys);
             if (options.Schema)
             {
                 json.WriteBoolean("schema", true);
@@ -179,6 +177,14 @@ internal static class RequestJson
         if (statement.ExpectedRows is { } rows)
         {
             json.WriteNumber("expected_rows", rows);
+        }
+    }
+
+    private static void WriteForeignKeys(Utf8JsonWriter json, bool areEnforced)
+    {
+        if (!areEnforced)
+        {
+            json.WriteBoolean("foreign_keys", false);
         }
     }
 

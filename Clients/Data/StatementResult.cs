@@ -5,6 +5,9 @@ namespace DistDb.Data;
 /// <summary>The result of one statement. Its rows are in memory or still being received.</summary>
 internal sealed class StatementResult
 {
+    /// <summary>A new result without columns and changes.</summary>
+    public static StatementResult Nothing => new() { RowsAffected = 0 };
+
     /// <summary>The column names; null if the statement has no columns.</summary>
     public IReadOnlyList<string>? Columns { get; set; }
 

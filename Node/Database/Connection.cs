@@ -172,6 +172,9 @@ internal sealed unsafe class Connection : IDisposable
     /// <summary>Set when a row was written in which FTS3 and FTS4 store their setting <c>automerge</c>.</summary>
     public bool AutomergeWasSet { get; set; }
 
+    /// <summary>Set when a client creates a temporary table, until <see cref="DeleteTemporaryFile"/>.</summary>
+    public bool HasUsedTemporaryTables { get; set; }
+
     /// <summary>On a writer: the pages in the write-ahead log after the last commit. SQLite does no checkpoints by itself.</summary>
     public int WalPageCount { get; set; }
 
@@ -496,20 +499,36 @@ internal sealed unsafe class Connection : IDisposable
     /// <param name="rowid">Its row in <c>sqlite_master</c>.</param>
     /// <param name="sql">The statement that creates it.</param>
     /// <exception cref="StorageFailedException">The storage failed.</exception>
-    public void CorrectSchema(long rowid, string sql)
+    public void CorrectSchema(long rowid, string sql) =>
+        EditSchema("UPDATE main.sqlite_master SET sql = ?2 WHERE rowid = ?1", update => update.Bind(1, rowid).Bind(2, sql));
+
+    /// <summary>Runs a statement that writes to a schema table. Call <see cref="ForgetSchema"/> afterwards.</summary>
+    /// <exception cref="StorageFailedException">The storage failed.</exception>
+    public void EditSchema(string sql, Action<InternalStatement>? bind = null)
     {
         Configure(SqliteConfig.Defensive, 0);
         Configure(SqliteConfig.WritableSchema, 1);
         try
         {
-            using var update = CreateInternal("UPDATE main.sqlite_master SET sql = ?2 WHERE rowid = ?1");
-            update.Bind(1, rowid).Bind(2, sql).Run();
+            using var update = CreateInternal(sql);
+            bind?.Invoke(update);
+            update.Run();
         }
         finally
         {
             Configure(SqliteConfig.WritableSchema, 0);
             Configure(SqliteConfig.Defensive, 1);
         }
+    }
+
+    /// <summary>Deletes the file of temporary tables, which never shrinks, if one may exist. Requires that no transaction is open.</summary>
+    /// <exception cref="StorageFailedException">The storage failed.</exception>
+    public void DeleteTemporaryFile()
+    {
+        // Each change of this setting closes the file. That fails while an extension has a statement running; then the next call does it.
+        HasUsedTemporaryTables =
+            HasUsedTemporaryTables
+            && (FindQueryError("PRAGMA temp_store = FILE") ?? FindQueryError("PRAGMA temp_store = DEFAULT")) is not null;
     }
 
     /// <summary>Sets whether a name in double quotes that is not a column is a text, as in SQLite by default.</summary>

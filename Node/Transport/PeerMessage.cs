@@ -168,6 +168,9 @@ internal sealed record TransactionRequest(
     /// <summary>Whether to describe the statement instead of executing it. The result contains the description as rows.</summary>
     public bool Describes { get; init; }
 
+    /// <summary>The node to which the client has sent the statement; null for the transaction's node.</summary>
+    public NodeId? Via { get; init; }
+
     /// <inheritdoc/>
     public override bool IsBulky =>
         (Statement is null ? 0 : WriteSize.Of([Statement])) + (Start?.Reads.Sum(read => WriteSize.Of([read.Statement])) ?? 0) > BulkyBytes;

@@ -31,7 +31,7 @@ namespace DistDb.Node.Transport;
 /// 25 SnapshotOffer          id:8 bytes index term made-in count count x (name:text byte-count) sha256:bytes database:optional text
 /// 26 SnapshotChunkRequest   id:8 bytes offset
 /// 27 SnapshotChunk          id:8 bytes offset bytes
-/// 28 TransactionRequest     term id:16 bytes number remaining-ms flags:byte (1 start, 2 statement, 4 describe) [start] [statement]
+/// 28 TransactionRequest     term id:16 bytes number remaining-ms flags:byte (1 start, 2 statement, 4 describe) via [start] [statement]
 ///    start                  database role:byte client token without-foreign-keys:bool basis (-1 for none)
 /// 29 TransactionReply       term id:16 bytes number is-over:bool flags:byte (1 result, 2 failure)
 ///                           [results with one result, declared type of each column] [failure]
@@ -222,6 +222,7 @@ internal static class PeerMessageCodec
         writer.WriteSigned(message.Number);
         writer.WriteSigned(message.RemainingMs);
         writer.WriteByte((byte)((message.Start is null ? 0 : 1) | (message.Statement is null ? 0 : 2) | (message.Describes ? 4 : 0)));
+        writer.WriteSigned(message.Via?.Value ?? -1);
         if (message.Start is { } start)
         {
             writer.WriteText(start.Database);
@@ -255,6 +256,7 @@ internal static class PeerMessageCodec
         var number = reader.ReadInt32();
         var remainingMs = reader.ReadInt32();
         var has = reader.ReadByte();
+        var via = reader.ReadSigned();
         var start =
             (has & 1) != 0
                 ? new TransactionStart(
@@ -275,6 +277,7 @@ internal static class PeerMessageCodec
         return new(term, id, number, remainingMs, start, (has & 2) != 0 ? LogCommandCodec.ReadStatement(ref reader) : null)
         {
             Describes = (has & 4) != 0,
+            Via = via is >= 0 and <= int.MaxValue ? new((int)via) : null,
         };
     }
 

@@ -26,7 +26,8 @@ internal sealed class DistDbDatabase(
     /// </summary>
     private bool MayOmitTransaction =>
         batchDependencies.CurrentContext.Context.Database.AutoTransactionBehavior == AutoTransactionBehavior.WhenNeeded
-        && RelationalDependencies.Connection is { CurrentTransaction: null, DbConnection: DistDbConnection { Transaction: null } }
+        && RelationalDependencies.Connection
+            is { CurrentTransaction: null, DbConnection: DistDbConnection { Session.SendsWritesUnchanged: true } }
         && RelationalDependencies.Connection is ITransactionEnlistmentManager { EnlistedTransaction: null, CurrentAmbientTransaction: null }
         && interceptors.Aggregate<IDbCommandInterceptor>() is null
         && interceptors.Aggregate<IDbTransactionInterceptor>() is null;

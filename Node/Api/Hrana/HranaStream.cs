@@ -313,14 +313,14 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
             case not null when _transaction is null:
                 return (null, Error($"no such savepoint: {control.Name}"));
             case null when Pragma.Parse(statement.Sql) is { } pragma && PragmaRules.UseOf(pragma.Name) == PragmaUse.Transaction:
-                if (_transaction is null || pragma.Argument is null || pragma is { Name: PragmaRules.ForeignKeys, IsOn: true })
+                if (_transaction is null || pragma.Argument is null || pragma is { Name: Pragma.ForeignKeys, IsOn: true })
                 {
                     return RunPragma(pragma, request);
                 }
 
                 // At the end of the transaction it is known whether a statement followed.
                 _lastSetting = statement;
-                _isWithoutForeignKeys |= pragma.Name == PragmaRules.ForeignKeys;
+                _isWithoutForeignKeys |= pragma.Name == Pragma.ForeignKeys;
                 break;
             default:
                 _lastSetting = null;
@@ -474,7 +474,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
         var hasForeignKeys = node.HasForeignKeys(Database.Value);
         if (pragma.Argument is not null)
         {
-            if (pragma is { Name: PragmaRules.ForeignKeys, IsOn: true } && !hasForeignKeys)
+            if (pragma is { Name: Pragma.ForeignKeys, IsOn: true } && !hasForeignKeys)
             {
                 return (null, PragmaRules.WithoutForeignKeys);
             }
@@ -483,7 +483,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
         }
 
         var value =
-            _transaction is not null && pragma.Name == PragmaRules.ForeignKeys
+            _transaction is not null && pragma.Name == Pragma.ForeignKeys
                 ? hasForeignKeys && !_isWithoutForeignKeys
                 : _settings.IsOn(pragma.Name, hasForeignKeys);
         return (

@@ -1,3 +1,4 @@
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Statements;
 
@@ -9,8 +10,8 @@ namespace DistDb.Node.Api.Hrana;
 /// </summary>
 internal sealed class StreamSettings
 {
-    private static readonly Statement _legacyAlterTable = new($"PRAGMA {PragmaRules.LegacyAlterTable} = ON", StatementParameters.None);
-    private static readonly Statement _deferForeignKeys = new($"PRAGMA {PragmaRules.DeferForeignKeys} = ON", StatementParameters.None);
+    private static readonly Statement _legacyAlterTable = new($"PRAGMA {Pragma.LegacyAlterTable} = ON", StatementParameters.None);
+    private static readonly Statement _deferForeignKeys = new($"PRAGMA {Pragma.DeferForeignKeys} = ON", StatementParameters.None);
 
     private bool _isLegacyAlterTable;
     private bool _areForeignKeysDeferred;
@@ -34,10 +35,10 @@ internal sealed class StreamSettings
     {
         switch (pragma.Name)
         {
-            case PragmaRules.ForeignKeys:
+            case Pragma.ForeignKeys:
                 WithoutForeignKeys = !pragma.IsOn;
                 return WithoutForeignKeys;
-            case PragmaRules.LegacyAlterTable:
+            case Pragma.LegacyAlterTable:
                 return _isLegacyAlterTable = pragma.IsOn;
             default:
                 return _areForeignKeysDeferred = pragma.IsOn;
@@ -48,8 +49,8 @@ internal sealed class StreamSettings
     public bool IsOn(string name, bool hasForeignKeys) =>
         name switch
         {
-            PragmaRules.ForeignKeys => hasForeignKeys && !WithoutForeignKeys,
-            PragmaRules.LegacyAlterTable => _isLegacyAlterTable,
+            Pragma.ForeignKeys => hasForeignKeys && !WithoutForeignKeys,
+            Pragma.LegacyAlterTable => _isLegacyAlterTable,
             _ => _areForeignKeysDeferred,
         };
 

@@ -16,6 +16,9 @@ namespace DistDb.Node.Api.Sessions;
 /// <param name="tls">Provides the trusted certificates.</param>
 internal sealed class StreamOwnerProxy(ClusterNode node, TlsStore tls) : IDisposable
 {
+    /// <summary>Request headers to send to the owner.</summary>
+    private static readonly string[] _forwarded = [HeaderNames.Authorization, TransactionEndpoints.ViaHeader];
+
     /// <summary>Response headers to return to the client.</summary>
     private static readonly string[] _passedOn = [AnswerHeaders.Index, AnswerHeaders.Node, HeaderNames.RetryAfter];
 
@@ -45,9 +48,12 @@ internal sealed class StreamOwnerProxy(ClusterNode node, TlsStore tls) : IDispos
             Content = new ReadOnlyMemoryContent(body),
             Version = HttpVersion.Version11,
         };
-        if (context.Request.Headers.Authorization is [{ } authorization])
+        foreach (var name in _forwarded)
         {
-            request.Headers.TryAddWithoutValidation("Authorization", authorization);
+            if (context.Request.Headers[name] is [{ } value])
+            {
+                request.Headers.TryAddWithoutValidation(name, value);
+            }
         }
 
         HttpResponseMessage response;

@@ -20,6 +20,11 @@ namespace DistDb.Node.Api.Sessions;
 /// </summary>
 internal static class TransactionEndpoints
 {
+    /// <summary>
+    /// Names the node that has forwarded a request: the transaction's id, signed with that node instead of the owner. Clients never get it.
+    /// </summary>
+    public const string ViaHeader = "X-DistDb-Via";
+
     public static void Map(IEndpointRouteBuilder routes)
     {
         routes.MapPost("/transactions", BeginAsync).Needs(TokenRole.Read);
@@ -138,6 +143,12 @@ internal static class TransactionEndpoints
             throw new RequestRejectedException(new(FailureCode.NoSuchTransaction, "The transaction id is invalid. Nothing was done."));
         }
 
+        var via = seal.Read(context.Request.Headers[ViaHeader].ToString()) is { } relay && relay.Id == stream.Id ? relay.Node : node.Id;
+        if (stream.Node != node.Id)
+        {
+            context.Request.Headers[ViaHeader] = seal.Write(stream with { Node = node.Id });
+        }
+
         if (
             await proxy
                 .TryForwardAsync(context, stream.Node, body, why => FailWithoutOwnerAsync(context, schema, steps, why))
@@ -161,7 +172,7 @@ internal static class TransactionEndpoints
             );
         }
 
-        await RunAloneAsync(context, node, schema, native, steps, id).ConfigureAwait(false);
+        await RunAloneAsync(context, node, schema, native, steps with { Via = via }, id).ConfigureAwait(false);
     }
 
     /// <summary>Waits for the transaction's earlier requests, executes this one, and answers it.</summary>
@@ -228,7 +239,7 @@ internal static class TransactionEndpoints
 
         if (!native.IsRolledBack && native.CommittedIndex is null)
         {
-            native.Counters = steps.Counters ?? native.Counters;
+            (native.Counters, transaction.Via) = (steps.Counters ?? native.Counters, steps.Via);
             foreach (var statement in steps.Statements)
             {
                 if (

@@ -3,6 +3,7 @@ using DistDb.Data.Core;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Query;
 using DistDb.Node.Commands;
+using DistDb.Node.Raft;
 
 namespace DistDb.Node.Api.Sessions;
 
@@ -24,6 +25,9 @@ internal sealed record TransactionSteps(
 {
     /// <summary>The transaction's options if this request begins it; otherwise null.</summary>
     public BeginTransactionRequest? Begin { get; init; }
+
+    /// <summary>The node to which the client has sent this request; null if it begins the transaction.</summary>
+    public NodeId? Via { get; init; }
 }
 
 /// <summary>

@@ -170,6 +170,12 @@ internal sealed unsafe class Sqlite3(nint library)
     public readonly delegate* unmanaged<nint, int> sqlite3_column_count = (delegate* unmanaged<nint, int>)Export(library);
     public readonly delegate* unmanaged<nint, int, byte*> sqlite3_column_name = (delegate* unmanaged<nint, int, byte*>)Export(library);
     public readonly delegate* unmanaged<nint, int, byte*> sqlite3_column_decltype = (delegate* unmanaged<nint, int, byte*>)Export(library);
+    public readonly delegate* unmanaged<nint, int, byte*> sqlite3_column_table_name =
+        (delegate* unmanaged<nint, int, byte*>)Export(library);
+    public readonly delegate* unmanaged<nint, int, byte*> sqlite3_column_origin_name =
+        (delegate* unmanaged<nint, int, byte*>)Export(library);
+    public readonly delegate* unmanaged<nint, byte*, byte*, byte*, byte**, byte**, int*, int*, int*, int> sqlite3_table_column_metadata =
+        (delegate* unmanaged<nint, byte*, byte*, byte*, byte**, byte**, int*, int*, int*, int>)Export(library);
     public readonly delegate* unmanaged<nint, int, int> sqlite3_column_type = (delegate* unmanaged<nint, int, int>)Export(library);
     public readonly delegate* unmanaged<nint, int, long> sqlite3_column_int64 = (delegate* unmanaged<nint, int, long>)Export(library);
     public readonly delegate* unmanaged<nint, int, double> sqlite3_column_double = (delegate* unmanaged<nint, int, double>)Export(library);

@@ -16,13 +16,11 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
     private const int Deny = 1;
     private const int Ignore = 2;
 
-    private const string TemporaryRefusal =
-        "Temporary tables, views and triggers are not available: requests have no session to keep them in.";
-
     private readonly List<string> _writtenTables = [];
 
     private bool _preparing;
     private bool _schema;
+    private bool _temporary;
     private bool _rows;
     private bool _statistics;
     private bool _asked;
@@ -33,8 +31,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
     private StatementContext _context;
 
     /// <summary>
-    /// Set while the writer compiles a statement that describes the schema for a client and is not logged. Then it may use what a reader
-    /// may use.
+    /// Set while the writer compiles or executes a client's read that is not logged. It may also describe the schema and the connection.
     /// </summary>
     public bool IsDescribing { get; set; }
 
@@ -56,7 +53,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
     {
         _context = new(maySetPragma, IsAlterTable: false);
         _preparing = true;
-        _schema = _rows = _statistics = _asked = _selects = false;
+        _schema = _temporary = _rows = _statistics = _asked = _selects = false;
         _schemaSummary = _rowSummary = null;
         _pragma = null;
         _writtenTables.Clear();
@@ -92,9 +89,9 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
             return StatementKind.Read;
         }
 
-        if (_schema)
+        if (_schema || _temporary)
         {
-            return StatementKind.Schema;
+            return _schema ? StatementKind.Schema : StatementKind.TemporarySchema;
         }
 
         // Every read reports at least SELECT or PRAGMA.
@@ -132,15 +129,9 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
             return Allow;
         }
 
-        // ALTER TABLE also updates the temporary schema, which is always empty. Clients may query it.
-        if (
-            Is(schema, "temp"u8)
-            && !Is(first, "sqlite_temp_master"u8)
-            && !Is(first, "sqlite_temp_schema"u8)
-            && !(action == AuthorizerAction.Pragma && PragmaRules.UseOf(Text(first)) is not PragmaUse.Stored)
-        )
+        if (IsUnsupportedTemporary(action, first, schema))
         {
-            return Refuse(TemporaryRefusal);
+            return Refuse(TemporarySchema.Unsupported);
         }
 
         _asked = true;
@@ -160,8 +151,10 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
                 return Allow;
 
             case AuthorizerAction.Read:
+                // The pages of temporary tables depend on the connection's earlier ones.
                 return IsInternal(first) ? RefuseInternal()
-                    : forWrites && StartsWith(first, "pragma_"u8) && !IsAlterTableCheck(first) ? RefuseOwnState(first)
+                    : Is(schema, "temp"u8) && IsSchemaTable(first) && Is(second, "rootpage"u8) ? Ignore
+                    : forWrites && !IsDescribing && StartsWith(first, "pragma_"u8) && !IsAlterTableCheck(first) ? RefuseOwnState(first)
                     : Allow;
 
             case AuthorizerAction.Insert:
@@ -199,7 +192,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
             case AuthorizerAction.Analyze:
             case AuthorizerAction.Reindex:
                 // Without a name, both process all tables. Skip the internal ones silently.
-                NoteSchema(action, first);
+                NoteSchema(action, first, schema);
                 return IsInternal(first) ? Ignore : Allow;
 
             case AuthorizerAction.DropTable when StartsWith(first, "sqlite_stat"u8):
@@ -223,7 +216,13 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
             case AuthorizerAction.DropView:
             case AuthorizerAction.DropVirtualTable:
             case AuthorizerAction.AlterTable:
-                NoteSchema(action, action == AuthorizerAction.AlterTable ? second : first);
+            case AuthorizerAction.CreateTempIndex:
+            case AuthorizerAction.CreateTempTable:
+            case AuthorizerAction.CreateTempView:
+            case AuthorizerAction.DropTempIndex:
+            case AuthorizerAction.DropTempTable:
+            case AuthorizerAction.DropTempView:
+                NoteSchema(action, action == AuthorizerAction.AlterTable ? second : first, schema);
                 return IsInternal(first) || IsInternal(second) ? RefuseInternal() : Allow;
 
             case AuthorizerAction.Transaction:
@@ -239,16 +238,6 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
                     "ATTACH, DETACH and VACUUM INTO are not available: specify the database in \"database\", "
                         + "and copy databases with a backup."
                 );
-
-            case AuthorizerAction.CreateTempIndex:
-            case AuthorizerAction.CreateTempTable:
-            case AuthorizerAction.CreateTempTrigger:
-            case AuthorizerAction.CreateTempView:
-            case AuthorizerAction.DropTempIndex:
-            case AuthorizerAction.DropTempTable:
-            case AuthorizerAction.DropTempTrigger:
-            case AuthorizerAction.DropTempView:
-                return Refuse(TemporaryRefusal);
 
             default:
                 return Refuse($"SQLite requested an unknown action ({(int)action}).");
@@ -280,6 +269,19 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
             + "without it, because SQLite's "
             + "tokenizers ignore locales.";
 
+    private static bool IsUnsupportedTemporary(AuthorizerAction action, ReadOnlySpan<byte> first, ReadOnlySpan<byte> schema) =>
+        action switch
+        {
+            AuthorizerAction.CreateTempTrigger or AuthorizerAction.DropTempTrigger => true,
+            AuthorizerAction.AlterTable => Is(first, "temp"u8),
+            AuthorizerAction.Analyze or AuthorizerAction.CreateVirtualTable => Is(schema, "temp"u8),
+            AuthorizerAction.CreateTable or AuthorizerAction.CreateTempTable => Is(schema, "temp"u8) && StartsWith(first, "sqlite_stat"u8),
+            AuthorizerAction.Pragma => Is(schema, "temp"u8) && PragmaRules.UseOf(Text(first)) == PragmaUse.Stored,
+            _ => false,
+        };
+
+    private static bool IsSchemaTable(ReadOnlySpan<byte> table) => Is(table, "sqlite_master"u8) || Is(table, "sqlite_temp_master"u8);
+
     /// <summary>The table that an operation creates, changes or drops; empty for other operations.</summary>
     private static ReadOnlySpan<byte> ChangedTableOf(AuthorizerAction action, ReadOnlySpan<byte> first, ReadOnlySpan<byte> second) =>
         action switch
@@ -307,7 +309,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
 
         // Every schema statement writes to these tables, and so does the first use of an eponymous virtual table, without a real change.
         // SQLite itself rejects writes by users (defensive mode).
-        if (!Is(table, "sqlite_master"u8) && !Is(table, "sqlite_temp_master"u8) && _preparing)
+        if (!IsSchemaTable(table) && _preparing)
         {
             _rows = true;
             _writtenTables.Add(Text(table));
@@ -338,7 +340,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
         var isConstraintCheck = !_preparing && _context.IsAlterTable && Is(pragma, "quick_check"u8);
         if (
             forWrites
-            && !IsDescribing
+            && (!IsDescribing || use == PragmaUse.Maintain)
             && !isConstraintCheck
             && use is not (PragmaUse.None or PragmaUse.DescribeContent or PragmaUse.Stored)
         )
@@ -367,11 +369,12 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
             : Ignore;
     }
 
-    private void NoteSchema(AuthorizerAction action, ReadOnlySpan<byte> name)
+    private void NoteSchema(AuthorizerAction action, ReadOnlySpan<byte> name, ReadOnlySpan<byte> schema)
     {
         if (_preparing)
         {
-            _schema = true;
+            _temporary |= Is(schema, "temp"u8);
+            _schema |= !Is(schema, "temp"u8);
             _schemaSummary ??= new(NameOf(action), Text(name));
             _context = _context with { IsAlterTable = _schemaSummary.Operation == NameOf(AuthorizerAction.AlterTable) };
         }
@@ -410,6 +413,12 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
             AuthorizerAction.DropTable or AuthorizerAction.DropVirtualTable => "DROP TABLE",
             AuthorizerAction.DropTrigger => "DROP TRIGGER",
             AuthorizerAction.DropView => "DROP VIEW",
+            AuthorizerAction.CreateTempIndex => "CREATE INDEX",
+            AuthorizerAction.CreateTempTable => "CREATE TABLE",
+            AuthorizerAction.CreateTempView => "CREATE VIEW",
+            AuthorizerAction.DropTempIndex => "DROP INDEX",
+            AuthorizerAction.DropTempTable => "DROP TABLE",
+            AuthorizerAction.DropTempView => "DROP VIEW",
             AuthorizerAction.AlterTable => "ALTER TABLE",
             _ => throw new ArgumentOutOfRangeException(nameof(action), action, null),
         };

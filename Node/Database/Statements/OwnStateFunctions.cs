@@ -10,10 +10,12 @@ namespace DistDb.Node.Database.Statements;
 /// </summary>
 internal static unsafe class OwnStateFunctions
 {
+    private const string Version = "sqlite_version";
+
     private static readonly Dictionary<string, int> _argumentCounts = new(StringComparer.OrdinalIgnoreCase)
     {
         ["total_changes"] = 0,
-        ["sqlite_version"] = 0,
+        [Version] = 0,
         ["sqlite_source_id"] = 0,
         ["fts5_source_id"] = 0,
         ["sqlite_compileoption_get"] = 1,
@@ -29,7 +31,8 @@ internal static unsafe class OwnStateFunctions
     {
         foreach (var (name, arguments) in _argumentCounts)
         {
-            SqlFunction.Register(sqlite, database, Encoding.UTF8.GetBytes(name + "\0"), arguments, SqlFunction.Flags, connection, Refuse);
+            var text = Encoding.UTF8.GetBytes(name + "\0");
+            SqlFunction.Register(sqlite, database, text, arguments, SqlFunction.Flags, connection, name == Version ? GetVersion : Refuse);
         }
 
         // Since 3.47. Its result begins with random bytes that each connection chooses when it is opened.
@@ -44,6 +47,20 @@ internal static unsafe class OwnStateFunctions
             var text = Encoding.UTF8.GetBytes(name + "\0");
             SqlFunction.Register(sqlite, database, text, arguments, SqlFunction.Flags, connection, RefuseUnstable);
         }
+    }
+
+    /// <summary>Libraries query the version within their transactions, to choose a dialect.</summary>
+    private static void GetVersion(Sqlite3 sqlite, nint context, int count, nint* arguments)
+    {
+        if (!AuthorizerOf(sqlite, context).IsDescribing)
+        {
+            Refuse(sqlite, context, count, arguments);
+            return;
+        }
+
+        const byte Utf8 = 1;
+        var version = sqlite.sqlite3_libversion();
+        sqlite.sqlite3_result_text64(context, version, (ulong)MemoryMarshal.CreateReadOnlySpanFromNullTerminated(version).Length, 0, Utf8);
     }
 
     private static void Refuse(Sqlite3 sqlite, nint context, int count, nint* arguments)

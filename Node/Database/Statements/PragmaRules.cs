@@ -35,9 +35,6 @@ internal enum PragmaUse
 /// <summary>Which <c>PRAGMA</c> statements clients may use, and how.</summary>
 internal static class PragmaRules
 {
-    public const string ForeignKeys = "foreign_keys";
-    public const string DeferForeignKeys = "defer_foreign_keys";
-    public const string LegacyAlterTable = "legacy_alter_table";
     public const string DatabaseList = "database_list";
 
     private const string TableList = "table_list";
@@ -85,7 +82,7 @@ internal static class PragmaRules
             "temp_store",
             "wal_autocheckpoint",
         ],
-        [PragmaUse.Describe] = ["integrity_check", "quick_check", TableList],
+        [PragmaUse.Describe] = ["integrity_check", "quick_check", Pragma.ResultInfo, TableList],
         [PragmaUse.DescribeContent] =
         [
             "foreign_key_check",
@@ -98,7 +95,7 @@ internal static class PragmaRules
         ],
         [PragmaUse.Maintain] = ["incremental_vacuum", "optimize", "shrink_memory", WalCheckpoint],
         [PragmaUse.Stored] = ["application_id", "user_version"],
-        [PragmaUse.Transaction] = [DeferForeignKeys, ForeignKeys, LegacyAlterTable],
+        [PragmaUse.Transaction] = [Pragma.DeferForeignKeys, Pragma.ForeignKeys, Pragma.LegacyAlterTable],
     }
         .SelectMany(u => u.Value, (use, name) => KeyValuePair.Create(name, use.Key))
         .ToFrozenDictionary(StringComparer.OrdinalIgnoreCase);
@@ -116,7 +113,11 @@ internal static class PragmaRules
                 + "transaction or connection, and none "
                 + "follow. Send them together: in one \"transaction\", or with @libsql/client's migrate() or "
                 + "executeMultiple(). Nothing was changed."
-                + (pragma.Name == ForeignKeys ? " To disable foreign keys permanently, create the database WITH foreign_keys = off." : "")
+                + (
+                    pragma.Name == Pragma.ForeignKeys
+                        ? " To disable foreign keys permanently, create the database WITH foreign_keys = off."
+                        : ""
+                )
         );
 
     /// <summary>The error for <c>PRAGMA foreign_keys = ON</c> in a database without foreign keys.</summary>
@@ -145,12 +146,15 @@ internal static class PragmaRules
             case PragmaUse.Describe when pragma is { Name: TableList, Argument: null }:
                 sql = $"SELECT * FROM pragma_table_list WHERE {SchemaListing.IsOfUser("name")}";
                 return null;
+            case PragmaUse.Describe when pragma.Name == Pragma.ResultInfo:
+                return ResultInfo.Describe(connection, pragma.Argument ?? "", ref sql);
             case PragmaUse.Report when pragma.Name == BusyTimeout:
                 sql = $"SELECT {connection.ClientBusyTimeoutMs} AS timeout";
                 return null;
             case PragmaUse.Report:
                 // SQLite classifies PRAGMA journal_mode as a write, even without a value.
-                sql = $"SELECT '{Read(connection, pragma.Name)}' AS {pragma.Name}";
+                var current = Read(connection, pragma.Name);
+                sql = $"SELECT {(long.TryParse(current, out _) ? current : $"'{current}'")} AS {pragma.Name}";
                 return null;
             case PragmaUse.Maintain when pragma.Name == WalCheckpoint:
                 sql = "SELECT 0 AS busy, 0 AS log, 0 AS checkpointed";
@@ -163,7 +167,7 @@ internal static class PragmaRules
                 setsSameValue = IsInEffect(pragma, value);
                 sql = $"PRAGMA {pragma.Name} = {SqlName.Quote(value)}";
                 return setsSameValue ? null
-                    : pragma is { Name: ForeignKeys, IsOn: true } ? WithoutForeignKeys
+                    : pragma is { Name: Pragma.ForeignKeys, IsOn: true } ? WithoutForeignKeys
                     : use == PragmaUse.Transaction ? SettingOutsideTransaction(pragma)
                     : new(
                         FailureCode.Forbidden,

@@ -151,6 +151,9 @@ internal static class SqliteErrors
             _ => Cause.Statement,
         };
 
+    /// <summary>The error that SQLite would report for a statement that DistDb executes itself.</summary>
+    public static Failure Rejected(string message) => new(FailureCode.SqlError, message, Error);
+
     /// <summary>Creates the error for the statement that just failed.</summary>
     /// <exception cref="StorageFailedException">The storage has failed, or may be damaged.</exception>
     public static Failure ToFailure(Connection connection, int code)

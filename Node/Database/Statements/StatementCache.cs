@@ -94,7 +94,7 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
 
         if (TransactionControl.FindSyntaxError(sql) is { } invalid)
         {
-            failure = invalid;
+            failure = SqliteErrors.Rejected(invalid);
             return false;
         }
 
@@ -156,7 +156,10 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
         }
 
         // SQLite compiles VACUUM without asking the authorizer. It changes no rows, and this node executes it itself.
-        kind = isVacuum ? StatementKind.RowWrite : kind;
+        kind =
+            isVacuum ? StatementKind.RowWrite
+            : kind == StatementKind.Schema && TemporarySchema.IsDrop(sql) ? StatementKind.TemporarySchema
+            : kind;
         var summary = isVacuum ? StatementSummary.Vacuum : authorizer.Summarize(kind);
 
         // The rules for a PRAGMA depend on the current settings, and SQLite compiles it for each execution anyway.

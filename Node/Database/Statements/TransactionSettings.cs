@@ -1,3 +1,4 @@
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 
 namespace DistDb.Node.Database.Statements;
@@ -28,7 +29,7 @@ internal sealed class TransactionSettings(Connection connection, StatementCache 
     {
         for (var i = statements.Count - 1; i >= 0 && Pragma.Parse(statements[i].Sql) is { } pragma && IsChange(pragma); i--)
         {
-            if (pragma.IsOn != (pragma.Name == PragmaRules.ForeignKeys))
+            if (pragma.IsOn != (pragma.Name == Pragma.ForeignKeys))
             {
                 return (i, pragma);
             }
@@ -43,22 +44,22 @@ internal sealed class TransactionSettings(Connection connection, StatementCache 
     {
         switch (pragma.Name)
         {
-            case PragmaRules.ForeignKeys when !pragma.IsOn:
+            case Pragma.ForeignKeys when !pragma.IsOn:
                 SwitchForeignKeysOff();
                 return null;
-            case PragmaRules.ForeignKeys when !foreignKeys:
+            case Pragma.ForeignKeys when !foreignKeys:
                 return PragmaRules.WithoutForeignKeys;
-            case PragmaRules.ForeignKeys:
+            case Pragma.ForeignKeys:
                 // Migrations end with this statement, and the rest of the transaction must not suddenly cascade. So it takes effect at the
                 // end of the transaction.
                 return null;
-            case PragmaRules.LegacyAlterTable:
+            case Pragma.LegacyAlterTable:
                 connection.UseLegacyAlterTable(pragma.IsOn);
                 IsLegacyAlterTable = pragma.IsOn;
                 return null;
-            case PragmaRules.DeferForeignKeys when !pragma.IsOn && connection.HasForeignKeyViolation:
+            case Pragma.DeferForeignKeys when !pragma.IsOn && connection.HasForeignKeyViolation:
                 return ForeignKeyViolation;
-            case PragmaRules.DeferForeignKeys:
+            case Pragma.DeferForeignKeys:
                 connection.DeferForeignKeys(pragma.IsOn);
                 _areForeignKeysDeferred = pragma.IsOn;
                 return null;

@@ -1,3 +1,4 @@
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Changes;
 using DistDb.Node.Database.Statements;
@@ -76,24 +77,39 @@ internal sealed class InteractiveStatementExecutor(
             if (pragma.Argument is null || PragmaRules.UseOf(pragma.Name) != PragmaUse.Stored)
             {
                 kind = InteractiveStatementKind.Read;
-                return statements.DescribeSchema(statement, out result);
+                return Describe(statement, rights, out result);
             }
         }
 
-        if (!cache.TryGet(statement.Sql, out var prepared, out var failure))
+        var isCompiled = cache.TryGet(statement.Sql, out var prepared, out var failure);
+        var (isRead, isSchemaChange) = (prepared?.Kind == StatementKind.Read, prepared?.Kind.ChangesSchema() == true);
+        prepared?.Release();
+        if (isCompiled)
         {
-            _pinNothing.Run();
-            return failure;
+            kind = isRead ? InteractiveStatementKind.Read : InteractiveStatementKind.Write;
+            connection.SeedEntry(new(0, context.TimeMs, context.Seed), isRead ? ordinals.Read : ordinals.Write);
+            if (!isRead)
+            {
+                return RunInSavepoint(statement, isSchemaChange, rights, collectRows: !isLogged, out result);
+            }
+
+            failure = RunLimited(statement, rights, collectRows: !isLogged, out result);
         }
 
-        var isRead = prepared.Kind == StatementKind.Read;
-        var isSchemaChange = prepared.Kind == StatementKind.Schema;
-        prepared.Release();
-        kind = isRead ? InteractiveStatementKind.Read : InteractiveStatementKind.Write;
-        connection.SeedEntry(new(0, context.TimeMs, context.Seed), isRead ? ordinals.Read : ordinals.Write);
-        return isRead
-            ? RunLimited(statement, rights, collectRows: !isLogged, out result)
-            : RunInSavepoint(statement, isSchemaChange, rights, collectRows: !isLogged, out result);
+        if (failure?.Code == FailureCode.Forbidden && !isLogged && new ScriptStatement(statement.Sql, 1).Verb == "SELECT")
+        {
+            // It may only use something that writes cannot use, such as pragma_table_info().
+            kind = InteractiveStatementKind.Read;
+            connection.SeedEntry(new(0, context.TimeMs, context.Seed), ordinals.Read);
+            return Describe(statement, rights, out result);
+        }
+
+        if (!isCompiled)
+        {
+            _pinNothing.Run();
+        }
+
+        return failure;
     }
 
     public void Dispose()
@@ -153,17 +169,20 @@ internal sealed class InteractiveStatementExecutor(
         return failure;
     }
 
-    private Failure? RunLimited(Statement statement, WriteRights rights, bool collectRows, out StatementResult? result)
-    {
-        var failure = statements.Run(statement, isTransaction: true, rights, collectRows, out result);
-        return failure is null && statements.KeptBytesLeft < 0
+    private Failure? RunLimited(Statement statement, WriteRights rights, bool collectRows, out StatementResult? result) =>
+        statements.Run(statement, isTransaction: true, rights, collectRows, out result) ?? CheckSize(rights);
+
+    private Failure? Describe(Statement statement, WriteRights rights, out StatementResult? result) =>
+        statements.ReadUnlogged(statement, out result) ?? CheckSize(rights);
+
+    private Failure? CheckSize(WriteRights rights) =>
+        statements.KeptBytesLeft < 0
             ? new(
                 FailureCode.TooLarge,
                 $"The result exceeds the limit of {rights.ResultBytesMax} bytes for a statement in an interactive "
                     + "transaction; narrow it with WHERE, LIMIT or fewer columns."
             )
-            : failure;
-    }
+            : null;
 
     /// <summary>Executes a savepoint statement. SQLite's savepoints get internal names that cannot conflict with the client's.</summary>
     private Failure? RunControl(TransactionControl control)
@@ -171,13 +190,13 @@ internal sealed class InteractiveStatementExecutor(
         if (control.Verb is TransactionVerb.Begin or TransactionVerb.Commit or TransactionVerb.Rollback)
         {
             _pinNothing.Run();
-            return new(FailureCode.SqlError, "cannot start a transaction within a transaction", SqliteErrors.Error);
+            return SqliteErrors.Rejected("cannot start a transaction within a transaction");
         }
 
-        if (_savepoints.Apply(control, out var depth) is { } failure)
+        if (_savepoints.Apply(control, out var depth) is { } unknown)
         {
             _pinNothing.Run();
-            return failure;
+            return SqliteErrors.Rejected(unknown);
         }
 
         connection.RunInternal(

@@ -43,6 +43,9 @@ internal sealed class InteractiveTransaction(TransactionContext context, bool wi
     /// <summary>Whether nobody else can write to its database from now on.</summary>
     public bool HasTurn { get; set; }
 
+    /// <summary>The master if the client has sent one of the statements to it; otherwise null.</summary>
+    public int? Master { get; set; }
+
     /// <summary>The statements whose results matter, in order.</summary>
     public IReadOnlyList<InteractiveStep> Steps => _steps;
 

@@ -130,7 +130,7 @@ internal sealed class StatementExecutor(
         OnlyDeletes = OnlyDeletes && (kind == StatementKind.Read || FreesSpace(prepared.Summary, statement.Sql));
         try
         {
-            if (FindRefusal(kind, isTransaction, rights) is { } refusal)
+            if (FindRefusal(kind, statement.Sql, isTransaction, rights) is { } refusal)
             {
                 return refusal;
             }
@@ -150,8 +150,9 @@ internal sealed class StatementExecutor(
                 return captured;
             }
 
-            if (kind == StatementKind.Schema)
+            if (kind.ChangesSchema())
             {
+                connection.HasUsedTemporaryTables |= kind == StatementKind.TemporarySchema;
                 schema.OnChanging();
             }
 
@@ -186,7 +187,7 @@ internal sealed class StatementExecutor(
             prepared.Release();
         }
 
-        if (kind != StatementKind.Schema)
+        if (!kind.ChangesSchema())
         {
             return null;
         }
@@ -215,12 +216,23 @@ internal sealed class StatementExecutor(
         return failure;
     }
 
+    /// <summary>Drops the temporary tables and views of a write that has succeeded. A rollback removes them by itself.</summary>
+    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
+    public void DropTemporarySchema()
+    {
+        if (schema.IsChangedByWrite && connection.HasUsedTemporaryTables)
+        {
+            schema.Reload();
+            TemporarySchema.Drop(connection);
+        }
+    }
+
     /// <summary>Changes a setting for the rest of the transaction.</summary>
     /// <returns>Why it is rejected, or null.</returns>
     public Failure? ChangeSetting(Pragma pragma) => settings.Change(pragma);
 
-    /// <summary>Executes a PRAGMA that describes the schema and is not logged.</summary>
-    public Failure? DescribeSchema(Statement statement, out StatementResult? result)
+    /// <summary>Executes a read that is not logged, so that it may also describe the schema and the connection.</summary>
+    public Failure? ReadUnlogged(Statement statement, out StatementResult? result)
     {
         result = null;
         using var single = new StatementCache(connection, 1);
@@ -312,7 +324,7 @@ internal sealed class StatementExecutor(
         || summary == StatementSummary.Vacuum
         || (new SqlTokens(sql) is var tokens && (tokens.IsKeyword("DELETE") || tokens.IsKeyword("DROP")));
 
-    private Failure? FindRefusal(StatementKind kind, bool isTransaction, WriteRights rights) =>
+    private Failure? FindRefusal(StatementKind kind, string sql, bool isTransaction, WriteRights rights) =>
         kind switch
         {
             StatementKind.Schema when rights.Role < TokenRole.Schema => TokenRoles.Refusal(
@@ -320,12 +332,17 @@ internal sealed class StatementExecutor(
                 TokenRole.Schema,
                 rights.Role
             ),
-            StatementKind.RowWrite when rights.Role < TokenRole.Write => TokenRoles.Refusal("Changing rows", TokenRole.Write, rights.Role),
+            StatementKind.RowWrite or StatementKind.TemporarySchema when rights.Role < TokenRole.Write => TokenRoles.Refusal(
+                "Changing rows",
+                TokenRole.Write,
+                rights.Role
+            ),
             not StatementKind.Read when schema.Fault is { } fault => new(FailureCode.Conflict, $"{fault} Nothing was changed."),
             StatementKind.Schema when !rights.MayChangeSchema => new(
                 FailureCode.NotMaster,
                 "Only the master may change the schema; send this statement to it."
             ),
+            StatementKind.TemporarySchema when !isTransaction && !TemporarySchema.IsDrop(sql) => TemporarySchema.OutsideTransaction,
             StatementKind.Read when !isTransaction => new(
                 FailureCode.BadRequest,
                 "The statement only reads; send it with command \"query\"."

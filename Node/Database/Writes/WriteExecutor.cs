@@ -241,6 +241,7 @@ internal sealed class WriteExecutor(
             // SQLite checks deferred foreign keys at COMMIT, where a violation would affect all writes of the entry.
             if (!connection.HasForeignKeyViolation)
             {
+                statements.DropTemporarySchema();
                 return null;
             }
 

@@ -75,7 +75,13 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     {
         ClearCaches();
 
-        // This must be first, because a savepoint makes virtual tables write to their shadow tables.
+        // First, because the other checks use names that a temporary table could hide.
+        if (TemporarySchema.Check(connection) is { } temporary)
+        {
+            return temporary;
+        }
+
+        // This must be next, because a savepoint makes virtual tables write to their shadow tables.
         if (FindFault() is { } found)
         {
             return new(FailureCode.Forbidden, SchemaFault.Explain(found));

@@ -47,6 +47,7 @@ internal sealed class WriterTransaction(Connection connection) : IDisposable
             _dataVersion = null;
         }
 
+        connection.DeleteTemporaryFile();
         _begin.Run();
         _isOpen = true;
         _totalChanges = connection.TotalChanges;

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Reads;
@@ -47,6 +48,12 @@ internal sealed class Transaction : IDisposable
 
     /// <summary>The transaction's options.</summary>
     public TransactionOptions Options => _options;
+
+    /// <summary>
+    /// The node to which the client has sent its current request; null for this one. If that is the master, the transaction may change the
+    /// schema from then on.
+    /// </summary>
+    public NodeId? Via { get; set; }
 
     /// <summary>Why the transaction ended without the client's request; null if it did not.</summary>
     public Failure? Loss => _loss;
@@ -116,7 +123,9 @@ internal sealed class Transaction : IDisposable
         {
             if (_options.Mode == TransactionMode.ReadOnly)
             {
-                return _savepoints.Apply(control, out _) is { } unknown ? new(null, unknown) : new(new(0, 0, null), null);
+                return _savepoints.Apply(control, out _) is { } unknown
+                    ? new(null, SqliteErrors.Rejected(unknown))
+                    : new(new(0, 0, null), null);
             }
 
             // A client that creates a savepoint is about to write.
@@ -414,6 +423,7 @@ internal sealed class Transaction : IDisposable
                 )
                 {
                     Describes = describes,
+                    Via = Via,
                 };
                 var started = _owner.Time.GetTimestamp();
                 var reply = await _desk.SendAsync(_leader.Value.Leader, request).WaitAsync(cancellationToken).ConfigureAwait(false);

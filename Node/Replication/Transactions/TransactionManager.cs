@@ -466,8 +466,9 @@ internal sealed class TransactionManager(
             return new(null, new(FailureCode.TooLarge, detail));
         }
 
+        content.Master = request.Via == applied.Rules.Master ? request.Via.Value.Value : content.Master;
         var rights = new WriteRights(
-            applied.Rules.MayChangeSchema(transaction.Origin.Value, start.Client),
+            applied.Rules.MayChangeSchema(content.Master ?? transaction.Origin.Value, start.Client),
             start.Role,
             limits.ResultBytesMax
         )

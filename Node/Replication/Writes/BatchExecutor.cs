@@ -244,13 +244,13 @@ internal sealed class BatchExecutor(
     private bool HasLostRights(Run run) =>
         applied.Rules is var rules
         && rules != run.Rules
-        && run.Batch.Succeeded.Select(s => s.Write.Command)
+        && run.Batch.Succeeded.Select(s => s.Write)
             .Any(write =>
-                rules.RefusalOf(write.Client, write.Token) is not null
+                rules.RefusalOf(write.Command.Client, write.Command.Token) is not null
                 || (
                     run.Batch.Transaction!.Writer.HasChangedSchema
-                    && run.Rules.MayChangeSchema(write.Id.Node, write.Client)
-                    && !rules.MayChangeSchema(write.Id.Node, write.Client)
+                    && run.Rules.MayChangeSchema(write.SchemaNode, write.Command.Client)
+                    && !rules.MayChangeSchema(write.SchemaNode, write.Command.Client)
                 )
             );
 
@@ -355,7 +355,7 @@ internal sealed class BatchExecutor(
         }
 
         var rights = new WriteRights(
-            MayChangeSchema: run.Rules.MayChangeSchema(write.Command.Id.Node, write.Command.Client),
+            MayChangeSchema: run.Rules.MayChangeSchema(write.SchemaNode, write.Command.Client),
             write.Command.Role,
             write.ResultBytesMax
         )
@@ -372,7 +372,7 @@ internal sealed class BatchExecutor(
         {
             outcome = write.Command.Interactive is null
                 ? ExecuteWrite(write.Command, batch, rights, limit)
-                : ExecuteCommit(ref write, batch, rights, limit);
+                : ExecuteCommit(ref write, run, rights, limit);
         }
         catch (Exception e) when (e is not (DatabaseTamperedException or StorageFailedException { IsOfFile: true }))
         {
@@ -415,9 +415,9 @@ internal sealed class BatchExecutor(
 
     /// <summary>Executes the statements of an interactive transaction, if they still have the results that its client saw.</summary>
     /// <param name="write">The commit from the client's node. It receives the statements.</param>
-    private WriteOutcome ExecuteCommit(ref QueuedWrite write, ExecutedBatch batch, WriteRights rights, TimeSpan limit)
+    private WriteOutcome ExecuteCommit(ref QueuedWrite write, Run run, WriteRights rights, TimeSpan limit)
     {
-        var (commit, entry, deadline) = (write.Command, batch.Transaction, _time.DeadlineAfter(limit));
+        var (commit, entry, deadline) = (write.Command, run.Batch.Transaction, _time.DeadlineAfter(limit));
         var failure = transactions.Find(commit, out var content)
             ?? entry?.Writer.Confirm(
                 content!,
@@ -449,8 +449,9 @@ internal sealed class BatchExecutor(
             Interactive = content.Context,
             WithoutForeignKeys = content.WithoutForeignKeys,
         };
-        write = write with { Command = commit };
-        var outcome = ExecuteWrite(commit, batch, rights with { Expected = content.Effect }, deadline.Remaining);
+        write = write with { Command = commit, Master = content.Master };
+        rights = rights with { Expected = content.Effect, MayChangeSchema = run.Rules.MayChangeSchema(write.SchemaNode, commit.Client) };
+        var outcome = ExecuteWrite(commit, run.Batch, rights, deadline.Remaining);
 
         // Another transaction had the same statements. The results that this one's client has seen are not committed.
         return outcome is WriteOutcome.Duplicate { Index: var index }

@@ -20,6 +20,12 @@ internal sealed record QueuedWrite(
     /// </summary>
     public LeaderTransaction? Turn { get; init; }
 
+    /// <summary>For a commit: the master if a statement of the transaction was sent to it. Otherwise null.</summary>
+    public int? Master { get; init; }
+
+    /// <summary>The node that must be the master if the write changes the schema.</summary>
+    public int SchemaNode => Master ?? Command.Id.Node;
+
     /// <summary>Whether it took too long to share a batch, so that the writes behind it must stay in the queue.</summary>
     public bool RunsAlone { get; init; }
 

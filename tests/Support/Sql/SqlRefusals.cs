@@ -34,13 +34,8 @@ internal static class SqlRefusals
             "PRAGMA case_sensitive_like = ON"
         ),
         new(
-            "temporary tables, indexes, views and triggers (`TEMP`)",
-            "CREATE TEMP TABLE x(a)",
-            "CREATE TEMPORARY TABLE x AS SELECT 1",
-            "CREATE TABLE temp.x(a)",
+            "temporary triggers and virtual tables",
             "CREATE VIRTUAL TABLE temp.x USING fts5(a)",
-            "CREATE TEMP VIEW x AS SELECT 1",
-            "CREATE VIEW temp.x AS SELECT 1",
             "CREATE TEMP TRIGGER x AFTER INSERT ON t BEGIN SELECT 1; END"
         ),
         new(

@@ -137,9 +137,7 @@ public sealed class RefusalTests(ApiCluster api)
                 data.Add(command, "PRAGMA writable_schema = ON", 403, "forbidden", "writable_schema");
                 data.Add(command, "PRAGMA threads", 403, "forbidden", "threads");
                 data.Add(command, "DELETE FROM sqlite_master", 400, "sql_error", "sqlite_master");
-                data.Add(command, "CREATE TEMP TABLE x (a)", 403, "forbidden", "emporary");
-                data.Add(command, "CREATE TABLE temp.x (a)", 403, "forbidden", "emporary");
-                data.Add(command, "CREATE TEMP VIEW x AS SELECT 1", 403, "forbidden", "emporary");
+                data.Add(command, "CREATE VIRTUAL TABLE temp.x USING fts5(a)", 403, "forbidden", "emporary");
                 data.Add(command, "SELECT load_extension('x')", 403, "forbidden", "load_extension");
                 data.Add(command, "INSERT INTO t (a) VALUES (load_extension('x'))", 403, "forbidden", "load_extension");
                 data.Add(command, "INSERT INTO t (a) SELECT total_changes()", 403, "forbidden", "total_changes");

@@ -144,20 +144,10 @@ public sealed class ProviderTests(SharedCluster shared) : IClassFixture<SharedCl
         }
 
         (await connection.ExecuteScalarAsync<long>("SELECT a FROM moved")).Should().Be(1);
-        await using var late = await connection.BeginTransactionAsync();
-        await connection.ExecuteAsync("INSERT INTO moved VALUES (2)", transaction: late);
-        (
-            await connection
-                .Awaiting(c => c.ExecuteAsync("DROP TABLE moved", transaction: late))
-                .Should()
-                .ThrowAsync<DistDbException>("the statements before it cannot be repeated")
-        )
-            .Which.Code.Should()
-            .Be("not_master");
     }
 
     [Fact]
-    public async Task Transaction_keeps_the_statements_before_a_failed_one_and_does_not_move()
+    public async Task Transaction_keeps_the_statements_before_a_failed_one_and_can_then_change_the_schema()
     {
         var other = shared.Cluster.Nodes.First(node => node != shared.Cluster.Master);
         await using var connection = new DistDbConnection($"Servers={shared.Cluster.Master.Address}");
@@ -169,12 +159,9 @@ public sealed class ProviderTests(SharedCluster shared) : IClassFixture<SharedCl
             .Awaiting(c => c.ExecuteAsync("INSERT INTO half_done VALUES (1); INSERT INTO half_done VALUES (1)", transaction: transaction))
             .Should()
             .ThrowAsync<DistDbException>();
-        await remote
-            .Awaiting(c => c.ExecuteAsync("CREATE TABLE not_created (a)", transaction: transaction))
-            .Should()
-            .ThrowAsync<DistDbException>("the first row would be lost if the transaction began again");
+        await remote.ExecuteAsync("ALTER TABLE half_done RENAME TO done", transaction: transaction);
         await transaction.CommitAsync();
-        (await remote.ExecuteScalarAsync<long>("SELECT count(*) FROM half_done")).Should().Be(1);
+        (await remote.ExecuteScalarAsync<long>("SELECT count(*) FROM done")).Should().Be(1);
     }
 
     [Fact]
@@ -417,8 +404,8 @@ public sealed class ProviderTests(SharedCluster shared) : IClassFixture<SharedCl
             .GetSchema("Columns", [null, null, "described", null])
             .Rows.Cast<DataRow>()
             .Select(row => (row["COLUMN_NAME"], row["DATA_TYPE"], row["IS_NULLABLE"], row["PRIMARY_KEY"]));
-        columns.Should().Equal(("id", "INTEGER", true, true), ("name", "VARCHAR(20)", false, false));
-        connection.GetSchema().Rows.Count.Should().Be(3);
+        columns.Should().Equal(("id", "INTEGER", true, true), ("name", "VARCHAR", false, false));
+        connection.GetSchema().Rows.Count.Should().Be(8);
 
         await using var command = connection.CreateCommand();
         command.CommandText = "SELECT id, name, id * 1.5 AS more FROM described /* all";

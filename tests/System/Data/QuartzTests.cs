@@ -7,7 +7,7 @@ using Quartz.Impl.AdoJobStore;
 
 namespace DistDb.Tests.System.Data;
 
-/// <summary>Quartz.NET with the settings in docs/clients/csharp.md.</summary>
+/// <summary>Quartz.NET with the settings in docs/clients/libraries.md.</summary>
 public sealed class QuartzTests
 {
     private const int JobCount = 20;

@@ -3,8 +3,6 @@ using System.Data.Common;
 using System.Globalization;
 using System.Text;
 using Dapper;
-using DistDb.Data;
-using Microsoft.Data.Sqlite;
 
 namespace DistDb.Tests.System.Data;
 
@@ -358,17 +356,9 @@ public sealed class SideBySideTests(SharedCluster shared) : IClassFixture<Shared
         ours.Should().Be(theirs);
     }
 
-    private async Task<Pair> OpenAsync(string database)
-    {
-        var master = new DistDbConnection($"Servers={shared.Cluster.Master.Address}");
-        await master.OpenAsync();
-        await master.ExecuteAsync($"CREATE DATABASE IF NOT EXISTS {database}");
-        var ours = new DistDbConnection($"Servers={string.Join(',', shared.Cluster.Nodes.Select(n => n.Address))};Database={database}");
-        await ours.OpenAsync();
-        return new(ours);
-    }
+    private Task<ProviderPair> OpenAsync(string database) => ProviderPair.OpenAsync(shared.Cluster, database);
 
-    private static async Task Same<T>(Pair pair, Func<IDbConnection, Task<IEnumerable<T>>> send)
+    private static async Task Same<T>(ProviderPair pair, Func<IDbConnection, Task<IEnumerable<T>>> send)
     {
         var theirs = (await send(pair.Theirs)).Select(row => Flat(row)).ToList();
         var ours = (await send(pair.Ours)).Select(row => Flat(row)).ToList();
@@ -376,7 +366,7 @@ public sealed class SideBySideTests(SharedCluster shared) : IClassFixture<Shared
         theirs.Should().NotBeEmpty();
     }
 
-    private static Task Same(Pair pair, Func<IDbConnection, Task<object?[]>> send) =>
+    private static Task Same(ProviderPair pair, Func<IDbConnection, Task<object?[]>> send) =>
         Same(pair, async connection => (IEnumerable<object?>)await send(connection));
 
     private static string Flat(object? row) =>
@@ -495,7 +485,7 @@ public sealed class SideBySideTests(SharedCluster shared) : IClassFixture<Shared
         command.Parameters.Add(parameter);
     }
 
-    private static string Text(object? value) =>
+    internal static string Text(object? value) =>
         value switch
         {
             null => "nothing",
@@ -532,32 +522,5 @@ public sealed class SideBySideTests(SharedCluster shared) : IClassFixture<Shared
         public int OtherId { get; init; }
 
         public string? Name { get; init; }
-    }
-
-    private sealed class Pair : IDisposable
-    {
-        private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("distdb-data-");
-
-        public Pair(DistDbConnection ours)
-        {
-            Ours = ours;
-            Theirs = new($"Data Source={_folder.FullName}/theirs.db;Pooling=False");
-            Theirs.Open();
-        }
-
-        public SqliteConnection Theirs { get; }
-
-        public DistDbConnection Ours { get; }
-
-        public IEnumerable<DbConnection> Both => [Theirs, Ours];
-
-        public (T Theirs, T Ours) Each<T>(Func<DbConnection, T> send) => (send(Theirs), send(Ours));
-
-        public void Dispose()
-        {
-            Ours.Dispose();
-            Theirs.Dispose();
-            _folder.Delete(recursive: true);
-        }
     }
 }

@@ -9,6 +9,7 @@ public sealed partial class DocumentedCodeCoverageTests
     private static readonly string[] _tests =
     [
         "tests/System/Data/DocumentedCodeTests.cs",
+        "tests/System/Data/LibraryTests.cs",
         "tests/System/Data/QuartzTests.cs",
         "tests/Ecosystem/Aspire/DocumentedCodeTests.cs",
     ];

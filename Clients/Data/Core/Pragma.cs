@@ -1,12 +1,24 @@
-using DistDb.Data.Core;
-
-namespace DistDb.Node.Database.Statements;
+namespace DistDb.Data.Core;
 
 /// <summary>A parsed <c>PRAGMA</c> statement.</summary>
 /// <param name="Schema">Such as <c>main</c>, or null.</param>
+/// <param name="Name">In lower case.</param>
 /// <param name="Argument">The value to set, or the object to describe; null if there is none.</param>
 internal sealed record Pragma(string? Schema, string Name, string? Argument)
 {
+    public const string ForeignKeys = "foreign_keys";
+    public const string DeferForeignKeys = "defer_foreign_keys";
+    public const string LegacyAlterTable = "legacy_alter_table";
+
+    /// <summary>DistDb's own: describes the result columns of the statement in its argument.</summary>
+    public const string ResultInfo = "result_info";
+
+    /// <summary>Whether it reads or changes a setting of the client's connection.</summary>
+    public bool IsOfSession => Name is ForeignKeys or DeferForeignKeys or LegacyAlterTable;
+
+    /// <summary>Whether it reads or changes a value that is stored in the database and replicated.</summary>
+    public bool IsStored => Name is "application_id" or "user_version";
+
     /// <summary>Whether SQLite interprets the argument as true.</summary>
     public bool IsOn => Argument?.ToUpperInvariant() is "ON" or "TRUE" or "YES" || (int.TryParse(Argument, out var number) && number != 0);
 

@@ -1,6 +1,4 @@
-using DistDb.Node.Commands;
-
-namespace DistDb.Node.Database.Statements;
+namespace DistDb.Data.Core;
 
 /// <summary>
 /// The names of a transaction's open savepoints, with SQLite's rules: a name refers to the last savepoint with that name, and the case of
@@ -13,15 +11,19 @@ internal sealed class SavepointStack
     /// <summary>The number of open savepoints.</summary>
     public int Count => _names.Count;
 
+    /// <summary>The position of a savepoint, from 0; negative if it is not open.</summary>
+    public int DepthOf(string name) => _names.FindLastIndex(open => AreSame(open, name));
+
     /// <summary>Executes a savepoint statement.</summary>
+    /// <param name="control">The statement.</param>
     /// <param name="depth">The position of the savepoint, from 0.</param>
-    /// <returns>Why it failed, or null.</returns>
-    public Failure? Apply(TransactionControl control, out int depth)
+    /// <returns>SQLite's message if it failed, or null.</returns>
+    public string? Apply(TransactionControl control, out int depth)
     {
-        depth = control.Verb == TransactionVerb.Savepoint ? _names.Count : _names.FindLastIndex(name => AreSame(name, control.Name));
+        depth = control.Verb == TransactionVerb.Savepoint ? _names.Count : DepthOf(control.Name);
         if (depth < 0)
         {
-            return new(FailureCode.SqlError, $"no such savepoint: {control.Name}", SqliteErrors.Error);
+            return $"no such savepoint: {control.Name}";
         }
 
         // ROLLBACK TO keeps the savepoint open.

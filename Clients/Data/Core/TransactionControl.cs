@@ -1,8 +1,6 @@
 using System.Collections.Frozen;
-using DistDb.Data.Core;
-using DistDb.Node.Commands;
 
-namespace DistDb.Node.Database.Statements;
+namespace DistDb.Data.Core;
 
 /// <summary>The kinds of transaction control statements.</summary>
 internal enum TransactionVerb
@@ -37,6 +35,7 @@ internal enum TransactionMode
 /// </summary>
 /// <param name="Verb">The kind of statement.</param>
 /// <param name="Mode">For <c>BEGIN</c>; includes <c>CONCURRENT</c>, and libSQL's <c>READONLY</c>.</param>
+/// <param name="Name">The name of a savepoint.</param>
 internal sealed record TransactionControl(TransactionVerb Verb, TransactionMode Mode = TransactionMode.Deferred, string Name = "")
 {
     private static readonly string[] _firstWords = ["BEGIN", "COMMIT", "END", "ROLLBACK", "SAVEPOINT", "RELEASE"];
@@ -68,10 +67,10 @@ internal sealed record TransactionControl(TransactionVerb Verb, TransactionMode 
     }
 
     /// <summary>
-    /// Returns SQLite's error if a statement begins like transaction control but is invalid; otherwise null. SQLite cannot report it,
+    /// Returns SQLite's message if a statement begins like transaction control but is invalid; otherwise null. SQLite cannot report it,
     /// because it calls the authorizer, which rejects these statements, before it has read the rest.
     /// </summary>
-    public static Failure? FindSyntaxError(string sql)
+    public static string? FindSyntaxError(string sql)
     {
         var tokens = new SqlTokens(sql);
         while (tokens.TakeSymbol(';')) { }
@@ -81,13 +80,12 @@ internal sealed record TransactionControl(TransactionVerb Verb, TransactionMode 
             return null;
         }
 
-        var message = tokens.Current.Kind switch
+        return tokens.Current.Kind switch
         {
             SqlTokenKind.End => "incomplete input",
             SqlTokenKind.Broken => $"unrecognized token: \"{sql[tokens.CurrentRange]}\"",
             _ => $"near \"{sql[tokens.CurrentRange]}\": syntax error",
         };
-        return new(FailureCode.SqlError, message, SqliteErrors.Error);
     }
 
     /// <summary>Reads as many tokens as SQLite's grammar allows. Returns null if they are not a complete statement.</summary>

@@ -1,0 +1,344 @@
+using DistDb.Data.Core;
+
+namespace DistDb.Data;
+
+/// <summary>
+/// A session's open transaction. It begins with its first statement, whose node manages it. Its statements are never repeated: after a lost
+/// response, it is rolled back, and all further statements fail.
+/// </summary>
+/// <param name="session">Has the counters, and the settings at the beginning.</param>
+/// <param name="cluster">The nodes.</param>
+/// <param name="database">The database.</param>
+/// <param name="options">Its mode, and whether foreign keys are enforced.</param>
+internal sealed class ServerTransaction(Session session, Cluster cluster, string database, DistDbTransactionOptions options)
+{
+    /// <summary>
+    /// The leader executes the statements again for the commit, and then a follower. Each may need three times as long as at first.
+    /// </summary>
+    private const int CommitTimeFactor = 6;
+
+    /// <summary>A tenth of what a node accepts in one request, so that long scripts also stay below its size limit.</summary>
+    private const int RequestStatementsMax = 1000;
+
+    /// <summary>Timeout for a rollback. If it expires, the node rolls back the idle transaction later.</summary>
+    private static readonly TimeSpan _rollbackTimeout = TimeSpan.FromSeconds(2);
+
+    /// <summary>Changes of settings wait for the next write, because a node rejects one that no write follows.</summary>
+    private readonly List<BoundStatement> _settings = [.. session.Settings.Preamble.Select(sql => new BoundStatement(sql, []))];
+
+    private DistDbTransactionOptions _options = options;
+
+    // Its node and its path there; null until its first statement.
+    private (Uri Server, string Path)? _place;
+    private TimeSpan _statementsTime;
+    private bool _mayHaveWritten;
+    private DistDbException? _loss;
+
+    /// <summary>Whether it takes the write lock if its first statement writes, as a deferred transaction of SQLite does.</summary>
+    public bool LocksForFirstWrite { get; init; }
+
+    /// <summary>The open savepoints if the first of them has begun the transaction; otherwise null.</summary>
+    public SavepointStack? Savepoints { get; init; }
+
+    /// <summary>Whether foreign keys are not enforced.</summary>
+    public bool WithoutForeignKeys { get; private set; } = !options.ForeignKeys;
+
+    /// <summary>Whether it has ended on its node without a commit, or the outcome of its commit is unknown.</summary>
+    public bool IsLost => _loss is not null;
+
+    /// <summary>Whether a statement has ended it on purpose, with <c>OR ROLLBACK</c> or <c>RAISE(ROLLBACK)</c>.</summary>
+    public bool HasRolledItselfBack => _loss is { Code: "constraint" };
+
+    /// <summary>Changes a setting for the rest of the transaction.</summary>
+    public void Change(BoundStatement setting)
+    {
+        ThrowIfLost();
+        _settings.Add(setting);
+        WithoutForeignKeys |= setting.Pragma!.Name == Pragma.ForeignKeys;
+    }
+
+    /// <summary>Executes as many statements as can be sent together, at least one, up to the first that fails.</summary>
+    /// <returns>The result of each executed statement.</returns>
+    /// <exception cref="DistDbException">A statement failed, and the transaction continues without it; or it is lost.</exception>
+    public async Task<IReadOnlyList<StatementResult>> RunAsync(
+        IEnumerable<BoundStatement> statements,
+        TimeSpan timeout,
+        CancellationToken cancellation
+    )
+    {
+        ThrowIfLost();
+        var first = statements.First();
+        if (_place is null && LocksForFirstWrite && !first.IsRead)
+        {
+            _options = _options with { Mode = DistDbTransactionMode.Immediate };
+        }
+
+        if (_settings.Count > 0 && !first.IsRead)
+        {
+            try
+            {
+                await SendAsync(_settings, timeout, cancellation).ConfigureAwait(false);
+            }
+            catch (DistDbException e)
+            {
+                e.Statement = null;
+                throw;
+            }
+            finally
+            {
+                _settings.Clear();
+            }
+        }
+
+        // An error discards the results before it. So a statement that may need the master begins a request.
+        var request = statements
+            .Take(RequestStatementsMax)
+            .TakeWhile(next => (_place is null || first.MayChangeSchema || !next.MayChangeSchema) && (_settings.Count == 0 || next.IsRead));
+        return await SendAsync([.. request], timeout, cancellation).ConfigureAwait(false);
+    }
+
+    /// <summary>Commits it. If its node fails or does not respond, the result is requested from any node.</summary>
+    /// <param name="timeout">The time limit without the time that the statements need again.</param>
+    /// <param name="cancellation">Cancels the wait.</param>
+    /// <exception cref="DistDbException">The commit failed. Only after a violated foreign key does the transaction continue.</exception>
+    public async Task CommitAsync(TimeSpan timeout, CancellationToken cancellation)
+    {
+        ThrowIfLost();
+        if (_place is not var (server, path))
+        {
+            return;
+        }
+
+        timeout += timeout == Timeout.InfiniteTimeSpan ? TimeSpan.Zero : CommitTimeFactor * _statementsTime;
+        try
+        {
+            var counters = await new TransactionCommit(cluster, server, path, database, _mayHaveWritten, timeout)
+                .RunAsync(session.Counters, cancellation)
+                .ConfigureAwait(false);
+
+            // The rows of a concurrent transaction may have got other ids than at first.
+            session.Record(
+                counters ?? (_options.Mode == DistDbTransactionMode.Immediate ? null : session.Counters with { LastInsertRowid = null })
+            );
+            session.ConflictCount = 0;
+        }
+        catch (DistDbException e) when (e.Code != "constraint")
+        {
+            session.ConflictCount += e.Code == "busy" ? 1 : 0;
+            _loss = e;
+            throw;
+        }
+    }
+
+    /// <summary>Rolls it back, unless it is lost.</summary>
+    public Task RollbackAsync(CancellationToken cancellation) => _loss is null ? SendRollbackAsync(cancellation) : Task.CompletedTask;
+
+    /// <exception cref="DistDbException">The transaction is lost.</exception>
+    public void ThrowIfLost()
+    {
+        if (_loss is { } loss)
+        {
+            throw new DistDbException(loss.Message, loss.Code, loss.IsTransient, loss.Outcome, loss)
+            {
+                Server = loss.Server,
+                HttpStatus = loss.HttpStatus,
+            };
+        }
+    }
+
+    private async Task<IReadOnlyList<StatementResult>> SendAsync(
+        IReadOnlyList<BoundStatement> statements,
+        TimeSpan timeout,
+        CancellationToken cancellation
+    )
+    {
+        _mayHaveWritten |= _options.Mode != DistDbTransactionMode.ReadOnly && statements.Any(statement => !statement.IsKnownRead);
+        var started = TimeProvider.System.GetTimestamp();
+        try
+        {
+            var answer = await (
+                _place is { } place
+                    ? ContinueAsync(place, statements, timeout, cancellation)
+                    : BeginAsync(statements, timeout, cancellation)
+            ).ConfigureAwait(false);
+            session.Record(answer.Counters);
+            return answer.Results;
+        }
+        catch (DistDbException e)
+        {
+            session.Record(e.Counters);
+            session.ConflictCount += e.Code == "busy" ? 1 : 0;
+            throw;
+        }
+        finally
+        {
+            _statementsTime += TimeProvider.System.GetElapsedTime(started);
+        }
+    }
+
+    private async Task<Answer> ContinueAsync(
+        (Uri Server, string Path) place,
+        IReadOnlyList<BoundStatement> statements,
+        TimeSpan timeout,
+        CancellationToken cancellation
+    )
+    {
+        var timeoutMs = timeout == Timeout.InfiniteTimeSpan ? int.MaxValue : (int)timeout.TotalMilliseconds;
+        var step = Step(place.Path, RequestJson.Steps(statements, session.Counters, timeoutMs), timeout);
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        if (timeout != Timeout.InfiniteTimeSpan)
+        {
+            limit.CancelAfter(Cluster.WithGrace(timeout));
+        }
+
+        try
+        {
+            try
+            {
+                return await TryAsync(place.Server, step, limit.Token).ConfigureAwait(false);
+            }
+            catch (NodeFailure e) when (NeedsMaster(e))
+            {
+                return await SendToMasterAsync(e, step, limit.Token).ConfigureAwait(false);
+            }
+        }
+        catch (NodeFailure e) when (e.Code != DistDbException.Unreachable)
+        {
+            var failure = Cluster.Explain(step, e, mayBeDone: false);
+            if (e.TransactionState is not (null or "open") || e.Code is "no_such_transaction" or "internal")
+            {
+                _loss = failure;
+            }
+
+            throw failure;
+        }
+        catch (Exception e) when (e is NodeFailure or OperationCanceledException)
+        {
+            // The node may have executed the statements. Do not retry; without a commit they have no effect.
+            var why = e is NodeFailure ? e.Message : $"{place.Server.GetLeftPart(UriPartial.Authority)} did not respond in time.";
+            _loss = new(
+                $"{why} The transaction was rolled back; run it again from the beginning.",
+                "transaction_lost",
+                isTransient: true,
+                DistDbOutcome.NotDone,
+                e
+            )
+            {
+                Server = place.Server,
+            };
+            await SendRollbackAsync(CancellationToken.None).ConfigureAwait(false);
+            cancellation.ThrowIfCancellationRequested();
+            throw _loss;
+        }
+    }
+
+    /// <summary>
+    /// Sends a request that changes the schema to the master, which forwards it to the transaction's node. The master's own address may not
+    /// be reachable from here, so the other servers are tried too.
+    /// </summary>
+    private async Task<Answer> SendToMasterAsync(NodeFailure refusal, ServerRequest step, CancellationToken cancellation)
+    {
+        NodeFailure? unreachable = null;
+        foreach (var server in cluster.FindMaster(refusal))
+        {
+            try
+            {
+                return await TryAsync(server, step, cancellation).ConfigureAwait(false);
+            }
+            catch (NodeFailure e) when (NeedsMaster(e) || e is { Code: DistDbException.Unreachable, MayHaveBeenExecuted: false })
+            {
+                unreachable ??= server == refusal.Master && !NeedsMaster(e) ? e : null;
+            }
+        }
+
+        throw unreachable is null ? refusal : NodeFailure.WithoutMaster(unreachable);
+    }
+
+    /// <summary>Whether a request was rejected without any effect, because only the master accepts its first statement.</summary>
+    private static bool NeedsMaster(NodeFailure failure) => failure is { Code: "not_master", Statement: 0, TransactionState: "open" };
+
+    private Task<Answer> TryAsync(Uri server, ServerRequest request, CancellationToken cancellation) =>
+        cluster.TryAsync(server, request, left: null, AnswerReader.ReadAllAsync, cancellation);
+
+    /// <summary>Begins the transaction with its first statements. If they change the schema, it begins at the master.</summary>
+    private async Task<Answer> BeginAsync(IReadOnlyList<BoundStatement> statements, TimeSpan timeout, CancellationToken cancellation)
+    {
+        // The others read on the leader, which has all entries. So does a concurrent one, unless its token may only read.
+        var (minIndex, counters) = (_options.Mode == DistDbTransactionMode.Immediate ? 0 : cluster.Index, session.Counters);
+
+        // Safe to repeat: if the response is lost, the node rolls back the idle transaction.
+        var request = new ServerRequest("/transactions")
+        {
+            Body = timeoutMs => RequestJson.Begin(database, _options, minIndex, statements, counters, timeoutMs),
+            MayWrite = false,
+            WaitsForTurn = true,
+            Timeout = timeout,
+        };
+        try
+        {
+            return await cluster.SendAsync(request, ReadBeginAsync, cancellation).ConfigureAwait(false);
+        }
+        catch (DistDbException e) when (e.OpenTransaction is { } path)
+        {
+            _place = (e.Server!, path);
+            throw;
+        }
+        catch (DistDbException e) when (e is { Code: "too_large" or "bad_request", Statement: null })
+        {
+            // The request was rejected as a whole, so the next command can begin the transaction.
+            throw;
+        }
+        catch (Exception e) when (e is DistDbException or OperationCanceledException)
+        {
+            _loss =
+                e as DistDbException
+                ?? new(
+                    "The first command was cancelled. The transaction was rolled back; run it again from the beginning.",
+                    "transaction_lost",
+                    isTransient: true,
+                    DistDbOutcome.NotDone,
+                    e
+                );
+            await SendRollbackAsync(CancellationToken.None).ConfigureAwait(false);
+            if (_loss.Code == "timeout" && minIndex > 0)
+            {
+                await cluster.CheckIndexAsync(database, cancellation).ConfigureAwait(false);
+            }
+
+            throw;
+        }
+    }
+
+    private Task<Answer> ReadBeginAsync(Uri node, HttpResponseMessage response, CancellationToken cancellation)
+    {
+        _place = (node, response.Headers.Location?.OriginalString ?? throw new FormatException("The response names no transaction."));
+        return AnswerReader.ReadAllAsync(node, response, cancellation);
+    }
+
+    private async Task SendRollbackAsync(CancellationToken cancellation)
+    {
+        if (_place is not var (server, path))
+        {
+            return;
+        }
+
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        limit.CancelAfter(_rollbackTimeout);
+        try
+        {
+            await TryAsync(server, Step(path, RequestJson.End("rollback"), _rollbackTimeout), limit.Token).ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is NodeFailure || (e is OperationCanceledException && !cancellation.IsCancellationRequested))
+        {
+            // If the rollback does not reach the node, the transaction expires there.
+        }
+    }
+
+    private static ServerRequest Step(string path, ReadOnlyMemory<byte> body, TimeSpan timeout) =>
+        new(path)
+        {
+            Body = _ => body,
+            MayWrite = true,
+            Timeout = timeout,
+        };
+}
