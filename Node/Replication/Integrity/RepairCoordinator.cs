@@ -42,6 +42,9 @@ internal sealed partial class RepairCoordinator(
     private const long DonorTimeoutMs = 2000;
     private const long TransferAgainMs = 1000;
 
+    // Writes wait meanwhile if a voter needs a copy, and another one is silent.
+    private const long SilenceMaxMs = 1000;
+
     // A peer that needs a copy requests one every second.
     private const long CopyAskedAgainMs = 2000;
     private const long CopyRefusedAgainMs = 15_000;
@@ -102,7 +105,7 @@ internal sealed partial class RepairCoordinator(
 
         // Nodes that wait for a copy cannot be compared. They ask each donor in turn.
         bool NeedsCopy(NodeId node) => _copyRequestedAtMs.TryGetValue(node, out var at) && now - at <= voters.Length * DonorTimeoutMs;
-        var canBeCompared = voters.Count(v => v == self || (IsConnectedWithItsLog(v) && !NeedsCopy(v))) > voters.Length / 2;
+        var canBeCompared = voters.Count(v => v == self || (IsConnectedWithItsLog(v) && !IsSilent(v) && !NeedsCopy(v))) > voters.Length / 2;
 
         // Nor can those that wait for the peer's vote. It needs its copy for that, which must not influence the vote.
         canBeCompared &= database is null || _undecided is not [_, ..] undecided || undecided.Any(index => MayWrite(index, database));
@@ -402,6 +405,9 @@ internal sealed partial class RepairCoordinator(
             }
         }
     }
+
+    /// <summary>The connection to a node that is frozen or cut off stays open. Only the leader notices that it does not respond.</summary>
+    private bool IsSilent(NodeId member) => raft.Leadership.IsLeader && raft.SilenceOf(member).TotalMilliseconds > SilenceMaxMs;
 
     /// <summary>A member that has lost its log has no content, and requests none until a majority has added it again.</summary>
     private bool IsConnectedWithItsLog(NodeId member) =>

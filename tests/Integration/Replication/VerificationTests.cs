@@ -773,6 +773,28 @@ public sealed class VerificationTests
         await cluster.CheckAsync();
     }
 
+    /// <summary>The connections of a frozen process stay open.</summary>
+    [Fact]
+    public async Task A_leader_does_not_wait_for_a_comparison_with_a_node_that_does_not_respond()
+    {
+        await using var cluster = await InProcessCluster.StartAsync(_ => _shortLogs);
+        await cluster.SettleAsync();
+        var behind = cluster[1].LastLogIndex;
+        await cluster.CrashAsync(1);
+        await InsertAsync(cluster, 0, "x", 100);
+        await cluster.UntilAsync(() => cluster[0].FirstLogIndex > behind + 20, "node 1 will need a snapshot");
+        await cluster.CrashAsync(0);
+
+        using (cluster.Network.Drop(letter => letter.From == 2 || letter.To == 2))
+        {
+            await Task.WhenAll(cluster.StartAsync(0), cluster.StartAsync(1));
+            await cluster.ElectAsync(0);
+            await cluster.UntilAsync(() => cluster[1].LastLogIndex > behind + 20, "node 1 has a snapshot");
+        }
+
+        await cluster.CheckAsync();
+    }
+
     /// <summary>Starts a cluster with the databases tenant0 and so on, each with one row in <c>t(a)</c>.</summary>
     private static async Task<InProcessCluster> StartWithTenantsAsync(ReplicationOptions options, int count)
     {
