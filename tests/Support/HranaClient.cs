@@ -6,7 +6,11 @@ namespace DistDb.Tests.Support;
 /// <summary>A Hrana stream, with one request for each call.</summary>
 internal sealed class HranaClient(ProcessNode node, string database = "main")
 {
-    private string? _baton;
+    /// <summary>The node for the next request.</summary>
+    public ProcessNode Node { get; set; } = node;
+
+    /// <summary>The baton for the next request. An earlier one simulates lost responses.</summary>
+    public string? Baton { get; set; }
 
     /// <summary>Executes a statement. Returns the values of its rows, or "error: " and the message.</summary>
     public async Task<string> ExecuteAsync(string sql)
@@ -29,10 +33,10 @@ internal sealed class HranaClient(ProcessNode node, string database = "main")
     /// <summary>Sends a request of a pipeline, and returns its result.</summary>
     public async Task<JsonElement> SendAsync(object request)
     {
-        var body = JsonSerializer.Serialize(new { baton = _baton, requests = (object[])[request] });
-        var answer = await node.PostAsync($"/db/{database}/v2/pipeline", body);
+        var body = JsonSerializer.Serialize(new { baton = Baton, requests = (object[])[request] });
+        var answer = await Node.PostAsync($"/db/{database}/v2/pipeline", body);
         answer.IsOk.Should().BeTrue(answer.Text);
-        _baton = answer.Json.GetProperty("baton").GetString();
+        Baton = answer.Json.GetProperty("baton").GetString();
         return answer.Json.GetProperty("results")[0];
     }
 }

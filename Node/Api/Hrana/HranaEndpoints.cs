@@ -17,10 +17,12 @@ namespace DistDb.Node.Api.Hrana;
 /// </summary>
 internal static class HranaEndpoints
 {
-    private const string Json = "application/json";
-
     /// <summary>Bytes of a cursor's rows to buffer before they are sent.</summary>
     private const int FlushBytes = 64 * 1024;
+
+    /// <summary>Executes a request and sends its response.</summary>
+    /// <param name="bytes">The body as it was received.</param>
+    public delegate Task Handler(byte[] bytes, JsonElement body, DatabaseName database, HranaRequest request);
 
     public static void Map(IEndpointRouteBuilder routes)
     {
@@ -33,6 +35,7 @@ internal static class HranaEndpoints
             }
 
             routes.MapPost($"{prefix}/v3/cursor", CursorAsync).Needs(TokenRole.Read);
+            StatelessEndpoints.Map(routes, prefix);
         }
 
         routes.MapPost("/db/{version}/{operation}", ExplainMissingSlashAsync).IsOpenToAll();
@@ -45,12 +48,14 @@ internal static class HranaEndpoints
     private static Task ExplainMissingSlashAsync(HttpContext context) =>
         RefuseAsync(
             context,
-            StatusCodes.Status404NotFound,
-            new(
+            new HranaFailure(
                 "NO_DATABASE",
                 "The request does not specify a database. End the client's URL with a slash, as in "
                     + $"{context.Request.Scheme}://{context.Request.Host}/db/shop/"
             )
+            {
+                Status = StatusCodes.Status404NotFound,
+            }
         );
 
     /// <summary>Clients use this to check whether a protocol version is supported.</summary>
@@ -76,7 +81,7 @@ internal static class HranaEndpoints
         StreamOwnerProxy proxy
     ) => ServeAsync(context, node, store, seal, gates, budget, proxy, RunCursorAsync);
 
-    private static async Task ServeAsync(
+    private static Task ServeAsync(
         HttpContext context,
         ClusterNode node,
         StreamStore store,
@@ -85,82 +90,83 @@ internal static class HranaEndpoints
         MemoryBudget budget,
         StreamOwnerProxy proxy,
         Func<Exchange, Task> run
-    )
-    {
-        context.Features.Set<RequestErrors.Writer>(RefuseAsync);
-        using var slot = gates.Requests.Enter(context);
-        using var memory = budget.Open(ClientAccess.Of(context).Share);
-        Exchange? exchange = null;
-        try
+    ) =>
+        ReceiveAsync(context, node, gates, budget, async (bytes, body, database, request) =>
         {
-            var bytes = await RequestBody.ReadAsync(context, node.RequestTimeout, memory, body => body.ToArray()).ConfigureAwait(false);
-            using var document = Parse(bytes);
-            if (document.RootElement.ValueKind != JsonValueKind.Object)
+            var baton = HranaJson.Member(body, "baton") is { } text
+                ? Baton.Read(HranaJson.Text(text, "baton"), seal, database, request.ShownToken)
+                : Baton.Initial;
+            HranaStream? kept = null;
+            Failure? doubt = null;
+            if (baton.Kept is { } id && id.Node == node.Id)
             {
-                throw new HranaException("The body must be a JSON object.");
+                kept = store.Take(id);
             }
-
-            var access = ClientAccess.Of(context);
-            var database = DatabaseOf(context);
-            access.Require(database);
-            HranaStream stream;
-            if (HranaJson.Member(document.RootElement, "baton") is { } baton)
+            else if (baton.Kept is { Node: var owner })
             {
-                var id = seal.Read(HranaJson.Text(baton, "baton")) ?? throw new HranaException("The baton was not issued by this cluster.");
-                if (
-                    await proxy
-                        .TryForwardAsync(context, id.Node, bytes, why => RefuseAsync(context, StatusCodes.Status410Gone, LostStream(why)))
-                        .ConfigureAwait(false)
-                )
+                if (await proxy.ForwardAsync(context, owner, bytes).ConfigureAwait(false) is not { } unanswered)
                 {
                     return;
                 }
 
-                stream = store.Take(id)
-                    ?? throw new HranaException(
-                        StatusCodes.Status400BadRequest,
-                        new(
-                            "STREAM_EXPIRED",
-                            "The baton is no longer valid: its stream has ended, the baton was already used, or "
-                                + "the node was restarted. Nothing was done; open a new stream."
-                        )
-                    );
-                if (!StoredToken.AreSame(stream.Token, access.Token) || stream.Database != database)
-                {
-                    // Clients with the right token can still use the stream.
-                    store.Keep(stream);
-                    throw new HranaException("The baton belongs to another token or another database.");
-                }
-            }
-            else
-            {
-                stream = new(node, store, database, access.Token);
+                var detail = $"{unanswered.Why} It may have executed this request, also a COMMIT in it; check before you run it again.";
+                doubt = unanswered.MayHaveArrived ? new(FailureCode.OutcomeUnknown, detail) : null;
             }
 
-            stream.Sequence++;
-            var request = new HranaRequest(
-                access,
-                QueryEndpoint.ClientOf(context),
-                BearerToken.Of(context.Request),
-                memory,
-                context.RequestAborted
-            );
-            exchange = new(context, document.RootElement, stream, request, seal.Write(new(node.Id, stream.Id, stream.Sequence)), store);
+            if (kept is not null && !StoredToken.AreSame(kept.Token, request.Access.Token))
+            {
+                // The same text is another token now, so the transaction has the wrong permissions.
+                kept.Dispose();
+                kept = null;
+            }
+
+            var stream = kept ?? new(node, store, database, request.Access.Token, baton) { Doubt = doubt };
+            using var exchange = new Exchange(context, body, stream, request, seal);
             await run(exchange).ConfigureAwait(false);
+        });
+
+    /// <summary>Reads the body of a request within the node's limits, and continues as <see cref="HandleAsync"/>.</summary>
+    public static async Task ReceiveAsync(HttpContext context, ClusterNode node, Gates gates, MemoryBudget budget, Handler handle)
+    {
+        context.Features.Set<RequestErrors.Writer>(RefuseAsync);
+        using var slot = gates.Requests.Enter(context);
+        using var memory = budget.Open(ClientAccess.Of(context).Share);
+        var bytes = await RequestBody.ReadAsync(context, node.RequestTimeout, memory, body => body.ToArray()).ConfigureAwait(false);
+        await HandleAsync(context, bytes, memory, handle).ConfigureAwait(false);
+    }
+
+    /// <summary>Parses a body, checks the client's access to the database, and calls a handler. Errors get Hrana's format.</summary>
+    public static async Task HandleAsync(HttpContext context, byte[] bytes, MemoryReservation memory, Handler handle)
+    {
+        context.Features.Set<RequestErrors.Writer>(RefuseAsync);
+        try
+        {
+            using var document = HranaJson.Parse(bytes);
+            var (database, request) = (DatabaseOf(context), HranaRequest.Of(context, memory));
+            request.Access.Require(database);
+            await handle(bytes, document.RootElement, database, request).ConfigureAwait(false);
         }
         catch (HranaException e)
         {
-            await RefuseAsync(context, e.Status, e.Failure).ConfigureAwait(false);
+            await RefuseAsync(context, e.Failure).ConfigureAwait(false);
         }
-        finally
+    }
+
+    /// <summary>Sends a response. Clients read the body of an error only if the content type is exactly this, without a charset.</summary>
+    public static async Task AnswerAsync(HttpContext context, Action<Utf8JsonWriter> write)
+    {
+        context.Response.ContentType = "application/json";
+        using (var json = new Utf8JsonWriter(context.Response.BodyWriter, ResultJson.Options(isPretty: false)))
         {
-            exchange?.Dispose();
+            write(json);
         }
+
+        await context.Response.BodyWriter.FlushAsync(context.RequestAborted).ConfigureAwait(false);
     }
 
     private static async Task RunPipelineAsync(Exchange exchange)
     {
-        var (context, body, _, request, baton, _) = exchange;
+        var (context, body, _, request, _) = exchange;
         var results = new ArrayBufferWriter<byte>();
         var json = new Utf8JsonWriter(results, ResultJson.Options(isPretty: false));
         await using (json.ConfigureAwait(false))
@@ -177,20 +183,18 @@ internal static class HranaEndpoints
             json.WriteEndArray();
         }
 
-        exchange.End();
-        context.Response.ContentType = Json;
-        var answer = new Utf8JsonWriter(context.Response.BodyWriter, ResultJson.Options(isPretty: false));
-        await using (answer.ConfigureAwait(false))
+        var baton = exchange.End();
+        await AnswerAsync(context, Write).ConfigureAwait(false);
+
+        void Write(Utf8JsonWriter answer)
         {
             answer.WriteStartObject();
-            answer.WriteString("baton"u8, exchange.IsClosed ? null : baton);
+            answer.WriteString("baton"u8, baton);
             answer.WriteNull("base_url"u8);
             answer.WritePropertyName("results"u8);
             answer.WriteRawValue(results.WrittenSpan, skipInputValidation: true);
             answer.WriteEndObject();
         }
-
-        await context.Response.BodyWriter.FlushAsync(request.Cancellation).ConfigureAwait(false);
     }
 
     /// <summary>Executes a request of a pipeline and writes its result.</summary>
@@ -230,13 +234,20 @@ internal static class HranaEndpoints
                 case "batch":
                     var steps = HranaJson.ReadBatch(HranaJson.Member(item, "batch"), stream);
                     var outcomes = await stream.ExecuteAsync(steps, request).ConfigureAwait(false);
-                    write = () => WriteBatch(json, steps, outcomes, Stopwatch.GetElapsedTime(started).TotalMilliseconds);
+                    write = () => HranaJson.WriteBatch(json, steps, outcomes, Stopwatch.GetElapsedTime(started).TotalMilliseconds);
                     break;
                 case "sequence":
-                    failure = await stream.ExecuteSequenceAsync(HranaJson.ReadSql(item, stream), request).ConfigureAwait(false);
+                    failure = HranaJson.ReadSql(item, stream) is { } script
+                        ? await stream.ExecuteSequenceAsync(script, request).ConfigureAwait(false)
+                        : stream.MissingText;
                     break;
                 case "describe":
-                    var sql = HranaJson.ReadSql(item, stream);
+                    if (HranaJson.ReadSql(item, stream) is not { } sql)
+                    {
+                        failure = stream.MissingText;
+                        break;
+                    }
+
                     var (description, refusal) = await stream.DescribeAsync(sql, request).ConfigureAwait(false);
                     failure = refusal is null ? null : HranaFailure.Of(refusal, sql);
                     write = () => HranaJson.WriteDescription(json, description!);
@@ -284,45 +295,14 @@ internal static class HranaEndpoints
         json.WriteEndObject();
     }
 
-    private static void WriteBatch(Utf8JsonWriter json, List<HranaStep> steps, IReadOnlyList<HranaOutcome> outcomes, double elapsedMs)
-    {
-        json.WriteStartObject();
-        json.WriteStartArray("step_results"u8);
-        for (var i = 0; i < outcomes.Count; i++)
-        {
-            if (outcomes[i].Result is { } result)
-            {
-                HranaJson.WriteResult(json, result, steps[i].Statement.WantRows, elapsedMs);
-            }
-            else
-            {
-                json.WriteNullValue();
-            }
-        }
-
-        json.WriteEndArray();
-        json.WriteStartArray("step_errors"u8);
-        foreach (var outcome in outcomes)
-        {
-            if (outcome.Failure is { } failure)
-            {
-                failure.Write(json);
-            }
-            else
-            {
-                json.WriteNullValue();
-            }
-        }
-
-        json.WriteEndArray();
-        json.WriteNull("replication_index"u8);
-        json.WriteEndObject();
-    }
-
     private static async Task RunCursorAsync(Exchange exchange)
     {
-        var (context, body, stream, request, baton, _) = exchange;
+        var (context, body, stream, request, _) = exchange;
         var steps = HranaJson.ReadBatch(HranaJson.Member(body, "batch"), stream);
+
+        // The baton is the first line, but contains the state after the last step.
+        var outcomes = await stream.ExecuteAsync(steps, request).ConfigureAwait(false);
+        var baton = exchange.End();
         context.Response.ContentType = "application/x-ndjson";
         var output = context.Response.BodyWriter;
         WriteLine(json =>
@@ -330,23 +310,11 @@ internal static class HranaEndpoints
             json.WriteString("baton"u8, baton);
             json.WriteNull("base_url"u8);
         });
-        try
+        foreach (var (step, outcome) in outcomes.Index().Where(o => o.Item != default))
         {
-            await stream.ExecuteAsync(steps, request, WriteStepAsync).ConfigureAwait(false);
-        }
-        catch (HranaException e)
-        {
-            // The first line was already sent, so the error is the last line, and the stream ends.
-            exchange.IsClosed = true;
-            WriteLine(json =>
-            {
-                json.WriteString("type"u8, "error"u8);
-                json.WritePropertyName("error"u8);
-                e.Failure.Write(json);
-            });
+            await WriteStepAsync(step, outcome).ConfigureAwait(false);
         }
 
-        exchange.End();
         await output.FlushAsync(request.Cancellation).ConfigureAwait(false);
 
         async Task WriteStepAsync(int step, HranaOutcome outcome)
@@ -404,62 +372,31 @@ internal static class HranaEndpoints
         }
     }
 
-    private static JsonDocument Parse(byte[] body)
-    {
-        try
-        {
-            return JsonDocument.Parse(body);
-        }
-        catch (JsonException e)
-        {
-            throw new HranaException($"The body is not valid JSON: {e.Message}");
-        }
-    }
-
     private static DatabaseName DatabaseOf(HttpContext context) =>
         context.Request.RouteValues["database"] is not string name ? DatabaseName.Main
         : DatabaseName.TryParse(name, out var database) ? database
         : throw new HranaException($"\"{name}\" is not a valid database name.");
 
-    private static HranaFailure LostStream(string why) =>
-        new(
-            "STREAM_LOST",
-            $"{why} The stream was lost, and uncommitted changes were rolled back. Open a new stream and run the transaction again."
-        );
+    private static Task RefuseAsync(HttpContext context, Failure failure) => RefuseAsync(context, HranaFailure.Of(failure));
 
-    private static Task RefuseAsync(HttpContext context, Failure failure)
+    private static Task RefuseAsync(HttpContext context, HranaFailure failure)
     {
-        var (_, status, _) = Problem.Of(failure.Code);
-        return RefuseAsync(context, status, HranaFailure.Of(failure));
-    }
-
-    /// <summary>Writes an error response. Clients read its body only if the content type is exactly this, without a charset.</summary>
-    private static async Task RefuseAsync(HttpContext context, int status, HranaFailure failure)
-    {
-        context.Response.StatusCode = status;
-        context.Response.ContentType = Json;
-        var json = new Utf8JsonWriter(context.Response.BodyWriter, ResultJson.Options(isPretty: false));
-        await using (json.ConfigureAwait(false))
+        context.Response.StatusCode = failure.Status;
+        return AnswerAsync(context, json =>
         {
             json.WriteStartObject();
             json.WriteString("message"u8, failure.Message);
             json.WriteString("code"u8, failure.Code);
             json.WriteString("error"u8, failure.Message);
             json.WriteEndObject();
-        }
+        });
     }
 
     /// <summary>A request to a stream, and its response. At the end, the stream either waits for its next request or is closed.</summary>
-    private sealed record Exchange(
-        HttpContext Context,
-        JsonElement Body,
-        HranaStream Stream,
-        HranaRequest Request,
-        string Baton,
-        StreamStore Store
-    ) : IDisposable
+    private sealed record Exchange(HttpContext Context, JsonElement Body, HranaStream Stream, HranaRequest Request, StreamTokenSigner Signer)
+        : IDisposable
     {
-        private bool _isKept;
+        private bool _isSuspended;
 
         /// <summary>Whether the stream is closed at the end.</summary>
         public bool IsClosed { get; set; }
@@ -468,18 +405,16 @@ internal static class HranaEndpoints
         /// Ends the use of the stream before the response is sent, because the client can send its next request as soon as it has the
         /// baton.
         /// </summary>
-        public void End()
+        /// <returns>The baton; null if the stream is closed.</returns>
+        public string? End()
         {
-            if (!IsClosed)
-            {
-                _isKept = true;
-                Store.Keep(Stream);
-            }
+            _isSuspended = !IsClosed;
+            return IsClosed ? null : Stream.Suspend().Write(Signer, Stream.Database, Request.ShownToken);
         }
 
         public void Dispose()
         {
-            if (!_isKept)
+            if (!_isSuspended)
             {
                 Stream.Dispose();
             }

@@ -56,6 +56,9 @@ internal sealed record HranaFailure(string Code, string Message, string? Extende
         [3091] = "SQLITE_CONSTRAINT_DATATYPE",
     };
 
+    /// <summary>The HTTP status if this is the error of a whole request.</summary>
+    public int Status { get; init; } = StatusCodes.Status400BadRequest;
+
     /// <summary>Converts a statement's error.</summary>
     public static HranaFailure Of(Failure failure, string sql)
     {
@@ -82,14 +85,18 @@ internal sealed record HranaFailure(string Code, string Message, string? Extende
     }
 
     /// <summary>Converts any other error.</summary>
-    public static HranaFailure Of(Failure failure) =>
-        failure.Code switch
+    public static HranaFailure Of(Failure failure)
+    {
+        var (name, status, _) = Problem.Of(failure.Code);
+        HranaFailure converted = failure.Code switch
         {
             FailureCode.TransactionLost => new("STREAM_LOST", failure.Detail),
             FailureCode.TransactionTimeout => new("TRANSACTION_TIMEOUT", failure.Detail),
             FailureCode.Busy => new("SQLITE_BUSY", failure.Detail, "SQLITE_BUSY_SNAPSHOT"),
-            var code => new(Problem.Of(code).Code, failure.Detail),
+            _ => new(name, failure.Detail),
         };
+        return converted with { Status = status };
+    }
 
     public void Write(Utf8JsonWriter json)
     {
@@ -105,13 +112,11 @@ internal sealed record HranaFailure(string Code, string Message, string? Extende
     }
 }
 
-/// <summary>Rejects a whole request, and closes its stream.</summary>
-internal sealed class HranaException(int status, HranaFailure failure) : Exception(failure.Message)
+/// <summary>Rejects a whole request, and rolls back the transaction of its stream.</summary>
+internal sealed class HranaException(HranaFailure failure) : Exception(failure.Message)
 {
     public HranaException(string message)
-        : this(StatusCodes.Status400BadRequest, new("bad_request", message)) { }
-
-    public int Status { get; } = status;
+        : this(new HranaFailure("bad_request", message)) { }
 
     public HranaFailure Failure { get; } = failure;
 }

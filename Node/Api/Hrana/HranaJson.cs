@@ -1,3 +1,5 @@
+using DistDb.Node.Api.Pipeline;
+using System.Text.Unicode;
 using System.Globalization;
 using System.Text.Json;
 using DistDb.Data.Core;
@@ -9,8 +11,32 @@ namespace DistDb.Node.Api.Hrana;
 /// <summary>Hrana's JSON: values, statements, conditions and results. Invalid input throws an <see cref="HranaException"/>.</summary>
 internal static class HranaJson
 {
-    /// <summary>Reads the text of one or several statements.</summary>
-    public static string ReadSql(JsonElement element, HranaStream stream)
+    /// <summary>Parses the body of a request, which must be an object.</summary>
+    public static JsonDocument Parse(byte[] body)
+    {
+        // A document checks its strings only when they are read, which may be after the first statements were executed.
+        StrictJson.ReadBody(body, Check);
+        return JsonDocument.Parse(body);
+
+        static bool Check(ReadOnlySpan<byte> json)
+        {
+            var reader = new Utf8JsonReader(json);
+            reader.Read();
+            StrictJson.Expect(ref reader, JsonTokenType.StartObject, "The body", "a JSON object");
+            while (reader.Read())
+            {
+                if (reader.TokenType is JsonTokenType.String or JsonTokenType.PropertyName && (reader.ValueIsEscaped || !Utf8.IsValid(reader.ValueSpan)))
+                {
+                    _ = reader.GetString();
+                }
+            }
+
+            return true;
+        }
+    }
+
+    /// <summary>Reads the text of one or several statements; null as for <see cref="HranaStream.FindSql"/>.</summary>
+    public static string? ReadSql(JsonElement element, HranaStream stream)
     {
         if (Member(element, "sql") is { } sql)
         {
@@ -41,7 +67,11 @@ internal static class HranaJson
                 ),
         ];
         var wantRows = Member(element, "want_rows") is not { ValueKind: JsonValueKind.False };
-        var sql = ReadSql(element, stream);
+        if (ReadSql(element, stream) is not { } sql)
+        {
+            return new(new("", StatementParameters.None), wantRows, stream.MissingText);
+        }
+
         if (positional.Count > 0 && named.Count > 0)
         {
             return new(
@@ -136,7 +166,7 @@ internal static class HranaJson
                 break;
             case SqlValueKind.Blob:
                 json.WriteString("type"u8, "blob"u8);
-                json.WriteString("base64"u8, Convert.ToBase64String(value.Blob).TrimEnd('='));
+                WriteBase64(json, value);
                 break;
             default:
                 throw new ArgumentOutOfRangeException(nameof(value), value.Kind, null);
@@ -144,6 +174,10 @@ internal static class HranaJson
 
         json.WriteEndObject();
     }
+
+    /// <summary>Writes the member with a blob's bytes. libSQL's clients expect no padding.</summary>
+    public static void WriteBase64(Utf8JsonWriter json, SqlValue blob) =>
+        json.WriteString("base64"u8, Convert.ToBase64String(blob.Blob).TrimEnd('='));
 
     public static void WriteResult(Utf8JsonWriter json, StatementResult result, bool wantRows, double elapsedMs)
     {
@@ -158,9 +192,50 @@ internal static class HranaJson
         json.WriteEndArray();
         WriteCounts(json, result);
         json.WriteNull("replication_index"u8);
+        WriteStatistics(json, result, elapsedMs);
+        json.WriteEndObject();
+    }
+
+    /// <summary>Writes the members with a statement's cost. The rows that it has read are not counted.</summary>
+    public static void WriteStatistics(Utf8JsonWriter json, StatementResult result, double elapsedMs)
+    {
         json.WriteNumber("rows_read"u8, 0);
         json.WriteNumber("rows_written"u8, result.RowsAffected);
         json.WriteNumber("query_duration_ms"u8, Math.Round(elapsedMs, 3));
+    }
+
+    public static void WriteBatch(Utf8JsonWriter json, List<HranaStep> steps, IReadOnlyList<HranaOutcome> outcomes, double elapsedMs)
+    {
+        json.WriteStartObject();
+        json.WriteStartArray("step_results"u8);
+        for (var i = 0; i < outcomes.Count; i++)
+        {
+            if (outcomes[i].Result is { } result)
+            {
+                WriteResult(json, result, steps[i].Statement.WantRows, elapsedMs);
+            }
+            else
+            {
+                json.WriteNullValue();
+            }
+        }
+
+        json.WriteEndArray();
+        json.WriteStartArray("step_errors"u8);
+        foreach (var outcome in outcomes)
+        {
+            if (outcome.Failure is { } failure)
+            {
+                failure.Write(json);
+            }
+            else
+            {
+                json.WriteNullValue();
+            }
+        }
+
+        json.WriteEndArray();
+        json.WriteNull("replication_index"u8);
         json.WriteEndObject();
     }
 
@@ -285,7 +360,8 @@ internal static class HranaJson
         }
     }
 
-    private static byte[] ReadBase64(string text)
+    /// <summary>Decodes base64 with or without padding.</summary>
+    public static byte[] ReadBase64(string text)
     {
         var padded = text.TrimEnd('=');
         padded += (padded.Length % 4) switch

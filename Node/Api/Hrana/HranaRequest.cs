@@ -1,3 +1,4 @@
+using DistDb.Node.Api.Query;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Database;
 
@@ -17,4 +18,8 @@ internal sealed record HranaRequest(
 {
     /// <summary>Whether no further statement follows on the stream.</summary>
     public bool IsLast { get; init; }
+
+    /// <summary>The context of an authorized request.</summary>
+    public static HranaRequest Of(HttpContext context, MemoryReservation memory) =>
+        new(ClientAccess.Of(context), QueryEndpoint.ClientOf(context), BearerToken.Of(context.Request), memory, context.RequestAborted);
 }

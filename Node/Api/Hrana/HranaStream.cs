@@ -1,3 +1,4 @@
+using DistDb.Node.Raft;
 using DistDb.Data.Core;
 using DistDb.Master;
 using DistDb.Node.Api.Pipeline;
@@ -14,25 +15,40 @@ using DistDb.Node.Replication.Writes;
 namespace DistDb.Node.Api.Hrana;
 
 /// <summary>
-/// A client's stream, which corresponds to a SQLite connection. It belongs to one node, and has a transaction, stored texts, settings and
-/// counters. Batons ensure that only one request uses it at a time.
+/// A client's stream, which corresponds to a SQLite connection. While it has a transaction or stored texts, it belongs to one node, and
+/// only one request uses it at a time. Otherwise each request creates it from its <see cref="Baton"/>.
 /// </summary>
 /// <param name="store">Limits the stored texts of all streams.</param>
 /// <param name="token">The client's token, or null.</param>
-internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseName database, StoredToken? token) : IDisposable
+/// <param name="baton">The state to continue from. A transaction that was open there is lost.</param>
+internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseName database, StoredToken? token, Baton baton) : IDisposable
 {
     /// <summary>The same limit as in libSQL's server.</summary>
     private const int StoredTextsMax = 50;
     private const int StoredTextLengthMax = 5000;
 
+    /// <summary>Only the client knows whether it has sent a COMMIT whose response was lost.</summary>
+    private static readonly Failure _ended = new(
+        FailureCode.TransactionLost,
+        "The transaction has ended: it has failed or timed out, its node has stopped, or a response was lost. It was rolled back, unless "
+            + "an earlier COMMIT got no response. This statement was not executed; send ROLLBACK, and run the transaction again."
+    );
+
     private readonly Dictionary<int, string> _stored = [];
     private Transaction? _transaction;
     private SavepointStack? _outerSavepoints;
-    private Failure? _aborted;
-    private SessionCounters _counters = SessionCounters.Initial;
+
+    // Why the client's transaction is lost. Statements fail until the client ends it, so that they do not run outside of it.
+    private Failure? _aborted = baton.Transaction is BatonTransaction.Open or BatonTransaction.Lost ? _ended : null;
+    private bool _isLossReported = baton.Transaction == BatonTransaction.Lost;
+
+    // Whether ROLLBACK succeeds without a transaction. Clients send it after a failed COMMIT, and on a new stream after a network error.
+    private bool _mayRollBack = baton.Transaction == BatonTransaction.MayRollBack;
+    private LogIndex _seen = baton.Index;
+    private SessionCounters _counters = baton.Counters;
     private Statement? _lastSetting;
     private bool _isWithoutForeignKeys;
-    private readonly StreamSettings _settings = new();
+    private readonly StreamSettings _settings = new(baton.Settings);
 
     public Guid Id { get; } = Guid.NewGuid();
 
@@ -40,7 +56,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
 
     public StoredToken? Token { get; } = token;
 
-    /// <summary>The number of responses so far. Only the baton with this number is valid.</summary>
+    /// <summary>The number of responses so far. Only the baton with this number continues its transaction.</summary>
     public int Sequence { get; set; }
 
     /// <summary>When it was last used, in <see cref="Environment.TickCount64"/>.</summary>
@@ -51,6 +67,35 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
 
     /// <summary>Whether a transaction is open and has not been lost. Only these count towards the node's limit of transactions.</summary>
     public bool HasLiveTransaction => _transaction is { IsOver: false };
+
+    /// <summary>
+    /// Set if another node may have executed the current request. Then no statement is executed, and all but ROLLBACK fail with this.
+    /// </summary>
+    public Failure? Doubt { get; init; }
+
+    /// <summary>Ends a request, and returns the baton for the next one. After this, the stream belongs to the store if it needs it.</summary>
+    public Baton Suspend()
+    {
+        var isKept = _transaction is not null || _stored.Count > 0;
+        var transaction =
+            _aborted is not null && _isLossReported ? BatonTransaction.Lost
+            : !IsAutocommit ? BatonTransaction.Open
+            : _mayRollBack ? BatonTransaction.MayRollBack
+            : BatonTransaction.None;
+        var next = new Baton(
+            transaction,
+            _settings.Bits,
+            LogIndex.Max(_seen, node.AcknowledgedOf(Database.Value)),
+            Doubt is null ? _counters : SessionCounters.Unknown,
+            isKept ? new(node.Id, Id, ++Sequence) : null
+        );
+        if (isKept)
+        {
+            store.Keep(this);
+        }
+
+        return next;
+    }
 
     /// <summary>Ends the transaction. The stream can be used again.</summary>
     public void Reset()
@@ -72,6 +117,12 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
     /// <summary>Stores a text for later statements.</summary>
     public HranaFailure? StoreSql(int id, string sql)
     {
+        if (Doubt is not null)
+        {
+            // Otherwise the node would keep the stream, and with it the doubt.
+            return HranaFailure.Of(Doubt);
+        }
+
         if (sql.Length > StoredTextLengthMax || !store.StoredChars.TryTake(Token?.Share, sql.Length))
         {
             return new(
@@ -100,10 +151,19 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
         }
     }
 
-    public string FindSql(int id) => _stored.TryGetValue(id, out var sql) ? sql : throw new HranaException($"Unknown sql_id {id}.");
+    /// <summary>Returns a stored text; null if it is gone together with the transaction (<see cref="MissingText"/>).</summary>
+    /// <exception cref="HranaException">The id is unknown.</exception>
+    public string? FindSql(int id) =>
+        _stored.TryGetValue(id, out var sql) || _aborted is not null || Doubt is not null
+            ? sql
+            : throw new HranaException(
+                $"Unknown sql_id {id}. Stored texts are lost if their node stops, or after 30 minutes without a request; store it again."
+            );
+
+    /// <summary>The error for a statement whose stored text is gone.</summary>
+    public HranaFailure MissingText => HranaFailure.Of(Doubt ?? _ended);
 
     /// <summary>Executes a statement.</summary>
-    /// <exception cref="HranaException">The transaction was lost, and the stream with it.</exception>
     public async Task<HranaOutcome> ExecuteAsync(HranaStatement statement, HranaRequest request)
     {
         if (statement.Fault is { } fault)
@@ -125,19 +185,11 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
             failure = new SchemaGate(node).Refusal();
         }
 
-        return failure.Code is FailureCode.TransactionLost or FailureCode.TransactionTimeout
-            ? throw new HranaException(StatusCodes.Status410Gone, HranaFailure.Of(failure))
-            : HranaFailure.Of(failure, sql);
+        return HranaFailure.Of(failure, sql);
     }
 
     /// <summary>Executes the steps of a batch whose conditions are true.</summary>
-    /// <param name="done">Called after each executed step.</param>
-    /// <exception cref="HranaException">The transaction was lost, and the stream with it.</exception>
-    public async Task<IReadOnlyList<HranaOutcome>> ExecuteAsync(
-        IReadOnlyList<HranaStep> steps,
-        HranaRequest request,
-        Func<int, HranaOutcome, Task>? done = null
-    )
+    public async Task<IReadOnlyList<HranaOutcome>> ExecuteAsync(IReadOnlyList<HranaStep> steps, HranaRequest request)
     {
         var outcomes = new List<HranaOutcome>();
         while (outcomes.Count < steps.Count)
@@ -151,32 +203,18 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
                 && await ExecuteWholeAsync(whole, request).ConfigureAwait(false) is { } all
             )
             {
-                foreach (var outcome in all)
-                {
-                    await AddAsync(outcome).ConfigureAwait(false);
-                }
-
+                outcomes.AddRange(all);
                 continue;
             }
 
             var next = request with { IsLast = request.IsLast && outcomes.Count == steps.Count - 1 };
-            await AddAsync(holds ? await ExecuteAsync(step.Statement, next).ConfigureAwait(false) : default).ConfigureAwait(false);
+            outcomes.Add(holds ? await ExecuteAsync(step.Statement, next).ConfigureAwait(false) : default);
         }
 
         return outcomes;
-
-        async Task AddAsync(HranaOutcome outcome)
-        {
-            outcomes.Add(outcome);
-            if (done is not null && outcome != default)
-            {
-                await done(outcomes.Count - 1, outcome).ConfigureAwait(false);
-            }
-        }
     }
 
     /// <summary>Executes the statements of a text up to the first that fails.</summary>
-    /// <exception cref="HranaException">The transaction was lost, and the stream with it.</exception>
     public async Task<HranaFailure?> ExecuteSequenceAsync(string sql, HranaRequest request)
     {
         var statements = StatementSplitter.Split(sql).ToList();
@@ -196,15 +234,21 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
     /// <summary>Returns the parameters and columns of a statement without executing it.</summary>
     public async Task<(StatementDescription? Description, Failure? Failure)> DescribeAsync(string sql, HranaRequest request)
     {
-        if (_aborted is not null)
-        {
-            return (null, _aborted);
-        }
-
         var control = TransactionControl.Parse(sql);
         if (control is not null || TransactionSettings.IsChange(Pragma.Parse(sql)))
         {
             return (new([], [], IsExplain: false, IsReadOnly: control?.Mode != TransactionMode.Immediate), null);
+        }
+
+        NoticeLoss();
+        if (_aborted is not null)
+        {
+            return (null, ReportLoss());
+        }
+
+        if (await CatchUpAsync(request).ConfigureAwait(false) is { } behind)
+        {
+            return (null, behind);
         }
 
         return await (
@@ -220,7 +264,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
     /// </summary>
     private async Task<IReadOnlyList<HranaOutcome>?> ExecuteWholeAsync(BatchTransaction whole, HranaRequest request)
     {
-        if (request.Access.Role < TokenRole.Write)
+        if (request.Access.Role < TokenRole.Write || Doubt is not null)
         {
             return null;
         }
@@ -262,7 +306,8 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
     private async Task<(StatementResult? Result, Failure? Failure)> RunAsync(Statement statement, HranaRequest request)
     {
         var control = TransactionControl.Parse(statement.Sql);
-        if (_aborted is { } aborted)
+        NoticeLoss();
+        if (_aborted is not null)
         {
             switch (control?.Verb)
             {
@@ -270,11 +315,20 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
                     _aborted = null;
                     return Nothing;
                 case TransactionVerb.Commit:
-                    _aborted = null;
-                    return (null, aborted);
+                    var loss = ReportLoss();
+                    (_aborted, _mayRollBack) = (null, true);
+                    return (null, loss);
+                case TransactionVerb.Begin when _isLossReported && Doubt is null:
+                    // The client's ROLLBACK may have failed while its node was down.
+                    break;
                 default:
-                    return (null, aborted);
+                    return (null, ReportLoss());
             }
+        }
+
+        if ((Doubt ?? await CatchUpAsync(request).ConfigureAwait(false)) is { } refused)
+        {
+            return (null, refused);
         }
 
         switch (control)
@@ -288,17 +342,12 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
                     ? (null, Error("cannot commit - no transaction is active"))
                     : await CommitAsync(request).ConfigureAwait(false);
             case { Verb: TransactionVerb.Rollback }:
-                if (_transaction is null)
+                if (_transaction is null && !_mayRollBack)
                 {
                     return (null, Error("cannot rollback - no transaction is active"));
                 }
 
-                if (_transaction.Loss is { } loss)
-                {
-                    Reset();
-                    return (null, loss);
-                }
-
+                _mayRollBack = false;
                 Reset();
                 return Nothing;
             case { Verb: TransactionVerb.Savepoint } when _transaction is null:
@@ -339,6 +388,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
 
             // If SQLite itself rolled back the transaction (ON CONFLICT ROLLBACK), the client is in autocommit mode, as with SQLite.
             _aborted = outcome.Failure!.Code == FailureCode.Constraint ? null : outcome.Failure;
+            _isLossReported = true;
         }
         else if (control is not null && _outerSavepoints is not null && outcome.Failure is null)
         {
@@ -350,6 +400,51 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
         }
 
         return (outcome.Result, outcome.Failure);
+    }
+
+    /// <summary>Takes note if the transaction has ended between two requests.</summary>
+    private void NoticeLoss()
+    {
+        if (_transaction?.Loss is { } loss)
+        {
+            Reset();
+            (_aborted, _isLossReported) = (loss, false);
+        }
+    }
+
+    /// <summary>Returns the error for a statement of the lost transaction.</summary>
+    private Failure? ReportLoss()
+    {
+        _isLossReported = true;
+        return Doubt ?? _aborted;
+    }
+
+    /// <summary>Waits until this node has all that the stream has seen on other nodes, such as its own writes.</summary>
+    /// <returns>Null, or why that is not possible.</returns>
+    private async ValueTask<Failure?> CatchUpAsync(HranaRequest request)
+    {
+        if (_seen <= node.AcknowledgedOf(Database.Value))
+        {
+            return null;
+        }
+
+        // Waiting for the index itself would never end in a cluster that was restored to an earlier one.
+        var failure = await node
+            .Barrier.WaitAsync(Database.Value, new(IsStrong: true), node.Time.DeadlineAfter(node.RequestTimeout), request.Cancellation)
+            .ConfigureAwait(false);
+        if (failure is null)
+        {
+            _seen = LogIndex.Zero;
+        }
+
+        return failure?.Code is FailureCode.NoQuorum or FailureCode.Timeout
+            ? failure with
+            {
+                Detail =
+                    $"This connection has seen newer data than node {node.Id} has, and the node did not catch up in time. "
+                    + "Nothing was done; try again, or use another node.",
+            }
+            : failure;
     }
 
     private async Task<(StatementResult? Result, Failure? Failure)> BeginAsync(TransactionMode mode, HranaRequest request)
@@ -371,7 +466,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
             return (null, failure);
         }
 
-        _transaction = transaction;
+        (_transaction, _aborted, _mayRollBack) = (transaction, null, false);
         _isWithoutForeignKeys = _settings.WithoutForeignKeys;
         foreach (var setting in _settings.Preamble)
         {
@@ -392,6 +487,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
         if (_lastSetting is { } last && TransactionSettings.FindUnused([last]) is (_, var unused))
         {
             Reset();
+            _mayRollBack = true;
             return (null, PragmaRules.SettingOutsideTransaction(unused));
         }
 
@@ -399,6 +495,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
         if (_transaction.IsOver)
         {
             Reset();
+            _mayRollBack = result is WriteResult.NotDone;
         }
 
         return result is WriteResult.NotDone { Failure: var failure } ? (null, failure) : Nothing;

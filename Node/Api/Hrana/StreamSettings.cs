@@ -7,16 +7,20 @@ namespace DistDb.Node.Api.Hrana;
 /// The settings that a client has changed with <c>PRAGMA</c> outside of a transaction. As on a SQLite connection, they apply to all later
 /// statements of the stream.
 /// </summary>
-internal sealed class StreamSettings
+/// <param name="bits">The initial settings, as in <see cref="Bits"/>.</param>
+internal sealed class StreamSettings(byte bits)
 {
     private static readonly Statement _legacyAlterTable = new($"PRAGMA {PragmaRules.LegacyAlterTable} = ON", StatementParameters.None);
     private static readonly Statement _deferForeignKeys = new($"PRAGMA {PragmaRules.DeferForeignKeys} = ON", StatementParameters.None);
 
-    private bool _isLegacyAlterTable;
-    private bool _areForeignKeysDeferred;
+    private bool _isLegacyAlterTable = (bits & 2) != 0;
+    private bool _areForeignKeysDeferred = (bits & 4) != 0;
 
     /// <summary>Whether foreign keys are not enforced.</summary>
-    public bool WithoutForeignKeys { get; private set; }
+    public bool WithoutForeignKeys { get; private set; } = (bits & 1) != 0;
+
+    /// <summary>All settings, for a baton; 0 for the defaults.</summary>
+    public byte Bits => (byte)((WithoutForeignKeys ? 1 : 0) | (_isLegacyAlterTable ? 2 : 0) | (_areForeignKeysDeferred ? 4 : 0));
 
     /// <summary>The statements that apply these settings to the next write or transaction.</summary>
     public IReadOnlyList<Statement> Preamble =>

@@ -1,3 +1,4 @@
+using DistDb.Node.Api.Hrana;
 using System.Diagnostics;
 using System.Text.Json;
 using DistDb.Data.Core;
@@ -32,22 +33,30 @@ internal sealed class QueryEndpoint(
     {
         // Not a parameter of the handlers, which would need a service scope for each request. Not now, because it opens the node's files.
         var endpoint = new Lazy<QueryEndpoint>(routes.ServiceProvider.GetRequiredService<QueryEndpoint>);
-        routes.MapPost("/query", context => endpoint.Value.HandleAsync(context)).Needs(TokenRole.Read);
-        routes.MapPost("/", context => endpoint.Value.HandleAsync(context)).Needs(TokenRole.Read);
+        routes.MapPost("/query", context => endpoint.Value.HandleAsync(context, Parse)).Needs(TokenRole.Read);
+        routes.MapPost("/", context => endpoint.Value.HandleAsync(context, ParseAtRoot)).Needs(TokenRole.Read);
         routes.MapGet("/writes/{id}", (HttpContext context, string id) => endpoint.Value.FindWriteAsync(context, id)).Needs(TokenRole.Read);
         routes.MapGet("/history", context => endpoint.Value.HistoryAsync(context)).Needs(TokenRole.Read);
     }
 
-    private async Task HandleAsync(HttpContext context)
+    private async Task HandleAsync(HttpContext context, RequestBody.Parser<(QueryRequest?, byte[]?)> parse)
     {
         using var slot = gates.Requests.Enter(context);
         using var memory = budget.Open(ClientAccess.Of(context).Share);
         var started = Stopwatch.GetTimestamp();
 
         // Ignores the Content-Type, because curl sends that of a form by default.
-        var request = await RequestBody.ReadAsync(context, node.RequestTimeout, memory, QueryRequestParser.Parse).ConfigureAwait(false);
-        await ServeAsync(context, request, memory, started).ConfigureAwait(false);
+        var (request, statements) = await RequestBody.ReadAsync(context, node.RequestTimeout, memory, parse).ConfigureAwait(false);
+        await (
+            request is null ? StatelessEndpoints.ServeStatementsAsync(context, statements!, memory) : ServeAsync(context, request, memory, started)
+        ).ConfigureAwait(false);
     }
+
+    private static (QueryRequest?, byte[]?) Parse(ReadOnlySpan<byte> body) => (QueryRequestParser.Parse(body), null);
+
+    /// <summary>libSQL's older API has the same path. Its bodies are returned as they are.</summary>
+    private static (QueryRequest?, byte[]?) ParseAtRoot(ReadOnlySpan<byte> body) =>
+        StatelessEndpoints.HasStatements(body) ? (null, body.ToArray()) : Parse(body);
 
     private async Task FindWriteAsync(HttpContext context, string id)
     {

@@ -21,20 +21,14 @@ internal sealed class StreamOwnerProxy(ClusterNode node, TlsStore tls) : IDispos
 
     private readonly NodeHttpClient _http = new(tls);
 
-    /// <summary>Forwards the request if another node owns the stream. Returns whether it did.</summary>
+    /// <summary>Forwards the request to another node, and writes its response.</summary>
     /// <param name="context">The request; its body was already read.</param>
-    /// <param name="lost">Writes the error response if the owner cannot be reached.</param>
-    public async Task<bool> TryForwardAsync(HttpContext context, NodeId owner, ReadOnlyMemory<byte> body, Func<string, Task> lost)
+    /// <returns>Null, or why there is no response. Then nothing was written.</returns>
+    public async Task<Unanswered?> ForwardAsync(HttpContext context, NodeId owner, ReadOnlyMemory<byte> body)
     {
-        if (owner == node.Id)
-        {
-            return false;
-        }
-
         if (node.AddressOf(owner) is not { Length: > 0 } address)
         {
-            await lost($"The stream's node {owner} is no longer a member of the cluster.").ConfigureAwait(false);
-            return true;
+            return new($"The stream's node {owner} is no longer a member of the cluster.", MayHaveArrived: false);
         }
 
         using var request = new HttpRequestMessage(
@@ -57,11 +51,17 @@ internal sealed class StreamOwnerProxy(ClusterNode node, TlsStore tls) : IDispos
                 .Current.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, context.RequestAborted)
                 .ConfigureAwait(false);
         }
-        catch (Exception e) when (e is HttpRequestException or SocketException)
+        catch (Exception e) when (e is HttpRequestException or SocketException or OperationCanceledException { InnerException: TimeoutException })
         {
-            // The latter occurs if that node stops just after the connection was opened.
-            await lost($"The stream's node {owner} cannot be reached ({e.Message}).").ConfigureAwait(false);
-            return true;
+            // A SocketException occurs if that node stops just after the connection was opened. Only connecting has a time limit.
+            var isUnsent =
+                e
+                is OperationCanceledException
+                    or HttpRequestException
+                    {
+                        HttpRequestError: HttpRequestError.NameResolutionError or HttpRequestError.ConnectionError or HttpRequestError.SecureConnectionError
+                    };
+            return new($"The stream's node {owner} cannot be reached ({e.Message}).", MayHaveArrived: !isUnsent);
         }
 
         using (response)
@@ -79,8 +79,13 @@ internal sealed class StreamOwnerProxy(ClusterNode node, TlsStore tls) : IDispos
             await response.Content.CopyToAsync(context.Response.Body, context.RequestAborted).ConfigureAwait(false);
         }
 
-        return true;
+        return null;
     }
 
     public void Dispose() => _http.Dispose();
+
+    /// <summary>A forwarded request without a response.</summary>
+    /// <param name="Why">A sentence for the client.</param>
+    /// <param name="MayHaveArrived">Whether the other node may have executed it.</param>
+    public sealed record Unanswered(string Why, bool MayHaveArrived);
 }

@@ -7,8 +7,8 @@ using DistDb.Node.Replication.Transactions;
 namespace DistDb.Node.Api.Sessions;
 
 /// <summary>
-/// The streams and transactions that this node keeps between requests. Thread safe. Idle streams are kept for long, because clients have
-/// one for each of their connections and depend on it. Idle transactions are not (<see cref="Transaction"/>).
+/// The streams and transactions that this node keeps between requests. Thread safe. A stream is here only while it has a transaction or
+/// stored texts; all else is in its <see cref="Baton"/>.
 /// </summary>
 /// <param name="streamsMax">
 /// Maximum number of streams. Each needs a few hundred bytes in addition to its stored texts. If there are more, the token with the most
@@ -19,7 +19,7 @@ namespace DistDb.Node.Api.Sessions;
 internal sealed class StreamStore(ClusterNode node, int streamsMax = 10_000, long storedCharsMax = 16 << 20, int endedMax = 100_000)
     : BackgroundService
 {
-    /// <summary>Streams that were idle for longer are removed; their clients open new ones.</summary>
+    /// <summary>Streams that were idle for longer lose their stored texts.</summary>
     private static readonly TimeSpan _idleMax = TimeSpan.FromMinutes(30);
 
     /// <summary>How long the result of a transaction is kept for clients that ask again.</summary>
@@ -51,13 +51,20 @@ internal sealed class StreamStore(ClusterNode node, int streamsMax = 10_000, lon
         }
     }
 
-    /// <summary>Returns the stream for a valid baton, which becomes invalid; null if there is none.</summary>
-    public HranaStream? Take(StreamId id) =>
-        _streams.TryGetValue(id.Id, out var stream)
-        && stream.Sequence == id.Sequence
-        && _streams.TryRemove(KeyValuePair.Create(id.Id, stream))
-            ? stream
-            : null;
+    /// <summary>
+    /// Removes a stream, and returns it if the id is from its newest baton. With an older one, the client has missed a response and does
+    /// not know what its transaction contains, so that is rolled back.
+    /// </summary>
+    public HranaStream? Take(StreamId id)
+    {
+        if (!_streams.TryRemove(id.Id, out var stream) || stream.Sequence == id.Sequence)
+        {
+            return stream;
+        }
+
+        stream.Dispose();
+        return null;
+    }
 
     public void Keep(HttpTransaction transaction) => _transactions[transaction.Id] = transaction;
 

@@ -138,12 +138,13 @@ internal static class TransactionEndpoints
             throw new RequestRejectedException(new(FailureCode.NoSuchTransaction, "The transaction id is invalid. Nothing was done."));
         }
 
-        if (
-            await proxy
-                .TryForwardAsync(context, stream.Node, body, why => FailWithoutOwnerAsync(context, schema, steps, why))
-                .ConfigureAwait(false)
-        )
+        if (stream.Node != node.Id)
         {
+            if (await proxy.ForwardAsync(context, stream.Node, body).ConfigureAwait(false) is { } unanswered)
+            {
+                await FailWithoutOwnerAsync(context, schema, steps, unanswered.Why).ConfigureAwait(false);
+            }
+
             return;
         }
 

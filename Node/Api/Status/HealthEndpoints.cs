@@ -27,11 +27,14 @@ internal static class HealthEndpoints
 
     public static void Map(IEndpointRouteBuilder routes)
     {
-        routes
-            .MapGet("/health/live", (HttpContext context, HealthCheckService checks, ClusterNode node) =>
-                AnswerAsync(Live, context, checks, node)
-            )
-            .IsOpenToAll();
+        // The shorter path is that of libSQL's server.
+        foreach (var path in (string[])["/health/live", "/health"])
+        {
+            routes
+                .MapGet(path, (HttpContext context, HealthCheckService checks, ClusterNode node) => AnswerAsync(Live, context, checks, node))
+                .IsOpenToAll();
+        }
+
         routes
             .MapGet("/health/ready", (HttpContext context, HealthCheckService checks, ClusterNode node) =>
                 AnswerAsync(Ready, context, checks, node)

@@ -23,6 +23,12 @@ internal static partial class SqlAdvice
                     $"{detail}. UPDATE and DELETE cannot have ORDER BY or LIMIT. Select the rows in a subquery: "
                     + "DELETE FROM t WHERE rowid IN (SELECT rowid FROM t ORDER BY a LIMIT 10).",
             },
+            var detail when detail.EndsWith(": syntax error", StringComparison.Ordinal) && IsAlterColumnTo(sql) => failure with
+            {
+                Detail =
+                    $"{detail}. ALTER TABLE ... ALTER COLUMN ... TO is an extension of libSQL, and DistDb uses SQLite. Create a new table "
+                    + "and copy the rows instead. drizzle-kit does so with the dialect \"sqlite\" instead of \"turso\".",
+            },
             var detail when TooManyParameters().IsMatch(detail) => failure with
             {
                 Detail =
@@ -42,6 +48,20 @@ internal static partial class SqlAdvice
             ),
             _ => failure,
         };
+
+    /// <summary>Whether a statement is libSQL's <c>ALTER TABLE t ALTER COLUMN a TO a ...</c>.</summary>
+    private static bool IsAlterColumnTo(string sql)
+    {
+        var tokens = new SqlTokens(sql);
+        if (!tokens.TakeKeyword("ALTER") || !tokens.TakeKeyword("TABLE") || !tokens.SkipPast("ALTER"))
+        {
+            return false;
+        }
+
+        tokens.TakeKeyword("COLUMN");
+        tokens.Take();
+        return tokens.IsKeyword("TO");
+    }
 
     /// <summary>Whether a statement is an UPDATE or DELETE with ORDER BY or LIMIT, for which SQLite was built without support.</summary>
     private static bool IsLimitedWrite(string sql)

@@ -91,6 +91,15 @@ await check('drizzle-kit', async base => {
     await kit('pull');
     const pulled = await readFile(join(folder, 'out', 'schema.ts'), 'utf8');
     assert.deepEqual([...pulled.matchAll(/sqliteTable\("(\w+)"/g)].map(m => m[1]).sort(), ['comments', 'posts', 'tags']);
+
+    // To change a column, the dialect "turso" uses an extension of libSQL.
+    await schema(`title: text('title'), likes: integer('likes')`, `export const tags = sqliteTable('tags', { name: text('name').primaryKey() });`);
+    assert.match(await kit('push', '--force').catch(error => error.stdout + error.stderr), /extension of libSQL.*dialect "sqlite"/);
+    await config('sqlite');
+    assert.match(await kit('push', '--force'), /Changes applied/);
+    assert.match((await db.execute(`SELECT sql FROM sqlite_schema WHERE name = 'posts'`)).rows[0].sql, /`title` text,/);
+    await assertRow(db, 'posts', { id: 1, title: 'first', likes: null });
+    await assertRow(db, 'comments', { id: 1, post: 1 });
   } finally {
     await rm(folder, { recursive: true });
   }

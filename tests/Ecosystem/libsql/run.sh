@@ -21,3 +21,4 @@ data=$(mktemp -d)
 trap 'rm -rf "$data"' EXIT
 ../../../run-cluster.sh 2 --base-port "$(free_port)" --data "$data" -- \
   sh -c "node clients.mjs && node vectors.mjs '$data' && node migrations.mjs '$data'"
+node restarts.mjs "$data"

@@ -45,7 +45,7 @@ public sealed class StreamStoreTests
         IsKept(store, later).Should().BeTrue();
         greedy.Count(s => IsKept(store, s)).Should().Be(StreamsMax - 2);
 
-        HranaStream Open(StoredToken token) => new(cluster[0], store, DatabaseName.Main, token);
+        HranaStream Open(StoredToken token) => new(cluster[0], store, DatabaseName.Main, token, Baton.Initial);
     }
 
     [Fact]
@@ -53,8 +53,8 @@ public sealed class StreamStoreTests
     {
         await using var cluster = await InProcessCluster.StartAsync(size: 1);
         using var store = new StreamStore(cluster[0], streamsMax: 1);
-        using var busy = new HranaStream(cluster[0], store, DatabaseName.Main, _greedy);
-        using var idle = new HranaStream(cluster[0], store, DatabaseName.Main, _greedy);
+        using var busy = new HranaStream(cluster[0], store, DatabaseName.Main, _greedy, Baton.Initial);
+        using var idle = new HranaStream(cluster[0], store, DatabaseName.Main, _greedy, Baton.Initial);
         (await ExecuteAsync(busy, "BEGIN")).Should().BeNull();
 
         store.Keep(busy);
@@ -80,7 +80,7 @@ public sealed class StreamStoreTests
 
         store.StoredChars.Taken.Should().Be(0);
 
-        HranaStream Open(StoredToken token) => new(cluster[0], store, DatabaseName.Main, token);
+        HranaStream Open(StoredToken token) => new(cluster[0], store, DatabaseName.Main, token, Baton.Initial);
 
         static int Fill(HranaStream stream) => Enumerable.Range(0, 20).Count(id => stream.StoreSql(id, "SELECT 1") is null);
     }

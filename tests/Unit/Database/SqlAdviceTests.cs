@@ -33,6 +33,13 @@ public sealed class SqlAdviceTests : IDisposable
     }
 
     [Theory]
+    [InlineData("ALTER TABLE `t` ALTER COLUMN \"a\" TO \"a\" text NOT NULL")]
+    [InlineData("alter table main.t alter a to a integer")]
+    public void ALTER_COLUMN_of_libSQL_is_rejected_with_the_dialect_to_use(string sql) =>
+        _database.Fail(sql).Detail.Should().Contain("syntax error").And.Contain("extension of libSQL").And.Contain("dialect \"sqlite\"");
+
+    [Theory]
+    [InlineData("ALTER TABLE t ALTER COLUMN a TYPE text")]
     [InlineData("SELECT a FROM t LIMIT 1 ORDER BY a")]
     [InlineData("DELETE FROM t WHERE a IN (SELECT a FROM t LIMIT 1 ORDER BY a)")]
     [InlineData("INSERT INTO t VALUES (1) ON CONFLICT DO UPDATE SET a = 1 LIMIT 1")]

@@ -1,0 +1,91 @@
+using System.Buffers.Binary;
+using DistDb.Data.Core;
+using DistDb.Node.Api.Sessions;
+using DistDb.Node.Commands;
+using DistDb.Node.Raft;
+
+namespace DistDb.Node.Api.Hrana;
+
+/// <summary>What a stream's client knows about its transaction.</summary>
+internal enum BatonTransaction : byte
+{
+    /// <summary>There is none.</summary>
+    None,
+
+    /// <summary>There is none, but the client may want to roll back one that has failed, also on an earlier stream.</summary>
+    MayRollBack,
+
+    /// <summary>It has begun, and the client has received neither its end nor its loss.</summary>
+    Open,
+
+    /// <summary>The client has received its loss, and has not ended it yet.</summary>
+    Lost,
+}
+
+/// <summary>
+/// The state of a stream between two requests, which its client keeps. Any node can continue the stream from it at any time (ADR 18). It is
+/// signed for one database and one token.
+/// <code>
+/// 0   transaction: 1 byte
+/// 1   settings: 1 byte
+/// 2   which of the last three fields have a value: 1 byte each
+/// 5   index: 8 bytes
+/// 13  last inserted rowid: 8 bytes
+/// 21  changes: 8 bytes
+/// 29  kept: 24 bytes
+/// </code>
+/// </summary>
+/// <param name="Settings">See <see cref="StreamSettings.Bits"/>.</param>
+/// <param name="Index">The stream has seen no later entry of the log, and must not see an earlier state.</param>
+/// <param name="Kept">Where the stream's open transaction and stored texts are; null if it has neither.</param>
+internal sealed record Baton(BatonTransaction Transaction, byte Settings, LogIndex Index, SessionCounters Counters, StreamId? Kept)
+{
+    private const int KeptOffset = 29;
+    private const int Bytes = KeptOffset + StreamId.Bytes;
+
+    /// <summary>The state of a new stream.</summary>
+    public static Baton Initial { get; } = new(BatonTransaction.MayRollBack, 0, LogIndex.Zero, SessionCounters.Initial, null);
+
+    /// <summary>Reads a client's baton.</summary>
+    /// <param name="shownToken">The client's token as sent, or null.</param>
+    /// <exception cref="HranaException">The baton is not valid for this request.</exception>
+    public static Baton Read(string text, StreamTokenSigner signer, DatabaseName database, string? shownToken)
+    {
+        ReadOnlySpan<byte> bytes =
+            signer.Verify(text, Bytes, ScopeOf(database, shownToken))
+            ?? throw new HranaException(
+                "The baton belongs to another token or another database, or was not signed with this cluster's secret. "
+                    + "Nothing was done; open a new connection."
+            );
+        return new(
+            (BatonTransaction)bytes[0],
+            bytes[1],
+            new(BinaryPrimitives.ReadInt64LittleEndian(bytes[5..])),
+            new(
+                bytes[2] == 0 ? null : BinaryPrimitives.ReadInt64LittleEndian(bytes[13..]),
+                bytes[3] == 0 ? null : BinaryPrimitives.ReadInt64LittleEndian(bytes[21..])
+            ),
+            bytes[4] == 0 ? null : StreamId.Read(bytes[KeptOffset..])
+        );
+    }
+
+    /// <summary>Returns the text for the client.</summary>
+    /// <param name="shownToken">The client's token as sent, or null.</param>
+    public string Write(StreamTokenSigner signer, DatabaseName database, string? shownToken)
+    {
+        Span<byte> bytes = stackalloc byte[Bytes];
+        bytes[0] = (byte)Transaction;
+        bytes[1] = Settings;
+        bytes[2] = Convert.ToByte(Counters.LastInsertRowid is not null);
+        bytes[3] = Convert.ToByte(Counters.Changes is not null);
+        bytes[4] = Convert.ToByte(Kept is not null);
+        BinaryPrimitives.WriteInt64LittleEndian(bytes[5..], Index.Value);
+        BinaryPrimitives.WriteInt64LittleEndian(bytes[13..], Counters.LastInsertRowid ?? 0);
+        BinaryPrimitives.WriteInt64LittleEndian(bytes[21..], Counters.Changes ?? 0);
+        Kept.GetValueOrDefault().Write(bytes[KeptOffset..]);
+        return signer.Sign(bytes, ScopeOf(database, shownToken));
+    }
+
+    // The name of a database has no slash.
+    private static string ScopeOf(DatabaseName database, string? shownToken) => $"{database.Value}/{shownToken}";
+}

@@ -1,0 +1,180 @@
+using System.Text.Json;
+using DistDb.Tests.Support;
+
+namespace DistDb.Tests.System.Api;
+
+/// <summary>A Hrana stream outlives its node and lost responses, and statements of a lost transaction never run outside of it.</summary>
+public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluster>
+{
+    private const string Ended = "The transaction has ended";
+
+    [Fact]
+    public async Task Streams_continue_on_another_node_and_after_a_restart()
+    {
+        await using var cluster = await ProcessCluster.StartAsync(2, "--transaction-idle", "30s");
+        (await cluster.Master.ExecAsync("CREATE TABLE t (a)")).IsOk.Should().BeTrue();
+        await cluster.ConvergeAsync();
+        var leader = await cluster.FindLeaderAsync();
+        var owner = cluster.Nodes.First(node => node != leader);
+        var (idle, moved, waiting) = (new HranaClient(owner), new HranaClient(owner), new HranaClient(owner));
+        await ExecuteAsync(idle, "PRAGMA foreign_keys = OFF", "PRAGMA legacy_alter_table = ON", "INSERT INTO t (rowid) VALUES (7), (8)");
+        await ExecuteAsync(moved, "BEGIN", "INSERT INTO t VALUES ('lost')");
+        await ExecuteAsync(waiting, "BEGIN", "INSERT INTO t VALUES ('lost')");
+
+        owner.Kill();
+        (idle.Node, moved.Node) = (leader, leader);
+
+        (await idle.ExecuteAsync("SELECT last_insert_rowid(), changes()")).Should().Be("8 2");
+        (await idle.ExecuteAsync("PRAGMA foreign_keys")).Should().Be("0");
+        (await idle.ExecuteAsync("PRAGMA legacy_alter_table")).Should().Be("1");
+        await AssertLostAsync(moved);
+        owner.Start();
+        await cluster.WaitUntilReadyAsync();
+        await AssertLostAsync(waiting);
+        idle.Node = owner;
+        (await idle.ExecuteAsync("SELECT last_insert_rowid(), group_concat(a) FROM t")).Should().Be("8 after,after");
+    }
+
+    [Fact]
+    public async Task Stream_reads_its_writes_on_a_node_that_lags()
+    {
+        await using var cluster = await ProcessCluster.StartAsync(2, "--apply-delay", "500ms");
+        (await cluster.Master.ExecAsync("CREATE TABLE t (a)")).IsOk.Should().BeTrue();
+        await cluster.ConvergeAsync();
+        var leader = await cluster.FindLeaderAsync();
+        var stream = new HranaClient(leader);
+        await ExecuteAsync(stream, "INSERT INTO t VALUES ('own')");
+
+        stream.Node = cluster.Nodes.First(node => node != leader);
+
+        (await stream.ExecuteAsync("SELECT a FROM t")).Should().Be("own");
+    }
+
+    [Theory]
+    [InlineData("statement", "INSERT INTO t VALUES ('unseen')", "after")]
+    [InlineData("commit", "COMMIT", "first,after")]
+    [InlineData("rollback", "ROLLBACK", "after")]
+    public async Task Lost_response_ends_the_transaction(string database, string unanswered, string expected)
+    {
+        var stream = await OpenAsync($"lost_{database}");
+        await ExecuteAsync(stream, "BEGIN IMMEDIATE", "INSERT INTO t VALUES ('first')");
+        var baton = stream.Baton;
+        await ExecuteAsync(stream, unanswered);
+
+        (stream.Baton, stream.Node) = (baton, api.Cluster[2]);
+
+        await AssertLostAsync(stream);
+        (await stream.ExecuteAsync("SELECT group_concat(a) FROM t")).Should().Be(expected);
+    }
+
+    [Fact]
+    public async Task Old_baton_does_not_reach_a_later_transaction()
+    {
+        var stream = await OpenAsync("later");
+        await stream.SendAsync(new { type = "store_sql", sql_id = 1, sql = "SELECT 1" });
+        await ExecuteAsync(stream, "BEGIN");
+        var old = new HranaClient(api.Cluster[2], "later") { Baton = stream.Baton };
+        await ExecuteAsync(stream, "COMMIT", "BEGIN", "INSERT INTO t VALUES ('half')");
+
+        (await old.ExecuteAsync("COMMIT")).Should().Contain(Ended);
+
+        var stored = await stream.SendAsync(new { type = "execute", stmt = new { sql_id = 1 } });
+        stored.GetProperty("error").GetProperty("code").GetString().Should().Be("STREAM_LOST");
+        await AssertLostAsync(stream);
+        (await stream.ExecuteAsync("SELECT group_concat(a) FROM t")).Should().Be("after");
+    }
+
+    [Fact]
+    public async Task Stream_has_no_transaction_after_a_lost_response_to_BEGIN()
+    {
+        var stream = await OpenAsync("unbegun");
+        var baton = stream.Baton;
+        await ExecuteAsync(stream, "BEGIN", "INSERT INTO t VALUES ('unseen')");
+
+        stream.Baton = baton;
+
+        await ExecuteAsync(stream, "ROLLBACK", "BEGIN", "INSERT INTO t VALUES ('after')", "COMMIT");
+        (await stream.ExecuteAsync("SELECT group_concat(a) FROM t")).Should().Be("after");
+    }
+
+    [Fact]
+    public async Task BEGIN_replaces_a_lost_transaction_only_after_the_client_has_received_the_loss()
+    {
+        var stream = await OpenAsync("replaced");
+        await ExecuteAsync(stream, "BEGIN");
+        var baton = stream.Baton;
+        await ExecuteAsync(stream, "INSERT INTO t VALUES ('unseen')");
+        stream.Baton = baton;
+        await stream.SendAsync(new { type = "get_autocommit" });
+
+        (await stream.ExecuteAsync("BEGIN")).Should().Contain(Ended);
+
+        await ExecuteAsync(stream, "BEGIN", "INSERT INTO t VALUES ('after')", "COMMIT");
+        (await stream.ExecuteAsync("SELECT group_concat(a) FROM t")).Should().Be("after");
+    }
+
+    [Fact]
+    public async Task Baton_of_a_cursor_has_the_state_after_its_steps()
+    {
+        var stream = await OpenAsync("cursor");
+        var cursor = await stream.Node.PostAsync("/db/cursor/v3/cursor", """{"batch":{"steps":[{"stmt":{"sql":"BEGIN"}}]}}""");
+        var baton = JsonDocument.Parse(cursor.Text.Split('\n')[0]).RootElement.GetProperty("baton").GetString();
+        stream.Baton = baton;
+        await stream.SendAsync(new { type = "close" });
+
+        stream.Baton = baton;
+
+        await AssertLostAsync(stream);
+    }
+
+    [Fact]
+    public async Task Baton_is_valid_only_for_its_database()
+    {
+        var stream = await OpenAsync("own");
+        await ExecuteAsync(stream, "BEGIN", "INSERT INTO t VALUES (1)");
+
+        foreach (var baton in (string[])[stream.Baton!, new('!', stream.Baton!.Length)])
+        {
+            var answer = await stream.Node.PostAsync("/v2/pipeline", $$"""{"baton":"{{baton}}","requests":[{"type":"close"}]}""");
+            answer.Status.Should().Be(400);
+            answer.Text.Should().Contain("another database");
+        }
+
+        await ExecuteAsync(stream, "COMMIT");
+    }
+
+    /// <summary>Asserts that statements fail until ROLLBACK, and then inserts the row <c>after</c>.</summary>
+    private static async Task AssertLostAsync(HranaClient stream)
+    {
+        foreach (var sql in (string[])["INSERT INTO t VALUES ('outside')", "SAVEPOINT s", "INSERT INTO t VALUES ('outside')"])
+        {
+            (await stream.ExecuteAsync(sql)).Should().StartWith("error: ");
+        }
+
+        var state = await stream.SendAsync(new { type = "get_autocommit" });
+        state.GetProperty("response").GetProperty("is_autocommit").GetBoolean().Should().BeFalse();
+        var baton = stream.Baton;
+        (await stream.ExecuteAsync("COMMIT")).Should().Contain(Ended).And.Contain("unless an earlier COMMIT");
+        await ExecuteAsync(stream, "ROLLBACK");
+        stream.Baton = baton;
+        await ExecuteAsync(stream, "ROLLBACK", "INSERT INTO t VALUES ('after')");
+    }
+
+    private static async Task ExecuteAsync(HranaClient stream, params string[] statements)
+    {
+        foreach (var sql in statements)
+        {
+            (await stream.ExecuteAsync(sql)).Should().BeEmpty(sql);
+        }
+    }
+
+    /// <summary>Creates a database with the table <c>t</c>, and returns the stream that has created it.</summary>
+    private async Task<HranaClient> OpenAsync(string database)
+    {
+        (await api.Cluster.Master.ExecAsync($"CREATE DATABASE {database}")).IsOk.Should().BeTrue();
+        var stream = new HranaClient(api.Cluster.Master, database);
+        await ExecuteAsync(stream, "CREATE TABLE t (a)");
+        stream.Node = api.Cluster[1];
+        return stream;
+    }
+}
