@@ -51,8 +51,7 @@ internal sealed record Baton(BatonTransaction Transaction, byte Settings, LogInd
     /// <exception cref="HranaException">The baton is not valid for this request.</exception>
     public static Baton Read(string text, StreamTokenSigner signer, DatabaseName database, string? shownToken)
     {
-        ReadOnlySpan<byte> bytes =
-            signer.Verify(text, Bytes, ScopeOf(database, shownToken))
+        ReadOnlySpan<byte> bytes = signer.Verify(text, Bytes, ScopeOf(database, shownToken))
             ?? throw new HranaException(
                 "The baton belongs to another token or another database, or was not signed with this cluster's secret. "
                     + "Nothing was done; open a new connection."

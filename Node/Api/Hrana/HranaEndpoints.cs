@@ -6,6 +6,7 @@ using DistDb.Node.Api.Query;
 using DistDb.Node.Api.Sessions;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
+using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Replication;
 
@@ -90,8 +91,7 @@ internal static class HranaEndpoints
         MemoryBudget budget,
         StreamOwnerProxy proxy,
         Func<Exchange, Task> run
-    ) =>
-        ReceiveAsync(context, node, gates, budget, async (bytes, body, database, request) =>
+    ) => ReceiveAsync(context, node, gates, budget, async (bytes, body, database, request) =>
         {
             var baton = HranaJson.Member(body, "baton") is { } text
                 ? Baton.Read(HranaJson.Text(text, "baton"), seal, database, request.ShownToken)
@@ -177,6 +177,11 @@ internal static class HranaEndpoints
             var lastStatement = types.Contains("close") ? types.FindLastIndex(t => t is "execute" or "batch" or "sequence") : -1;
             for (var i = 0; i < items.Count; i++)
             {
+                if (i == 2 && types is ["batch", "get_autocommit", "close"])
+                {
+                    RejectUnintendedClose(items[0], exchange.Stream);
+                }
+
                 await RunAsync(json, items[i], types[i], exchange, request with { IsLast = i == lastStatement }).ConfigureAwait(false);
             }
 
@@ -194,6 +199,30 @@ internal static class HranaEndpoints
             answer.WritePropertyName("results"u8);
             answer.WriteRawValue(results.WrittenSpan, skipInputValidation: true);
             answer.WriteEndObject();
+        }
+    }
+
+    /// <summary>
+    /// libSQL's native clients close their stream after a statement that was prepared outside of the transaction, and then send the next
+    /// statements on a new stream, where they would be committed. After an error they keep their baton instead.
+    /// </summary>
+    /// <param name="batch">The request that was executed before the stream is closed.</param>
+    private static void RejectUnintendedClose(JsonElement batch, HranaStream stream)
+    {
+        if (
+            !stream.IsAutocommit
+            && !HranaJson
+                .ReadBatch(HranaJson.Member(batch, "batch"), stream)
+                .Exists(step =>
+                    TransactionControl.Parse(step.Statement.Statement.Sql)?.Verb is TransactionVerb.Commit or TransactionVerb.Rollback
+                )
+        )
+        {
+            throw new HranaException(
+                "The client closes its stream within a transaction. libSQL's native clients do so after a statement that was prepared "
+                    + "before BEGIN, and after SAVEPOINT without BEGIN. The transaction was rolled back; send ROLLBACK, and prepare "
+                    + "statements after BEGIN."
+            );
         }
     }
 
@@ -393,8 +422,13 @@ internal static class HranaEndpoints
     }
 
     /// <summary>A request to a stream, and its response. At the end, the stream either waits for its next request or is closed.</summary>
-    private sealed record Exchange(HttpContext Context, JsonElement Body, HranaStream Stream, HranaRequest Request, StreamTokenSigner Signer)
-        : IDisposable
+    private sealed record Exchange(
+        HttpContext Context,
+        JsonElement Body,
+        HranaStream Stream,
+        HranaRequest Request,
+        StreamTokenSigner Signer
+    ) : IDisposable
     {
         private bool _isSuspended;
 

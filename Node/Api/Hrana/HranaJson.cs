@@ -1,8 +1,8 @@
-using DistDb.Node.Api.Pipeline;
-using System.Text.Unicode;
 using System.Globalization;
 using System.Text.Json;
+using System.Text.Unicode;
 using DistDb.Data.Core;
+using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Statements;
 
@@ -25,7 +25,10 @@ internal static class HranaJson
             StrictJson.Expect(ref reader, JsonTokenType.StartObject, "The body", "a JSON object");
             while (reader.Read())
             {
-                if (reader.TokenType is JsonTokenType.String or JsonTokenType.PropertyName && (reader.ValueIsEscaped || !Utf8.IsValid(reader.ValueSpan)))
+                if (
+                    reader.TokenType is JsonTokenType.String or JsonTokenType.PropertyName
+                    && (reader.ValueIsEscaped || !Utf8.IsValid(reader.ValueSpan))
+                )
                 {
                     _ = reader.GetString();
                 }

@@ -22,7 +22,9 @@ internal static class StatelessEndpoints
     public static void Map(IEndpointRouteBuilder routes, string prefix)
     {
         // The JDBC driver sends no token here, and expects a name, a version and more text.
-        routes.MapGet($"{prefix}/version", context => context.Response.WriteAsync($"DistDb {BuildVersion.Current} (SQLite)\n")).IsOpenToAll();
+        routes
+            .MapGet($"{prefix}/version", context => context.Response.WriteAsync($"DistDb {BuildVersion.Current} (SQLite)\n"))
+            .IsOpenToAll();
         MapPost($"{prefix}/v1/execute", ExecuteAsync);
         MapPost($"{prefix}/v1/batch", BatchAsync);
         if (prefix.Length > 0)
@@ -33,15 +35,20 @@ internal static class StatelessEndpoints
         void MapPost(string pattern, Runner run) =>
             routes
                 .MapPost(pattern, context =>
-                    HranaEndpoints.ReceiveAsync(context, Get<ClusterNode>(context), Get<Gates>(context), Get<MemoryBudget>(context), InNewStream(context, run))
+                    HranaEndpoints.ReceiveAsync(
+                        context,
+                        Get<ClusterNode>(context),
+                        Get<Gates>(context),
+                        Get<MemoryBudget>(context),
+                        InNewStream(context, run)
+                    )
                 )
                 .Needs(TokenRole.Read);
     }
 
     /// <summary>Whether the body of <c>POST /</c> is for this API: its first member of these is <c>statements</c>, not <c>command</c>.</summary>
     /// <exception cref="RequestRejectedException">It is not valid JSON.</exception>
-    public static bool HasStatements(ReadOnlySpan<byte> body) =>
-        StrictJson.ReadBody(body, static json =>
+    public static bool HasStatements(ReadOnlySpan<byte> body) => StrictJson.ReadBody(body, static json =>
         {
             var reader = new Utf8JsonReader(json, StrictJson.Options);
             reader.Read();
@@ -70,12 +77,22 @@ internal static class StatelessEndpoints
         {
             var started = Stopwatch.GetTimestamp();
             Writer write;
-            using (var stream = new HranaStream(Get<ClusterNode>(context), Get<StreamStore>(context), database, request.Access.Token, Baton.Initial))
+            using (
+                var stream = new HranaStream(
+                    Get<ClusterNode>(context),
+                    Get<StreamStore>(context),
+                    database,
+                    request.Access.Token,
+                    Baton.Initial
+                )
+            )
             {
                 write = await run(body, stream, request with { IsLast = true }).ConfigureAwait(false);
             }
 
-            await HranaEndpoints.AnswerAsync(context, json => write(json, Stopwatch.GetElapsedTime(started).TotalMilliseconds)).ConfigureAwait(false);
+            await HranaEndpoints
+                .AnswerAsync(context, json => write(json, Stopwatch.GetElapsedTime(started).TotalMilliseconds))
+                .ConfigureAwait(false);
         };
 
     private static async Task<Writer> ExecuteAsync(JsonElement body, HranaStream stream, HranaRequest request)
@@ -126,7 +143,10 @@ internal static class StatelessEndpoints
         List<Statement> all = addsTransaction
             ? [new("BEGIN", StatementParameters.None), .. statements, new("COMMIT", StatementParameters.None)]
             : statements;
-        List<HranaStep> steps = [.. all.Select((s, i) => new HranaStep(i == 0 ? null : new HranaCondition.Ok(i - 1), new(s, WantRows: true)))];
+        List<HranaStep> steps =
+        [
+            .. all.Select((s, i) => new HranaStep(i == 0 ? null : new HranaCondition.Ok(i - 1), new(s, WantRows: true))),
+        ];
         var outcomes = await stream.ExecuteAsync(steps, request).ConfigureAwait(false);
         if (outcomes.FirstOrDefault(o => o.Failure is not null).Failure is { } failure)
         {
@@ -158,7 +178,9 @@ internal static class StatelessEndpoints
             return new(
                 sql,
                 HranaJson.Member(element, "params") is { ValueKind: JsonValueKind.Object } named
-                    ? StatementParameters.FromNamed([.. named.EnumerateObject().Select(p => KeyValuePair.Create(p.Name, ReadValue(p.Value)))])
+                    ? StatementParameters.FromNamed([
+                        .. named.EnumerateObject().Select(p => KeyValuePair.Create(p.Name, ReadValue(p.Value))),
+                    ])
                     : StatementParameters.FromPositional([.. HranaJson.Items(element, "params").Select(ReadValue)])
             );
         }

@@ -92,35 +92,44 @@ internal static class Problem
             _ => new(FailureCode.BadRequest, $"The request body is not valid HTTP: {exception.Message} Nothing was done."),
         };
 
-    /// <summary>Adds a code to the errors of ASP.NET Core itself.</summary>
+    /// <summary>Adds a code to the errors of ASP.NET Core itself, and the member that libSQL's clients read.</summary>
     public static void AddCode(ProblemDetailsOptions options) =>
         options.CustomizeProblemDetails = context =>
         {
             var problem = context.ProblemDetails;
             problem.Extensions.Remove("traceId");
-            if (problem.Extensions.ContainsKey("code"))
+            if (!problem.Extensions.ContainsKey("code"))
             {
-                return;
+                Classify(problem);
             }
 
-            var (code, detail) = problem.Status switch
+            // libSQL's JDBC driver ignores the status, and takes a response without this member for a success.
+            if (context.HttpContext.Request.Path is var path && (path == "/" || path.StartsWithSegments("/db")))
             {
-                StatusCodes.Status404NotFound => (
-                    "not_found",
-                    "Unknown address. See POST /query, GET /status and GET /cluster; GET /openapi/v1.json lists all endpoints."
-                ),
-                StatusCodes.Status405MethodNotAllowed => (
-                    "method_not_allowed",
-                    "This address does not support the HTTP method. See POST /query, GET /status and GET /cluster; "
-                        + "GET /openapi/v1.json lists all endpoints."
-                ),
-                >= 500 => ("internal", "Internal error; see the node's log. If this was a write, it may or may not have been executed."),
-                _ => ("bad_request", "The web server rejected the request."),
-            };
-            problem.Type = TypeOf(code);
-            problem.Detail = detail;
-            problem.Extensions["code"] = code;
+                problem.Extensions["error"] = problem.Detail;
+            }
         };
+
+    private static void Classify(Microsoft.AspNetCore.Mvc.ProblemDetails problem)
+    {
+        var (code, detail) = problem.Status switch
+        {
+            StatusCodes.Status404NotFound => (
+                "not_found",
+                "Unknown address. See POST /query, GET /status and GET /cluster; GET /openapi/v1.json lists all endpoints."
+            ),
+            StatusCodes.Status405MethodNotAllowed => (
+                "method_not_allowed",
+                "This address does not support the HTTP method. See POST /query, GET /status and GET /cluster; "
+                    + "GET /openapi/v1.json lists all endpoints."
+            ),
+            >= 500 => ("internal", "Internal error; see the node's log. If this was a write, it may or may not have been executed."),
+            _ => ("bad_request", "The web server rejected the request."),
+        };
+        problem.Type = TypeOf(code);
+        problem.Detail = detail;
+        problem.Extensions["code"] = code;
+    }
 
     /// <summary>The problem's type, a stable URN.</summary>
     public static string TypeOf(string code) => "urn:distdb:problem:" + code;

@@ -1,8 +1,8 @@
-using DistDb.Node.Api.Hrana;
 using System.Diagnostics;
 using System.Text.Json;
 using DistDb.Data.Core;
 using DistDb.Master;
+using DistDb.Node.Api.Hrana;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
@@ -48,7 +48,9 @@ internal sealed class QueryEndpoint(
         // Ignores the Content-Type, because curl sends that of a form by default.
         var (request, statements) = await RequestBody.ReadAsync(context, node.RequestTimeout, memory, parse).ConfigureAwait(false);
         await (
-            request is null ? StatelessEndpoints.ServeStatementsAsync(context, statements!, memory) : ServeAsync(context, request, memory, started)
+            request is null
+                ? StatelessEndpoints.ServeStatementsAsync(context, statements!, memory)
+                : ServeAsync(context, request, memory, started)
         ).ConfigureAwait(false);
     }
 

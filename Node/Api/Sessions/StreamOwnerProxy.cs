@@ -51,7 +51,8 @@ internal sealed class StreamOwnerProxy(ClusterNode node, TlsStore tls) : IDispos
                 .Current.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, context.RequestAborted)
                 .ConfigureAwait(false);
         }
-        catch (Exception e) when (e is HttpRequestException or SocketException or OperationCanceledException { InnerException: TimeoutException })
+        catch (Exception e)
+            when (e is HttpRequestException or SocketException or OperationCanceledException { InnerException: TimeoutException })
         {
             // A SocketException occurs if that node stops just after the connection was opened. Only connecting has a time limit.
             var isUnsent =
@@ -59,7 +60,9 @@ internal sealed class StreamOwnerProxy(ClusterNode node, TlsStore tls) : IDispos
                 is OperationCanceledException
                     or HttpRequestException
                     {
-                        HttpRequestError: HttpRequestError.NameResolutionError or HttpRequestError.ConnectionError or HttpRequestError.SecureConnectionError
+                        HttpRequestError: HttpRequestError.NameResolutionError
+                            or HttpRequestError.ConnectionError
+                            or HttpRequestError.SecureConnectionError
                     };
             return new($"The stream's node {owner} cannot be reached ({e.Message}).", MayHaveArrived: !isUnsent);
         }

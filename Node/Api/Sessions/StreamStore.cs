@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using DistDb.Node.Api.Hrana;
 using DistDb.Node.Commands;
 using DistDb.Node.Replication;
-using DistDb.Node.Replication.Transactions;
 
 namespace DistDb.Node.Api.Sessions;
 

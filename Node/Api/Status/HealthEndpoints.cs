@@ -31,7 +31,9 @@ internal static class HealthEndpoints
         foreach (var path in (string[])["/health/live", "/health"])
         {
             routes
-                .MapGet(path, (HttpContext context, HealthCheckService checks, ClusterNode node) => AnswerAsync(Live, context, checks, node))
+                .MapGet(path, (HttpContext context, HealthCheckService checks, ClusterNode node) =>
+                    AnswerAsync(Live, context, checks, node)
+                )
                 .IsOpenToAll();
         }
 

@@ -18,8 +18,9 @@ const url = `http://127.0.0.1:${port}`;
 let node;
 process.on('exit', () => node?.kill('SIGKILL'));
 
-async function start(...options) {
-  node = spawn('distdb', ['master', '0', '--port', port, '--data', join(process.argv[2], 'restarts'), ...options], { stdio: 'ignore' });
+async function start(transactionIdle = '30s') {
+  const options = ['--port', port, '--data', join(process.argv[2], 'restarts'), '--transaction-idle', transactionIdle];
+  node = spawn('distdb', ['master', '0', ...options], { stdio: 'ignore' });
   while (!(await fetch(`${url}/health/ready`).then(response => response.ok, () => false))) {
     assert.equal(node.exitCode, null, 'the node runs');
     await sleep(50);
@@ -31,9 +32,9 @@ async function kill() {
   await once(node, 'exit');
 }
 
-async function restart(...options) {
+async function restart(transactionIdle) {
   await kill();
-  await start(...options);
+  await start(transactionIdle);
 }
 
 const other = createClient({ url });
@@ -45,7 +46,7 @@ const clients = {
   '@tursodatabase/serverless': () => connect({ url }),
 };
 
-await start('--transaction-idle', '30s');
+await start();
 await other.execute('CREATE TABLE t(a)');
 for (const [name, open] of Object.entries(clients)) {
   const db = open();
@@ -61,7 +62,7 @@ for (const [name, open] of Object.entries(clients)) {
 
   await check('a connection survives a restart', ['before', 'after'], async () => {
     await get(`${insert('before')} RETURNING a`);
-    await restart('--transaction-idle', '30s');
+    await restart();
     assert.equal((await get('SELECT last_insert_rowid() AS id')).id, 1);
     await run(insert('after'));
   });
@@ -69,7 +70,7 @@ for (const [name, open] of Object.entries(clients)) {
   await check('statements of a lost transaction fail until ROLLBACK', ['after'], async () => {
     await exec('BEGIN');
     await run(insert('lost'));
-    await restart('--transaction-idle', '30s');
+    await restart();
     for (const send of [exec, run, get]) {
       await assert.rejects(send(`${insert('outside')} RETURNING a`), /The transaction has ended/);
     }
@@ -81,7 +82,7 @@ for (const [name, open] of Object.entries(clients)) {
   await check('ROLLBACK succeeds after the COMMIT of a lost transaction', ['after'], async () => {
     await exec('BEGIN');
     await run(insert('lost'));
-    await restart('--transaction-idle', '30s');
+    await restart();
     await assert.rejects(exec('COMMIT'), /The transaction has ended/);
     await exec('ROLLBACK');
     await run(insert('after'));
@@ -92,7 +93,7 @@ for (const [name, open] of Object.entries(clients)) {
     await run(insert('lost'));
     await kill();
     await assert.rejects(exec('ROLLBACK'));
-    await start('--transaction-idle', '30s');
+    await start();
     if (name === 'libsql') {
       await assert.rejects(exec('BEGIN'), /The transaction has ended/);
     }
@@ -102,7 +103,22 @@ for (const [name, open] of Object.entries(clients)) {
     await exec('COMMIT');
   });
 
-  await restart('--transaction-idle', '1s');
+  await check('a statement that was prepared before BEGIN never runs outside of the transaction', ['after'], async () => {
+    const early = await db.prepare(insert('early'));
+    await exec('BEGIN');
+    if (name === 'libsql') {
+      assert.throws(() => early.run(), /prepare statements after BEGIN/);
+      assert.throws(() => early.run(), /prepare statements after BEGIN/);
+      await assert.rejects(exec(insert('outside')), /The transaction has ended/);
+    } else {
+      await early.run();
+    }
+
+    await exec('ROLLBACK');
+    await run(insert('after'));
+  });
+
+  await restart('1s');
   await check('ROLLBACK succeeds after a timeout', ['other', 'after'], async () => {
     await exec('BEGIN IMMEDIATE');
 
@@ -113,7 +129,7 @@ for (const [name, open] of Object.entries(clients)) {
     await exec('ROLLBACK');
     await run(insert('after'));
   });
-  await restart('--transaction-idle', '30s');
+  await restart();
 }
 
 await kill();

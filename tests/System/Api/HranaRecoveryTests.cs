@@ -36,6 +36,29 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
     }
 
     [Fact]
+    public async Task Forwarded_request_is_not_executed_again_if_its_node_fails()
+    {
+        await using var cluster = await ProcessCluster.StartAsync(2, "--transaction-idle", "30s", "--timeout", "120s");
+        (await cluster.Master.ExecAsync("CREATE TABLE t (a)")).IsOk.Should().BeTrue();
+        var leader = await cluster.FindLeaderAsync();
+        var owner = cluster.Nodes.First(node => node != leader);
+        var stream = new HranaClient(owner);
+        await ExecuteAsync(stream, "BEGIN IMMEDIATE");
+        stream.Node = leader;
+        const string Slow = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 1e10) SELECT count(*) FROM n";
+        var steps = ((string[])["COMMIT", "INSERT INTO t VALUES (1)", Slow]).Select(sql => new { stmt = new { sql } });
+        var sent = stream.SendAsync(new { type = "batch", batch = new { steps } });
+        await cluster.WaitUntilAsync("the row is inserted", async () => (await leader.QueryAsync("SELECT a FROM t")).Rows == "[[1]]");
+
+        owner.Kill();
+
+        var errors = (await sent).GetProperty("response").GetProperty("result").GetProperty("step_errors").EnumerateArray();
+        errors.Select(e => e.GetProperty("code").GetString()).Should().Equal(Enumerable.Repeat("outcome_unknown", 3));
+        await ExecuteAsync(stream, "ROLLBACK");
+        (await stream.ExecuteAsync("SELECT count(*) FROM t")).Should().Be("1");
+    }
+
+    [Fact]
     public async Task Stream_reads_its_writes_on_a_node_that_lags()
     {
         await using var cluster = await ProcessCluster.StartAsync(2, "--apply-delay", "500ms");
@@ -71,7 +94,14 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
     public async Task Old_baton_does_not_reach_a_later_transaction()
     {
         var stream = await OpenAsync("later");
-        await stream.SendAsync(new { type = "store_sql", sql_id = 1, sql = "SELECT 1" });
+        await stream.SendAsync(
+            new
+            {
+                type = "store_sql",
+                sql_id = 1,
+                sql = "SELECT 1",
+            }
+        );
         await ExecuteAsync(stream, "BEGIN");
         var old = new HranaClient(api.Cluster[2], "later") { Baton = stream.Baton };
         await ExecuteAsync(stream, "COMMIT", "BEGIN", "INSERT INTO t VALUES ('half')");

@@ -213,6 +213,16 @@ public sealed class RouteAccessTests(GuardedCluster guarded) : IClassFixture<Gua
         }
     }
 
+    [Theory]
+    [InlineData("/")]
+    [InlineData("/db/main")]
+    public async Task Rejections_have_the_member_that_the_JDBC_driver_reads(string path)
+    {
+        var answer = await SendAsync(guarded.Cluster[1], HttpMethod.Post, path, """{"statements":["DELETE FROM t"]}""", "wrong");
+
+        answer.Json.GetProperty("error").GetString().Should().Contain("token is invalid");
+    }
+
     [Fact]
     public async Task Unknown_routes_return_404_without_a_token()
     {

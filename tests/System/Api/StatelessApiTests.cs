@@ -47,14 +47,15 @@ public sealed class StatelessApiTests(ApiCluster api) : IClassFixture<ApiCluster
     [InlineData("/", """{"statements":[1]}""", 400, "must be a string")]
     [InlineData("/", """{"statements":["\ud800"]}""", 400, "not valid Unicode")]
     [InlineData("/", """{"statements":[{"q":"SELECT ?","params":[[]]}]}""", 400, "a value must be")]
-    [InlineData("/", """{"statements":[{"q":"SELECT :a","params":{"a":1,"a":2}}]}""", 400, "a")]
+    [InlineData("/", """{"statements":[{"q":"SELECT :a","params":{"a":{}}}]}""", 400, "base64")]
     [InlineData("/", """{"statements":["CREATE TABLE no (a)"]}""", 403, "Only the master")]
+    [InlineData("/", "{", 400, "not valid JSON")]
     [InlineData("/db/main", "{}", 400, "is missing")]
     [InlineData("/db/nowhere", """{"statements":["SELECT 1"]}""", 404, "nowhere")]
     [InlineData("/v1/execute", """{"stmt":{"sql":"SELECT absent"}}""", 400, "no such column")]
     [InlineData("/v1/execute", """{"stmt":{"sql_id":1}}""", 400, "Unknown sql_id")]
     [InlineData("/v1/batch", "[]", 400, "a JSON object")]
-    [InlineData("/v1/batch", "", 400, "not valid JSON")]
+    [InlineData("/v1/batch", "", 400, "is empty")]
     public async Task Errors_have_the_format_of_libSQL(string path, string body, int status, string message)
     {
         var answer = await Node.PostAsync(path, body);
