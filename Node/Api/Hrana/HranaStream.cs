@@ -73,7 +73,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
     /// </summary>
     public Failure? Doubt { get; init; }
 
-    /// <summary>Ends a request, and returns the baton for the next one. After this, the stream belongs to the store if it needs it.</summary>
+    /// <summary>Ends a request, and returns the next baton. The store keeps the stream if the baton is not sufficient.</summary>
     public Baton Suspend()
     {
         var isKept = _transaction is not null || _stored.Count > 0;

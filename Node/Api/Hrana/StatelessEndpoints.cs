@@ -46,7 +46,7 @@ internal static class StatelessEndpoints
                 .Needs(TokenRole.Read);
     }
 
-    /// <summary>Whether the body of <c>POST /</c> is for this API: its first member of these is <c>statements</c>, not <c>command</c>.</summary>
+    /// <summary>Whether the body of <c>POST /</c> is for this API: it has <c>statements</c>, and no <c>command</c> before it.</summary>
     /// <exception cref="RequestRejectedException">It is not valid JSON.</exception>
     public static bool HasStatements(ReadOnlySpan<byte> body) => StrictJson.ReadBody(body, static json =>
         {

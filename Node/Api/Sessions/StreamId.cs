@@ -22,8 +22,9 @@ internal readonly record struct StreamId(NodeId Node, Guid Id, int Sequence)
     /// <summary>Writes the binary form.</summary>
     public void Write(Span<byte> bytes)
     {
-        BinaryPrimitives.WriteInt32LittleEndian(bytes, Node.Value);
-        Id.TryWriteBytes(bytes[4..]);
-        BinaryPrimitives.WriteInt32LittleEndian(bytes[20..], Sequence);
+        var (node, id, sequence) = this;
+        BinaryPrimitives.WriteInt32LittleEndian(bytes, node.Value);
+        id.TryWriteBytes(bytes[4..]);
+        BinaryPrimitives.WriteInt32LittleEndian(bytes[20..], sequence);
     }
 }

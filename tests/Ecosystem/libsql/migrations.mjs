@@ -83,7 +83,7 @@ await check('drizzle-kit', async base => {
 
     // "push" compares the schema with the tables of the database, and "pull" describes them.
     await config('turso');
-    await schema(`title: text('title').notNull(), likes: integer('likes')`, `export const tags = sqliteTable('tags', { name: text('name').primaryKey() });`);
+    await schema(`title: text('title').notNull(), likes: integer('likes')`, `export const tags = sqliteTable('tags', { name: text('name') });`);
     assert.match(await kit('push', '--force'), /Changes applied/);
     assert.match(await kit('push', '--force'), /No changes detected/);
     await assertRow(db, 'posts', { id: 1, title: 'first', likes: null });
@@ -92,12 +92,20 @@ await check('drizzle-kit', async base => {
     const pulled = await readFile(join(folder, 'out', 'schema.ts'), 'utf8');
     assert.deepEqual([...pulled.matchAll(/sqliteTable\("(\w+)"/g)].map(m => m[1]).sort(), ['comments', 'posts', 'tags']);
 
-    // To change a column, the dialect "turso" uses an extension of libSQL.
-    await schema(`title: text('title'), likes: integer('likes')`, `export const tags = sqliteTable('tags', { name: text('name').primaryKey() });`);
-    assert.match(await kit('push', '--force').catch(error => error.stdout + error.stderr), /extension of libSQL.*dialect "sqlite"/);
+    // To change a column, the dialect "turso" uses an extension of libSQL, and "sqlite" replaces the table.
+    const failedPush = () => kit('push', '--force').catch(error => error.stdout + error.stderr);
+    const tags = `export const tags = sqliteTable('tags', { name: text('name').default('new') });`;
+    await db.execute(`INSERT INTO tags VALUES ('old')`);
+    await schema(`title: text('title').notNull(), likes: integer('likes')`, tags);
+    assert.match(await failedPush(), /extension of libSQL.*dialect "sqlite"/);
     await config('sqlite');
     assert.match(await kit('push', '--force'), /Changes applied/);
-    assert.match((await db.execute(`SELECT sql FROM sqlite_schema WHERE name = 'posts'`)).rows[0].sql, /`title` text,/);
+    await assertRow(db, 'tags', { name: 'old' });
+    assert.equal((await db.execute('INSERT INTO tags DEFAULT VALUES RETURNING name')).rows[0].name, 'new');
+
+    // "push" sends each statement on its own connection. So replacing a parent table would delete the child's rows.
+    await schema(`title: text('title'), likes: integer('likes')`, tags);
+    assert.match(await failedPush(), /PRAGMA foreign_keys = OFF.*none follow/);
     await assertRow(db, 'posts', { id: 1, title: 'first', likes: null });
     await assertRow(db, 'comments', { id: 1, post: 1 });
   } finally {
