@@ -143,18 +143,14 @@ internal static class TransactionEndpoints
             throw new RequestRejectedException(new(FailureCode.NoSuchTransaction, "The transaction id is invalid. Nothing was done."));
         }
 
-        var via = seal.Read(context.Request.Headers[ViaHeader].ToString()) is { } relay && relay.Id == stream.Id ? relay.Node : node.Id;
         if (stream.Node != node.Id)
         {
             context.Request.Headers[ViaHeader] = seal.Write(stream with { Node = node.Id });
-        }
+            if (await proxy.ForwardAsync(context, stream.Node, body).ConfigureAwait(false) is { } unanswered)
+            {
+                await FailWithoutOwnerAsync(context, schema, steps, unanswered.Why).ConfigureAwait(false);
+            }
 
-        if (
-            await proxy
-                .TryForwardAsync(context, stream.Node, body, why => FailWithoutOwnerAsync(context, schema, steps, why))
-                .ConfigureAwait(false)
-        )
-        {
             return;
         }
 
@@ -172,6 +168,7 @@ internal static class TransactionEndpoints
             );
         }
 
+        var via = seal.Read(context.Request.Headers[ViaHeader].ToString()) is { } relay && relay.Id == stream.Id ? relay.Node : node.Id;
         await RunAloneAsync(context, node, schema, native, steps with { Via = via }, id).ConfigureAwait(false);
     }
 

@@ -25,6 +25,13 @@ public sealed class RouteAccessTests(GuardedCluster guarded) : IClassFixture<Gua
         ("POST /query", TokenRole.Read, "/query", """{"command":"query","query":"SELECT 1"}"""),
         ("POST /transactions", TokenRole.Read, "/transactions", "{}"),
         ("POST /transactions/{id}", TokenRole.Read, "/transactions/none", """{"commit":true}"""),
+        ("GET /version", null, "/version", null),
+        ("POST /v1/execute", TokenRole.Read, "/v1/execute", """{"stmt":{"sql":"SELECT 1"}}"""),
+        ("POST /v1/batch", TokenRole.Read, "/v1/batch", """{"batch":{"steps":[]}}"""),
+        ("GET /db/{database}/version", null, "/db/main/version", null),
+        ("POST /db/{database}/v1/execute", TokenRole.Read, "/db/main/v1/execute", """{"stmt":{"sql":"SELECT 1"}}"""),
+        ("POST /db/{database}/v1/batch", TokenRole.Read, "/db/main/v1/batch", """{"batch":{"steps":[]}}"""),
+        ("POST /db/{database}", TokenRole.Read, "/db/main", """{"statements":["SELECT 1"]}"""),
         ("GET /v2", null, "/v2", null),
         ("POST /v2/pipeline", TokenRole.Read, "/v2/pipeline", """{"requests":[{"type":"close"}]}"""),
         ("GET /v3", null, "/v3", null),
@@ -50,6 +57,7 @@ public sealed class RouteAccessTests(GuardedCluster guarded) : IClassFixture<Gua
         ("GET /metrics", TokenRole.Read, "/metrics", null),
         ("GET /status", TokenRole.Read, "/status", null),
         ("GET /cluster", TokenRole.Read, "/cluster", null),
+        ("GET /health", null, "/health", null),
         ("GET /health/live", null, "/health/live", null),
         ("GET /health/ready", null, "/health/ready", null),
         ("GET /log-level", TokenRole.Read, "/log-level", null),
@@ -203,6 +211,16 @@ public sealed class RouteAccessTests(GuardedCluster guarded) : IClassFixture<Gua
             ((int)response.StatusCode).Should().Be(401);
             response.Headers.WwwAuthenticate.Should().ContainSingle().Which.Scheme.Should().Be("Bearer");
         }
+    }
+
+    [Theory]
+    [InlineData("/")]
+    [InlineData("/db/main")]
+    public async Task Rejections_have_the_member_that_the_JDBC_driver_reads(string path)
+    {
+        var answer = await SendAsync(guarded.Cluster[1], HttpMethod.Post, path, """{"statements":["DELETE FROM t"]}""", "wrong");
+
+        answer.Json.GetProperty("error").GetString().Should().Contain("token is invalid");
     }
 
     [Fact]
