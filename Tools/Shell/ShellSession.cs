@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Security.Cryptography;
 using DistDb.Data.Core;
-using DistDb.Node.Database.Statements;
 using DistDb.Tools.Client;
 using Spectre.Console;
 

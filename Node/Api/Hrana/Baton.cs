@@ -35,7 +35,7 @@ internal enum BatonTransaction : byte
 /// 29  kept: 24 bytes
 /// </code>
 /// </summary>
-/// <param name="Settings">See <see cref="StreamSettings.Bits"/>.</param>
+/// <param name="Settings">See <see cref="SessionSettings.Bits"/>.</param>
 /// <param name="Index">The stream has seen no later entry of the log, and must not see an earlier state.</param>
 /// <param name="Kept">Where the stream's open transaction and stored texts are; null if it has neither.</param>
 internal sealed record Baton(BatonTransaction Transaction, byte Settings, LogIndex Index, SessionCounters Counters, StreamId? Kept)

@@ -1,12 +1,12 @@
 using System.Buffers;
 using System.Diagnostics;
 using System.Text.Json;
+using DistDb.Data.Core;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Query;
 using DistDb.Node.Api.Sessions;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
-using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Replication;
 

@@ -48,7 +48,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
     private SessionCounters _counters = baton.Counters;
     private Statement? _lastSetting;
     private bool _isWithoutForeignKeys;
-    private readonly StreamSettings _settings = new(baton.Settings);
+    private readonly SessionSettings _settings = new(baton.Settings);
 
     public Guid Id { get; } = Guid.NewGuid();
 
@@ -269,7 +269,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
             return null;
         }
 
-        var preamble = _settings.Preamble;
+        var preamble = Preamble;
         var write = NewWrite(request) with
         {
             Statements = [.. preamble, .. whole.Statements.Select((s, i) => s.Statement with { Counters = i == 0 ? _counters : null })],
@@ -336,15 +336,15 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
             case { Verb: TransactionVerb.Begin, Mode: var mode }:
                 return _transaction is null
                     ? await BeginAsync(mode, request).ConfigureAwait(false)
-                    : (null, Error("cannot start a transaction within a transaction"));
+                    : (null, SqliteErrors.Rejected("cannot start a transaction within a transaction"));
             case { Verb: TransactionVerb.Commit }:
                 return _transaction is null
-                    ? (null, Error("cannot commit - no transaction is active"))
+                    ? (null, SqliteErrors.Rejected("cannot commit - no transaction is active"))
                     : await CommitAsync(request).ConfigureAwait(false);
             case { Verb: TransactionVerb.Rollback }:
                 if (_transaction is null && !_mayRollBack)
                 {
-                    return (null, Error("cannot rollback - no transaction is active"));
+                    return (null, SqliteErrors.Rejected("cannot rollback - no transaction is active"));
                 }
 
                 _mayRollBack = false;
@@ -360,7 +360,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
                 _outerSavepoints = new();
                 break;
             case not null when _transaction is null:
-                return (null, Error($"no such savepoint: {control.Name}"));
+                return (null, SqliteErrors.Rejected($"no such savepoint: {control.Name}"));
             case null when Pragma.Parse(statement.Sql) is { } pragma && PragmaRules.UseOf(pragma.Name) == PragmaUse.Transaction:
                 if (_transaction is null || pragma.Argument is null || pragma is { Name: Pragma.ForeignKeys, IsOn: true })
                 {
@@ -468,7 +468,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
 
         (_transaction, _aborted, _mayRollBack) = (transaction, null, false);
         _isWithoutForeignKeys = _settings.WithoutForeignKeys;
-        foreach (var setting in _settings.Preamble)
+        foreach (var setting in Preamble)
         {
             var outcome = await transaction!.RunAsync(setting, node.RequestTimeout, request.Cancellation).ConfigureAwait(false);
             if (outcome.Failure is { } refusal)
@@ -526,7 +526,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
             return (null, TokenRoles.Refusal("Writing", TokenRole.Write, request.Access.Role));
         }
 
-        var preamble = _settings.Preamble;
+        var preamble = Preamble;
         var write = NewWrite(request) with { Statements = [.. preamble, statement], IsTransaction = preamble.Count > 0 };
         _settings.Used();
         return await WriteAsync(write, request).ConfigureAwait(false) switch
@@ -551,6 +551,8 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
         };
         return result;
     }
+
+    private IReadOnlyList<Statement> Preamble => [.. _settings.Preamble.Select(sql => new Statement(sql, StatementParameters.None))];
 
     private WriteCommand NewWrite(HranaRequest request) =>
         new()
@@ -601,8 +603,6 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
             null
         );
     }
-
-    private static Failure Error(string message) => new(FailureCode.SqlError, message, SqliteErrors.Error);
 
     private static (StatementResult? Result, Failure? Failure) Nothing => (new(0, 0, null), null);
 }

@@ -6,7 +6,6 @@ using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Query;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
-using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Transactions;

@@ -2,7 +2,6 @@ using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Database.Statements;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Reads;

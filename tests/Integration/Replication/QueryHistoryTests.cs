@@ -1,6 +1,5 @@
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
-using DistDb.Node.Database.Statements;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;

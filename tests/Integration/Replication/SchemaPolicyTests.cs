@@ -1,6 +1,5 @@
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
-using DistDb.Node.Database.Statements;
 using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Tests.Integration.Replication;

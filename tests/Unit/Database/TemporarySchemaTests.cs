@@ -1,7 +1,7 @@
 using DistDb.Data.Core;
-using DistDb.Node.Database.Statements;
-using DistDb.Node.Database;
 using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
 using DistDb.Tests.Support.Sql;
 using static DistDb.Tests.Support.Sql.TestDatabase;
