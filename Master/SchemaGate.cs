@@ -21,9 +21,11 @@ internal sealed class SchemaGate(ClusterNode node)
     public string MasterAddress => node.AddressOf(node.Master);
 
     /// <summary>The error for a schema change sent to another node than the master.</summary>
-    public Failure Refusal() =>
+    /// <param name="advice">What to do instead of sending the statement there; null for that.</param>
+    public Failure Refusal(string? advice = null) =>
         new(
             FailureCode.NotMaster,
-            $"Only the master may change the schema: node {node.Master} at {MasterAddress}. Nothing was done; send the statement there."
+            $"Only the master may change the schema: node {node.Master} at {MasterAddress}. "
+                + $"Nothing was done; {advice ?? "send the statement there"}."
         );
 }

@@ -22,6 +22,9 @@ internal sealed record BoundStatement(string Sql, IReadOnlyList<SqlValue> Values
     /// <summary>The <see cref="Values"/> that come from earlier results instead, by position; null for none.</summary>
     public IReadOnlyDictionary<int, ResultReference>? References { get; init; }
 
+    /// <summary>The query whose columns it returns without rows; null for other statements.</summary>
+    public string? Described { get; private init; }
+
     /// <summary>Whether the first keyword guarantees that the statement is read-only. Other statements may be read-only, too.</summary>
     public bool IsKnownRead { get; } = FirstWord(Sql) is "SELECT" or "VALUES" or "EXPLAIN";
 
@@ -82,7 +85,10 @@ internal sealed record BoundStatement(string Sql, IReadOnlyList<SqlValue> Values
     public BoundStatement? WithoutRows() =>
         FirstWord(Sql) switch
         {
-            "SELECT" or "VALUES" or "WITH" => new($"SELECT * FROM ({StatementSplitter.CloseComment(Sql)}) LIMIT 0", Values),
+            "SELECT" or "VALUES" or "WITH" => new($"SELECT * FROM ({StatementSplitter.CloseComment(Sql)}) LIMIT 0", Values)
+            {
+                Described = Sql,
+            },
             "EXPLAIN" => this,
             "PRAGMA" when !Sql.Contains('=') => this,
             _ => null,
@@ -90,7 +96,7 @@ internal sealed record BoundStatement(string Sql, IReadOnlyList<SqlValue> Values
 
     /// <summary>Returns a query for the origin of this statement's columns; null for a statement whose columns have none.</summary>
     public BoundStatement? DescribeColumns() =>
-        Pragma is null && FirstWord(Sql) != "EXPLAIN" ? new($"PRAGMA {Pragma.ResultInfo}({SqlName.Quote(Sql)})", []) : null;
+        Pragma is null && FirstWord(Sql) != "EXPLAIN" ? new($"PRAGMA {Pragma.ResultInfo}({SqlName.Quote(Described ?? Sql)})", []) : null;
 
     private static BoundStatement Bind(string sql, ParameterLookup parameters)
     {

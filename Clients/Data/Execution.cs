@@ -89,7 +89,13 @@ internal sealed class Execution
             Executed?.Invoke(_next, result.RowsAffected ?? 0);
         }
 
-        _next++;
+        if (_statements[_next++].Described is not null && result.Columns?.Any(name => name.Contains(':')) == true)
+        {
+            // SQLite numbers the repeated names of a subquery.
+            var described = await DescribeAsync(cancellation).ConfigureAwait(false);
+            result.Columns = described.Count == result.Columns.Count ? [.. described.Select(row => row[0].Text)] : result.Columns;
+        }
+
         return result;
     }
 
@@ -168,7 +174,7 @@ internal sealed class Execution
         if (
             !first.StandsAlone
             && !Array.TrueForAll(group, statement => statement.IsRead)
-            && (group.Length > 1 || _session.Settings.Bits != 0)
+            && (group.Length > 1 || (_session.Settings.Bits != 0 && !first.CreatesTemporary))
         )
         {
             return await WriteAsync(group, cancellation).ConfigureAwait(false);
@@ -224,6 +230,11 @@ internal sealed class Execution
 
     private async Task<StatementResult> QueryAsync(BoundStatement statement, bool streams, CancellationToken cancellation)
     {
+        if (statement.Pragma is null)
+        {
+            _session.Settings.Used();
+        }
+
         var id = statement.IsKnownRead ? null : NewId();
         var seen = Cluster.Index;
         var (database, consistency, counters) = (_connection.Database, _connection.Consistency, _session.Counters);

@@ -188,7 +188,8 @@ internal sealed class Session(DistDbConnection connection, DistDbConnectionStrin
             Settings.Change(pragma);
         }
 
-        if (!(isAboutForeignKeys && pragma.IsOn))
+        // Foreign keys are enforced again only after the transaction. SQLite would forget the violations that are deferred so far.
+        if (pragma.Name == Pragma.LegacyAlterTable || pragma.IsOn != isAboutForeignKeys)
         {
             Transaction?.Change(statement);
         }

@@ -182,7 +182,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
         if (failure.Code == FailureCode.NotMaster)
         {
             // The leader does not know how the client reaches the master.
-            failure = new SchemaGate(node).Refusal();
+            failure = new SchemaGate(node).Refusal(IsAutocommit ? null : "roll back, and begin the transaction there");
         }
 
         return HranaFailure.Of(failure, sql);

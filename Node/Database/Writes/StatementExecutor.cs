@@ -258,6 +258,11 @@ internal sealed class StatementExecutor(
         finally
         {
             connection.Authorizer.IsDescribing = false;
+            if (schema.HasVirtualTables)
+            {
+                // They keep the statements that they have compiled with these permissions, and a write could use them on this node only.
+                schema.Reload();
+            }
         }
     }
 

@@ -53,6 +53,35 @@ public sealed class SessionTests(SharedCluster shared) : IClassFixture<SharedClu
             .Be(((1, 0), (1, 0)));
     }
 
+    [Theory]
+    [InlineData("ended", "BEGIN;|PRAGMA defer_foreign_keys = ON|{0}|PRAGMA defer_foreign_keys = OFF|INSERT INTO parent VALUES (5)|COMMIT")]
+    [InlineData("used", "PRAGMA defer_foreign_keys = ON|SELECT * FROM parent|BEGIN;|{0}|COMMIT")]
+    public async Task Foreign_keys_are_deferred_as_in_SQLite(string name, string script)
+    {
+        using var pair = await OpenAsync(name);
+        var (theirs, ours) = pair.Each(connection =>
+            $"{Family}|{script.Replace("{0}", "INSERT INTO child VALUES (5)")}"
+                .Split('|')
+                .Select(sql => Record.Exception(() => connection.Execute(sql)) is null)
+                .ToList()
+        );
+
+        ours.Should().Equal(theirs);
+    }
+
+    [Fact]
+    public async Task Describing_a_query_keeps_its_names()
+    {
+        using var pair = await OpenAsync("described");
+        using var command = pair.Ours.CreateCommand();
+        pair.Ours.Execute(Family);
+        command.CommandText = "SELECT a.id, b.id FROM parent AS a, parent AS b";
+
+        using var reader = command.ExecuteReader(CommandBehavior.SchemaOnly | CommandBehavior.KeyInfo);
+
+        reader.GetColumnSchema().Select(column => (column.ColumnName, column.IsAliased)).Should().Equal(("id", false), ("id", false));
+    }
+
     [Fact]
     public async Task The_connection_string_can_switch_foreign_keys_off()
     {
@@ -144,7 +173,7 @@ public sealed class SessionTests(SharedCluster shared) : IClassFixture<SharedClu
     public async Task Temporary_tables_end_with_their_transaction_and_errors_say_so()
     {
         using var pair = await OpenAsync("scratch");
-        pair.Ours.Execute("CREATE TABLE t (a)");
+        pair.Ours.Execute("CREATE TABLE t (a); PRAGMA foreign_keys = OFF");
         pair.Ours.Invoking(c => c.Execute("CREATE TEMP TABLE s (a)"))
             .Should()
             .Throw<DistDbException>()

@@ -39,6 +39,24 @@ public sealed class VirtualTableStateTests : IDisposable
     }
 
     [Theory]
+    [InlineData("fts5(name, content=v, content_rowid=id)")]
+    [InlineData("fts4(name, content=v)")]
+    public void A_read_that_is_not_logged_leaves_no_statement_with_its_permissions(string module)
+    {
+        using var database = new TestDatabase();
+        database.Do(
+            "CREATE TABLE t(a)",
+            "CREATE VIEW v AS SELECT cid + 1 AS id, cid + 1 AS rowid, name FROM pragma_table_info('t')",
+            $"CREATE VIRTUAL TABLE f USING {module}"
+        );
+        var read = TestDatabase.Sql("SELECT f.name FROM f, pragma_table_info('t') WHERE f.rowid = 1");
+        var transaction = new InteractiveTransaction(new(Guid.NewGuid()), withoutForeignKeys: false);
+        database.Writer.Step(transaction, read, new(MayChangeSchema: false), Timeout.InfiniteTimeSpan).Failure.Should().BeNull();
+
+        database.Fail("INSERT INTO t SELECT name FROM f WHERE rowid = 1");
+    }
+
+    [Theory]
     [InlineData("f5", "rebuild")]
     [InlineData("e5", "delete-all")]
     [InlineData("c5", "delete-all")]
