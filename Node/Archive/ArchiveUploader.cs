@@ -146,7 +146,7 @@ internal sealed class ArchiveUploader(string folder, Func<ObjectStore> open, Tim
         _features ??= await StoreFeatures.CheckAsync(_store, cancellationToken).ConfigureAwait(false);
         var file = new FileStream(segment.Path, FileMode.Open, FileAccess.Read, FileShare.Read | FileShare.Delete);
         await using var _ = file.ConfigureAwait(false);
-        var upload = new ObjectUpload(_store, Path.GetFileName(segment.Path), file.Length, outageMax: TimeSpan.Zero);
+        var upload = _store.BeginUpload(Path.GetFileName(segment.Path), file.Length, outageMax: TimeSpan.Zero);
         await using var __ = upload.ConfigureAwait(false);
         await file.CopyToAsync(upload, cancellationToken).ConfigureAwait(false);
         await upload.CompleteAsync(cancellationToken).ConfigureAwait(false);

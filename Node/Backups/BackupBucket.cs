@@ -56,7 +56,7 @@ internal sealed class BackupBucket(ObjectLocation location, string node, Func<Ob
 
     public async Task<(string Path, long Bytes)> WriteAsync(BackupWriter archive, BackupName name, CancellationToken cancellationToken)
     {
-        var upload = new ObjectUpload(Store, name.ToString(), archive.Bytes, _outageMax);
+        var upload = Store.BeginUpload(name.ToString(), archive.Bytes, _outageMax);
         await using var _ = upload.ConfigureAwait(false);
         await EncryptedFile
             .WriteAsync(upload, keys, stream => archive.WriteToAsync(stream, cancellationToken), cancellationToken)

@@ -69,10 +69,10 @@ internal sealed class ObjectDownload(ObjectStore store, string name, ObjectDescr
                 var before = position;
                 try
                 {
-                    using var response = await store.OpenAsync(name, description.ETag, position, cancellationToken).ConfigureAwait(false);
+                    using var content = await store.OpenAsync(name, description.ETag, position, cancellationToken).ConfigureAwait(false);
                     while (position < description.Bytes)
                     {
-                        var count = await ReadAsync(response.ResponseStream, buffer, cancellationToken).ConfigureAwait(false);
+                        var count = await ReadAsync(content, buffer, cancellationToken).ConfigureAwait(false);
                         if (count == 0)
                         {
                             throw new ObjectStoreException($"{store.Location}: the connection was closed", isTransient: true);

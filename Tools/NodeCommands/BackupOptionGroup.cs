@@ -3,8 +3,6 @@ using DistDb.Master;
 using DistDb.Node;
 using DistDb.Node.Archive;
 using DistDb.Node.Backups;
-using DistDb.Node.ObjectStorage;
-using DistDb.Node.Storage;
 
 namespace DistDb.Tools.NodeCommands;
 
@@ -99,7 +97,7 @@ internal sealed class BackupOptionGroup
         return from.Length == 0
             ? null
             : new(
-                File.Exists(from) ? Path.GetFullPath(from) : CheckFolder(_restoreFrom.Name, from),
+                BackupLocations.CheckSource(_restoreFrom.Name, from),
                 at.Length == 0 ? null : PointInTimeTarget.Parse(at),
                 _keys.Read(parsed)
             );
@@ -138,25 +136,11 @@ internal sealed class BackupOptionGroup
     /// <summary>Reads the settings for the log archive; null for none.</summary>
     /// <param name="location">The node's location, where files wait for their upload.</param>
     /// <exception cref="SettingsException">A value is invalid.</exception>
-    public LogArchiveOptions? ReadArchive(ParseResult parsed, NodeLocation location)
-    {
-        if (
-            ReadFolder(parsed, _archiveFolder, _archiveEvery, "the archive", DefaultArchiveEvery, TimeSpan.FromDays(1))
-            is not var (folder, interval)
-        )
-        {
-            return null;
-        }
-
-        var local = Path.Combine(NodeFolder.PathOf(location.DataFolder, location.Id), "archive");
-        var bucket = ObjectLocation.TryParse(folder);
-        return new(bucket is null ? folder : local, interval)
-        {
-            Location = bucket,
-            Keys = _keys.Read(parsed),
-            DraftFolder = local,
-        };
-    }
+    public LogArchiveOptions? ReadArchive(ParseResult parsed, NodeLocation location) =>
+        ReadFolder(parsed, _archiveFolder, _archiveEvery, "the archive", DefaultArchiveEvery, TimeSpan.FromDays(1))
+            is var (folder, interval)
+            ? BackupLocations.CreateArchive(folder, interval, _keys.Read(parsed), location)
+            : null;
 
     /// <summary>Reads a folder and the interval of writing to it; null if there is no folder.</summary>
     private static (string Folder, TimeSpan Interval)? ReadFolder(
@@ -179,22 +163,6 @@ internal sealed class BackupOptionGroup
         }
 
         var interval = Duration.Parse(everyOption.Name, every.Length == 0 ? defaultEvery : every, TimeSpan.FromSeconds(1), intervalMax);
-        return (CheckFolder(folderOption.Name, folder), interval);
-    }
-
-    /// <summary>The full path of a folder, which may not exist yet, or a location in an object store.</summary>
-    private static string CheckFolder(string option, string path)
-    {
-        if (ObjectLocation.IsLocation(path))
-        {
-            var location = ObjectLocation.TryParse(path)
-                ?? throw new SettingsException($"{option} is \"{path}\"; use a folder, or s3://bucket/prefix.");
-            return ObjectStore.FindConfigurationProblem() is { } problem
-                ? throw new SettingsException($"{option} cannot be used; check the AWS_* variables and the AWS profile. {problem}")
-                : location.ToString();
-        }
-
-        var full = Path.GetFullPath(path);
-        return File.Exists(full) ? throw new SettingsException($"{option} is {full}, which is a file; it must be a folder.") : full;
+        return (BackupLocations.CheckFolder(folderOption.Name, folder), interval);
     }
 }

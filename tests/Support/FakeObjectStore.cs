@@ -6,6 +6,7 @@ using System.Text;
 using System.Xml.Linq;
 using Amazon.S3;
 using DistDb.Node.ObjectStorage;
+using DistDb.S3;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
@@ -75,7 +76,7 @@ internal sealed class FakeObjectStore : IAsyncDisposable
     /// <param name="time">The clock.</param>
     /// <param name="timeout">The time after which a client gives up.</param>
     public ObjectStore Open(TimeProvider time, TimeSpan? timeout = null) =>
-        new(
+        new S3Store(
             new("bucket", "folder"),
             new AmazonS3Client(
                 "key",

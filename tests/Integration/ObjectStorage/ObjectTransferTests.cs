@@ -173,7 +173,7 @@ public sealed class ObjectTransferTests : IAsyncLifetime
 
     private async Task UploadAsync(byte[] content, ObjectStore? store = null, CancellationToken cancellationToken = default)
     {
-        await using var upload = new ObjectUpload(store ?? _store, "object", content.Length, TimeSpan.FromMinutes(10));
+        await using var upload = (store ?? _store).BeginUpload("object", content.Length, TimeSpan.FromMinutes(10));
         for (var start = 0; start < content.Length; start += 100_000)
         {
             await upload.WriteAsync(content.AsMemory(start, Math.Min(100_000, content.Length - start)), cancellationToken);

@@ -197,6 +197,13 @@ public sealed partial class LayeringTests
         typeof(NodeHost).Assembly.GetExportedTypes().Should().BeEmpty("applications use the node through DistDb.Hosting");
 
     [Fact]
+    public void The_node_does_not_need_the_AWS_SDK() =>
+        typeof(NodeHost)
+            .Assembly.GetReferencedAssemblies()
+            .Should()
+            .NotContain(name => name.Name!.StartsWith("AWSSDK", StringComparison.Ordinal), "only applications with DistDb.S3 contain it");
+
+    [Fact]
     public void Exceptions_are_needed()
     {
         var used =
