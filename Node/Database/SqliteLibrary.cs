@@ -64,6 +64,12 @@ internal sealed unsafe class SqliteLibrary
         _ = Api.Configure(ConfigPageCache, 0);
         _ = Api.sqlite3_soft_heap_limit64(HeapBytesSoftMax);
 
+        // Not if the application has used the library: the locks that it has could no longer be released.
+        if (isBundled && SqliteAllocator.IsInstalled)
+        {
+            ProtectLocks();
+        }
+
         UtcScope.Register(Api);
         Version = Sqlite3.Text(Api.sqlite3_libversion());
         CompileOptions = ReadCompileOptions();
@@ -154,6 +160,22 @@ internal sealed unsafe class SqliteLibrary
 
     private static nint Resolve(string name, Assembly assembly, DllImportSearchPath? searchPath) =>
         name == BundledName ? _bundled.Value._handle : 0;
+
+    /// <summary>See <see cref="HostSystem.WrapFileControl"/>. On Windows, the library has neither function.</summary>
+    private void ProtectLocks()
+    {
+        var vfs = Api.sqlite3_vfs_find(null);
+        fixed (
+            byte* control = "fcntl\0"u8,
+                describe = "fstat\0"u8
+        )
+        {
+            if (vfs->GetSystemCall(vfs, control) is var fcntl and not 0)
+            {
+                _ = vfs->SetSystemCall(vfs, control, HostSystem.Current.WrapFileControl(fcntl, vfs->GetSystemCall(vfs, describe)));
+            }
+        }
+    }
 
     private SortedSet<string> ReadCompileOptions()
     {

@@ -55,6 +55,14 @@ internal abstract class HostSystem
     /// <exception cref="IOException">It cannot be opened.</exception>
     public virtual SafeFileHandle OpenForSync(string path) => File.OpenHandle(path, FileMode.Open, FileAccess.Write, FileShare.ReadWrite);
 
+    /// <summary>
+    /// Returns the <c>fcntl</c> for a SQLite library that has no locks yet, so that it keeps them if other code in this process closes the
+    /// same files. Only for one library of a process.
+    /// </summary>
+    /// <param name="fcntl">The library's own function, which is returned if the system needs or allows no other.</param>
+    /// <param name="fstat">The library's <c>fstat</c>.</param>
+    public virtual nint WrapFileControl(nint fcntl, nint fstat) => fcntl;
+
     /// <summary>Runs an action that deletes or renames files.</summary>
     /// <exception cref="IOException">It failed.</exception>
     /// <exception cref="UnauthorizedAccessException">It failed.</exception>

@@ -13,6 +13,9 @@ internal sealed class Linux : Unix
     /// <summary>OpenSSL can use the key as it is.</summary>
     public override X509Certificate2 PrepareForTls(X509Certificate2 certificate) => certificate;
 
+    public override nint WrapFileControl(nint fcntl, nint fstat) =>
+        RuntimeInformation.ProcessArchitecture is Architecture.X64 or Architecture.Arm64 ? OpenFileLocks.Wrap(fcntl, fstat) : fcntl;
+
     public override unsafe void TrimHeap()
     {
         // Only glibc has and needs this function.

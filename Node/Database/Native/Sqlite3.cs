@@ -207,8 +207,8 @@ internal sealed unsafe class Sqlite3(nint library)
         public delegate* unmanaged<Vfs*, double*, int> CurrentTime;
         public nint GetLastError;
         public delegate* unmanaged<Vfs*, long*, int> CurrentTimeInt64;
-        public nint SetSystemCall;
-        public nint GetSystemCall;
+        public delegate* unmanaged<Vfs*, byte*, nint, int> SetSystemCall;
+        public delegate* unmanaged<Vfs*, byte*, nint> GetSystemCall;
         public nint NextSystemCall;
     }
 
