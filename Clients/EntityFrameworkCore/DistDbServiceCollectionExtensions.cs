@@ -4,7 +4,6 @@ using DistDb.EntityFrameworkCore.Storage;
 using DistDb.EntityFrameworkCore.Update;
 using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Migrations;
-using Microsoft.EntityFrameworkCore.Migrations.Internal;
 using Microsoft.EntityFrameworkCore.Sqlite.Infrastructure.Internal;
 using Microsoft.EntityFrameworkCore.Storage;
 using Microsoft.EntityFrameworkCore.Update;
@@ -31,9 +30,7 @@ public static class DistDbServiceCollectionExtensions
             .TryAdd<IMigrationsSqlGenerator, DistDbMigrationsSqlGenerator>()
             .TryAdd<IHistoryRepository, DistDbHistoryRepository>()
             .TryAdd<IMigrator, DistDbMigrator>()
-            .TryAddProviderSpecificServices(specific =>
-                specific.TryAddScoped<DistDbRelationalConnection, DistDbRelationalConnection>().TryAddScoped<Migrator, Migrator>()
-            );
+            .TryAddProviderSpecificServices(specific => specific.TryAddScoped<DistDbRelationalConnection, DistDbRelationalConnection>());
         services.AddEntityFrameworkSqlite();
 
         // EF allows only one database provider.
