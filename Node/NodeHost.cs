@@ -733,7 +733,14 @@ internal static partial class NodeHost
     [LoggerMessage(
         EventId = 115,
         Level = LogLevel.Warning,
-        Message = "Statements have no limits of memory and stack, because this process used SQLite first. Call AddDistDb before that."
+        Message = "Call AddDistDb before any use of SQLite. Now statements have no limits of memory and stack, and file locks can be lost."
     )]
     private static partial void LogUnlimited(ILogger logger);
+
+    [LoggerMessage(
+        EventId = 116,
+        Level = LogLevel.Warning,
+        Message = "Other processes, such as dotnet ef, cannot use this node while it runs: {Reason}"
+    )]
+    internal static partial void LogNoPipe(ILogger logger, string reason);
 }

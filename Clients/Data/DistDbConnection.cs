@@ -135,6 +135,11 @@ public sealed class DistDbConnection : DbConnection
         }
 
         var cluster = _cluster ??= Cluster.Of(_settings);
+        if (cluster is { ServerVersion: null, Local: { } local })
+        {
+            cluster.ServerVersion = await local.OpenAsync(cancellationToken).ConfigureAwait(false);
+        }
+
         if (cluster.ServerVersion is null)
         {
             var status = new ServerRequest("/status") { MayWrite = false, Timeout = TimeSpan.FromSeconds(ConnectionTimeout) };

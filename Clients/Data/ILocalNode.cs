@@ -5,6 +5,10 @@ namespace DistDb.Data;
 /// <summary>A node in this process. It executes most queries directly, without a request.</summary>
 internal interface ILocalNode
 {
+    /// <summary>Starts the node if necessary, and waits for that without a time limit.</summary>
+    /// <returns>Its version.</returns>
+    Task<string> OpenAsync(CancellationToken cancellation);
+
     /// <summary>Executes a query whose result is small.</summary>
     /// <param name="database">The database.</param>
     /// <param name="statement">The query.</param>

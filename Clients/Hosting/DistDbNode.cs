@@ -5,11 +5,13 @@ using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Status;
 using DistDb.Node.Database;
 using DistDb.Node.Replication;
+using DistDb.Node.Storage;
 using DistDb.Node.Telemetry;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Options;
 
 namespace DistDb.Hosting;
@@ -20,24 +22,34 @@ namespace DistDb.Hosting;
 /// </summary>
 public sealed class DistDbNode : IHostedService, IAsyncDisposable
 {
+    private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(5);
+
     private readonly IOptions<DistDbOptions> _options;
     private readonly ILoggerFactory _loggers;
-    private readonly IMeterFactory _meters;
+    private readonly IMeterFactory? _meters;
     private readonly Lazy<Task> _start;
+
+    /// <summary>Sends requests to the process that already runs this node; null if there is none.</summary>
+    private readonly Lazy<Task<HttpMessageInvoker?>> _otherProcess;
     private WebApplication? _app;
+    private TemporaryFolder? _temporary;
     private volatile bool _isStopped;
     private IHostApplicationLifetime? _lifetime;
     private Task _shutdown = Task.CompletedTask;
     private volatile HttpMessageInvoker? _invoker;
     private volatile HttpMessageInvoker? _network;
 
-    /// <summary>Creates the node. It is started with the application, or by an earlier request, such as a migration.</summary>
-    public DistDbNode(IOptions<DistDbOptions> options, ILoggerFactory loggers, IMeterFactory meters)
+    /// <summary>Creates the node. It is started with the application, or by an earlier connection, such as that of a migration.</summary>
+    /// <param name="options">The settings.</param>
+    /// <param name="loggers">The application's log.</param>
+    /// <param name="meters">Creates the meter; null for a global one.</param>
+    public DistDbNode(IOptions<DistDbOptions> options, ILoggerFactory loggers, IMeterFactory? meters)
     {
         _options = options;
         _loggers = loggers;
         _meters = meters;
-        _start = new(() => _isStopped ? Task.CompletedTask : StartOnceAsync());
+        _start = new(() => _isStopped ? Task.CompletedTask : Task.Run(StartOnceAsync));
+        _otherProcess = new(() => new NodePipe(options.Value).FindNodeAsync());
     }
 
     /// <summary>Whether the node can serve requests.</summary>
@@ -46,14 +58,40 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable
     /// <summary>Whether the node has stopped because of an error. The log contains the reason.</summary>
     public bool HasFailed => Cluster is { HasFailed: true };
 
+    /// <summary>The node; null before its start, and from the moment when it stops or fails: its data is no longer current then.</summary>
+    internal ClusterNode? Running =>
+        _lifetime is { ApplicationStopping.IsCancellationRequested: false } && Cluster is { HasFailed: false } node ? node : null;
+
     private ClusterNode? Cluster { get; set; }
 
-    /// <summary>The node; null before its start, and from the moment when it stops or fails: its data is no longer current then.</summary>
-    private ClusterNode? Running =>
-        _lifetime is { ApplicationStopping.IsCancellationRequested: false } && Cluster is { HasFailed: false } node ? node : null;
+    /// <summary>Starts an empty node for a test; see <see cref="DistDbOptions.Temporary"/>. Dispose it to delete its data.</summary>
+    /// <param name="configure">Sets further options.</param>
+    /// <param name="cancellationToken">Cancels the start.</param>
+    /// <exception cref="ArgumentException">An option is invalid.</exception>
+    public static async Task<DistDbNode> StartTemporaryAsync(
+        Action<DistDbOptions>? configure = null,
+        CancellationToken cancellationToken = default
+    )
+    {
+        var options = new DistDbOptions();
+        configure?.Invoke(options);
+        options.Temporary = true;
+        var node = new DistDbNode(Options.Create(options), NullLoggerFactory.Instance, meters: null);
+        try
+        {
+            await node.OpenAsync(cancellationToken).ConfigureAwait(false);
+            return node;
+        }
+        catch
+        {
+            await node.DisposeAsync().ConfigureAwait(false);
+            throw;
+        }
+    }
 
     /// <inheritdoc/>
     /// <exception cref="ArgumentException">An option is invalid.</exception>
+    /// <exception cref="IOException">Another process runs the node.</exception>
     public Task StartAsync(CancellationToken cancellationToken) => _start.Value.WaitAsync(cancellationToken);
 
     /// <inheritdoc/>
@@ -78,17 +116,94 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable
         {
             await _app.DisposeAsync().ConfigureAwait(false);
         }
+
+        _temporary?.Dispose();
+        if (_otherProcess.IsValueCreated)
+        {
+            (await _otherProcess.Value.ConfigureAwait(false))?.Dispose();
+        }
     }
 
     /// <summary>Creates a source of connections to one of the node's databases. They use no network.</summary>
     /// <param name="database">The name of the database.</param>
     public DistDbDataSource CreateDataSource(string database) =>
-        new(new() { Servers = $"http://{Sender.Host}", Database = database }, new Sender(this), new LocalNode(() => Running));
+        new(new() { Servers = Sender.Address, Database = database }, new Sender(this), new LocalNode(this));
+
+    /// <summary>
+    /// Writes a backup of a database while it is in use: a plain SQLite file with all writes that were acknowledged before the call. The
+    /// file appears only when it is complete and on disk. This requires a majority of the nodes.
+    /// </summary>
+    /// <param name="path">The file to create. It must not exist.</param>
+    /// <param name="database">The name of the database.</param>
+    /// <param name="cancellationToken">Cancels the backup.</param>
+    /// <exception cref="DistDbException">The database does not exist, or the node cannot make a backup now.</exception>
+    /// <exception cref="IOException">The file exists, or cannot be written.</exception>
+    public async Task BackUpAsync(string path, string database = "main", CancellationToken cancellationToken = default)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(path);
+        ArgumentException.ThrowIfNullOrEmpty(database);
+        await OpenAsync(cancellationToken).ConfigureAwait(false);
+        using var sender = new HttpMessageInvoker(new Sender(this));
+        await BackupDownload.SaveAsync(sender, new(Sender.Address), database, path, cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>
+    /// Starts the node unless another process runs it, and waits for what takes any time on a busy machine or with much data: a restore,
+    /// and the recovery of a single node. The wait for other nodes is left to commands, which have a timeout, or do not need them.
+    /// </summary>
+    internal async Task OpenAsync(CancellationToken cancellationToken)
+    {
+        _ = await StartOrFindAsync(cancellationToken).ConfigureAwait(false);
+        while (Running is { IsReady: false } node && (node.AwaitsRestore || IsAlone(node)))
+        {
+            await Task.Delay(_pollInterval, cancellationToken).ConfigureAwait(false);
+        }
+
+        bool IsAlone(ClusterNode node) =>
+            node.Peers.Count == 0 && _options.Value is { Temporary: true } or { Nodes.Count: <= 1, Join.Count: 0 };
+    }
+
+    /// <summary>
+    /// Returns the way to another process that runs the node, or starts it and returns null. An application that is started always needs
+    /// its own node.
+    /// </summary>
+    private async ValueTask<HttpMessageInvoker?> StartOrFindAsync(CancellationToken cancellationToken)
+    {
+        if (
+            !_start.IsValueCreated
+            && !_options.Value.Temporary
+            && await _otherProcess.Value.WaitAsync(cancellationToken).ConfigureAwait(false) is { } other
+        )
+        {
+            return other;
+        }
+
+        await StartAsync(cancellationToken).ConfigureAwait(false);
+        return null;
+    }
+
+    private static ClusterNode OpenFiles(WebApplication app, NodeLocation location)
+    {
+        try
+        {
+            return app.Services.GetRequiredService<ClusterNode>();
+        }
+        catch (NodeLockedException e)
+        {
+            throw new IOException(
+                $"Another process already runs node {location.Id} in {Path.GetFullPath(location.DataFolder)}. Nothing was changed; stop "
+                    + "that process, or set another NodeId or DataFolder.",
+                e
+            );
+        }
+    }
 
     private async Task StartOnceAsync()
     {
         SqliteLibrary.Initialize();
-        var settings = SettingsFactory.Create(_options.Value);
+        var options = _options.Value;
+        _temporary = options.Temporary ? new() : null;
+        var settings = SettingsFactory.Create(_temporary is null ? options : options.ForTemporaryNode(_temporary.Path));
         var logger = _loggers.CreateLogger<DistDbNode>();
         _app = NodeHost.Build(settings, builder =>
         {
@@ -105,7 +220,7 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable
         _lifetime = _app.Lifetime;
         NodeHost.SetFilesAside(settings, logger);
         NodeHost.WarnAboutLimits(logger);
-        Cluster = _app.Services.GetRequiredService<ClusterNode>();
+        Cluster = OpenFiles(_app, settings.Location);
         NodeHost.RequireNoVote(settings, Cluster);
         await _app.StartAsync().ConfigureAwait(false);
         if (settings.OpensPort)
@@ -116,8 +231,13 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable
         // The application's exporters need the gauges without a request to /metrics, which otherwise creates them.
         _ = _app.Services.GetRequiredService<NodeGauges>();
 
+        var listener = _app.Services.GetRequiredService<InProcessListener>();
+        var pipe = options.Temporary
+            ? Task.CompletedTask
+            : new NodePipe(options).ListenAsync(listener, logger, _lifetime.ApplicationStopping);
+
         // Also closes the port if the node fails.
-        _shutdown = _app.WaitForShutdownAsync(CancellationToken.None);
+        _shutdown = Task.WhenAll(pipe, _app.WaitForShutdownAsync(CancellationToken.None));
         _network = new(
             new SocketsHttpHandler
             {
@@ -126,19 +246,23 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable
                 SslOptions = settings.Tls.Trust.CreateClientOptions(),
             }
         );
-        _invoker = new(_app.Services.GetRequiredService<InProcessListener>().CreateHandler());
+        _invoker = new(InProcessListener.CreateHandler(_ => new(listener.Connect())));
     }
 
     /// <summary>Sends requests to the node in this process without a network, and to others if the node names them.</summary>
     private sealed class Sender(DistDbNode node) : HttpMessageHandler
     {
         /// <summary>Stands for the node in this process.</summary>
-        public const string Host = "in-process";
+        public const string Address = $"http://{Host}";
+
+        private const string Host = "in-process";
 
         protected override async Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
         {
-            await node.StartAsync(cancellationToken).ConfigureAwait(false);
-            return node.Running is not null && (request.RequestUri!.Host == Host ? node._invoker : node._network) is { } invoker
+            var other = await node.StartOrFindAsync(cancellationToken).ConfigureAwait(false);
+            var isOwn = request.RequestUri!.Host == Host;
+            var invoker = node.Running is null ? (isOwn ? other : null) : (isOwn ? node._invoker : node._network);
+            return invoker is not null
                 ? await invoker.SendAsync(request, cancellationToken).ConfigureAwait(false)
                 : throw new HttpRequestException(
                     HttpRequestError.ConnectionError,

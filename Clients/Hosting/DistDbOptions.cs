@@ -65,4 +65,63 @@ public sealed class DistDbOptions
 
     /// <summary>Maximum duration of a transaction, without the time of its statements. Default: 30 s.</summary>
     public TimeSpan TransactionTimeout { get; set; } = TimeSpan.FromSeconds(30);
+
+    /// <summary>A transaction is rolled back if it gets no command for this long, because other writes wait for it. Default: 5 s.</summary>
+    public TimeSpan TransactionIdle { get; set; } = TimeSpan.FromSeconds(5);
+
+    /// <summary>A folder with SQLite extensions to load. All nodes need the same files. Default: none.</summary>
+    public string? Extensions { get; set; }
+
+    /// <summary>
+    /// The folder for scheduled backups of all databases, or <c>s3://bucket/prefix</c> with the package DistDb.S3. Default: no scheduled
+    /// backups.
+    /// </summary>
+    public string? BackupTo { get; set; }
+
+    /// <summary>The interval of scheduled backups, counted from the newest existing one. Default: 1 h.</summary>
+    public TimeSpan BackupEvery { get; set; } = TimeSpan.FromHours(1);
+
+    /// <summary>The number of scheduled backups to keep; older ones are deleted. Default: 24.</summary>
+    public int BackupKeep { get; set; } = 24;
+
+    /// <summary>The age at which scheduled backups are deleted, except the newest. Default: no limit.</summary>
+    public TimeSpan? BackupKeepAge { get; set; }
+
+    /// <summary>The file with the key that encrypts scheduled backups and the archive, and decrypts them. Default: none.</summary>
+    public string? BackupKeyFile { get; set; }
+
+    /// <summary>The folder or bucket for the archive of the log, which allows restores to any time. Default: no archive.</summary>
+    public string? Archive { get; set; }
+
+    /// <summary>The maximum time until a committed write is in the archive. Default: 1 min.</summary>
+    public TimeSpan ArchiveEvery { get; set; } = TimeSpan.FromMinutes(1);
+
+    /// <summary>Whether archive files that end before the oldest scheduled backup are deleted. Default: false.</summary>
+    public bool ArchivePrune { get; set; }
+
+    /// <summary>
+    /// A backup of all databases, or a folder or bucket with scheduled backups, from which a new cluster starts. It is rolled forward with
+    /// <see cref="Archive"/>. Ignored if the cluster exists. Default: none.
+    /// </summary>
+    public string? RestoreFrom { get; set; }
+
+    /// <summary>The time to restore with <see cref="RestoreFrom"/> and <see cref="Archive"/>. Default: the end of the archive.</summary>
+    public DateTimeOffset? RestoreAt { get; set; }
+
+    /// <summary>
+    /// Whether this is a single, empty node for a test. It opens no port, and its data is deleted when it is disposed. Only the timeouts
+    /// and <see cref="Extensions"/> apply, so it never touches the application's cluster, files or backups. Default: false.
+    /// </summary>
+    public bool Temporary { get; set; }
+
+    /// <summary>The options that apply if <see cref="Temporary"/> is set.</summary>
+    internal DistDbOptions ForTemporaryNode(string folder) =>
+        new()
+        {
+            DataFolder = folder,
+            RequestTimeout = RequestTimeout,
+            TransactionTimeout = TransactionTimeout,
+            TransactionIdle = TransactionIdle,
+            Extensions = Extensions,
+        };
 }

@@ -45,8 +45,9 @@ internal sealed class InProcessListener(IMemoryPoolFactory<byte> pools)
             }));
     }
 
-    /// <summary>Creates a handler that sends all requests to this listener.</summary>
-    public HttpMessageHandler CreateHandler() =>
+    /// <summary>Creates a handler that sends all requests to a listener.</summary>
+    /// <param name="connect">Opens a connection to it.</param>
+    public static HttpMessageHandler CreateHandler(Func<CancellationToken, ValueTask<Stream>> connect) =>
         new SocketsHttpHandler
         {
             UseProxy = false,
@@ -56,8 +57,22 @@ internal sealed class InProcessListener(IMemoryPoolFactory<byte> pools)
 
             // Closing a reader early ends its query immediately.
             MaxResponseDrainSize = 0,
-            ConnectCallback = (_, _) => new(Connect()),
+            ConnectCallback = (_, cancellation) => connect(cancellation),
         };
+
+    /// <summary>Opens a connection with the permissions of the application.</summary>
+    /// <exception cref="IOException">The node has stopped.</exception>
+    public Stream Connect()
+    {
+        var connection = new InProcessConnection();
+
+        // Requests inherit the features of their connection.
+        connection.Features.Set(ClientAccess.Application);
+        connection.Features.Set<IMemoryPoolFeature>(this);
+        return _waiting.Writer.TryWrite(connection)
+            ? connection.OpenClient()
+            : throw new IOException("the node in this application is not running");
+    }
 
     public bool CanBind(EndPoint endpoint) => endpoint == _endPoint;
 
@@ -93,17 +108,5 @@ internal sealed class InProcessListener(IMemoryPoolFactory<byte> pools)
         }
 
         return next(context);
-    }
-
-    private Stream Connect()
-    {
-        var connection = new InProcessConnection();
-
-        // Requests inherit the features of their connection.
-        connection.Features.Set(ClientAccess.Application);
-        connection.Features.Set<IMemoryPoolFeature>(this);
-        return _waiting.Writer.TryWrite(connection)
-            ? connection.OpenClient()
-            : throw new IOException("the node in this application is not running");
     }
 }

@@ -9,9 +9,14 @@ using StatementResult = DistDb.Data.StatementResult;
 namespace DistDb.Hosting;
 
 /// <summary>Executes queries of this process on its own node, without HTTP and JSON.</summary>
-/// <param name="find">Returns the node; null if it is not running.</param>
-internal sealed class LocalNode(Func<ClusterNode?> find) : ILocalNode
+internal sealed class LocalNode(DistDbNode owner) : ILocalNode
 {
+    public async Task<string> OpenAsync(CancellationToken cancellation)
+    {
+        await owner.OpenAsync(cancellation).ConfigureAwait(false);
+        return BuildVersion.Current;
+    }
+
     public async ValueTask<(StatementResult Result, long Index)?> TryQueryAsync(
         string database,
         BoundStatement statement,
@@ -22,7 +27,7 @@ internal sealed class LocalNode(Func<ClusterNode?> find) : ILocalNode
         CancellationToken cancellation
     )
     {
-        if (find() is not { RecordsReads: false } node)
+        if (owner.Running is not { RecordsReads: false } node)
         {
             return null;
         }

@@ -1,8 +1,13 @@
 using System.Net;
 using System.Net.Sockets;
+using DistDb.Master;
 using DistDb.Node;
 using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Archive;
+using DistDb.Node.Backups;
 using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Encryption;
 using DistDb.Node.Raft;
 using DistDb.Node.Storage;
 using DistDb.Node.Telemetry;
@@ -24,9 +29,9 @@ internal static class SettingsFactory
         {
             return Convert(options);
         }
-        catch (InvalidDataException e)
+        catch (Exception e) when (e is InvalidDataException or SettingsException)
         {
-            // A secret, a token or a certificate is invalid.
+            // A secret, a token, a certificate, a key or a location is invalid.
             throw new ArgumentException(e.Message, e);
         }
     }
@@ -46,6 +51,7 @@ internal static class SettingsFactory
 
         RequireTimeout(options.RequestTimeout, nameof(options.RequestTimeout));
         RequireTimeout(options.TransactionTimeout, nameof(options.TransactionTimeout));
+        RequireTimeout(options.TransactionIdle, nameof(options.TransactionIdle));
         IList<string> nodes = OpensPort(options) ? options.Nodes : [DefaultAddress];
         if (nodes.Count > NodeLocation.NodeCountMax + 1)
         {
@@ -105,8 +111,12 @@ internal static class SettingsFactory
             );
         }
 
+        var keys = options.BackupKeyFile is { Length: > 0 } keyFile ? BackupKeys.Read(keyFile) : null;
+        var restore = ReadRestore(options, keys);
         return new()
         {
+            Backups = ReadBackups(options, keys),
+            Restore = restore,
             Location = location,
             OpensPort = OpensPort(options),
             Join = [.. options.Join.Select(address => ParseAddress(address, "Join"))],
@@ -117,9 +127,15 @@ internal static class SettingsFactory
             {
                 SchemaPolicy = SchemaPolicy.Forward,
                 RequestTimeout = options.RequestTimeout,
-                Transactions = new() { Timeout = options.TransactionTimeout },
+                Transactions = new() { Timeout = options.TransactionTimeout, Idle = options.TransactionIdle },
+                Log = new() { Archive = ReadArchive(options, keys, location) },
+                StartsFromBackup = restore is not null,
             },
-            Database = new() { BusyTimeout = options.RequestTimeout },
+            Database = new()
+            {
+                BusyTimeout = options.RequestTimeout,
+                Extensions = options.Extensions is { Length: > 0 } folder ? SqliteExtensions.Read(folder) : SqliteExtensions.None,
+            },
             Secrets = new(
                 options.ClusterSecret is { } secret
                     ? ClusterSecret.Parse(secret, "ClusterSecret")
@@ -134,6 +150,57 @@ internal static class SettingsFactory
             LogFormat = LogFormat.Text,
             LogLevel = LogLevel.Trace,
         };
+    }
+
+    private static BackupScheduleOptions? ReadBackups(DistDbOptions options, BackupKeys? keys)
+    {
+        if (options.ArchivePrune && (string.IsNullOrEmpty(options.BackupTo) || string.IsNullOrEmpty(options.Archive)))
+        {
+            throw new ArgumentException("ArchivePrune requires BackupTo and Archive.");
+        }
+
+        if (options.BackupKeep < 1)
+        {
+            throw new ArgumentException($"BackupKeep is {options.BackupKeep}; it must be at least 1.");
+        }
+
+        var every = InRange(options.BackupEvery, nameof(options.BackupEvery), TimeSpan.FromSeconds(1), TimeSpan.FromDays(365));
+        return options.BackupTo is { Length: > 0 } target
+            ? new(BackupLocations.CheckFolder(nameof(options.BackupTo), target), every, options.BackupKeep)
+            {
+                KeptAge = options.BackupKeepAge is { } age
+                    ? InRange(age, nameof(options.BackupKeepAge), TimeSpan.FromMinutes(1), TimeSpan.FromDays(36500))
+                    : null,
+                Keys = keys,
+                PrunesArchive = options.ArchivePrune,
+            }
+            : null;
+    }
+
+    private static LogArchiveOptions? ReadArchive(DistDbOptions options, BackupKeys? keys, NodeLocation location) =>
+        options.Archive is { Length: > 0 } target
+            ? BackupLocations.CreateArchive(
+                BackupLocations.CheckFolder(nameof(options.Archive), target),
+                InRange(options.ArchiveEvery, nameof(options.ArchiveEvery), TimeSpan.FromSeconds(1), TimeSpan.FromDays(1)),
+                keys,
+                location
+            )
+            : null;
+
+    private static ClusterRestoreOptions? ReadRestore(DistDbOptions options, BackupKeys? keys)
+    {
+        if (options.RestoreAt is not null && (string.IsNullOrEmpty(options.RestoreFrom) || string.IsNullOrEmpty(options.Archive)))
+        {
+            throw new ArgumentException("RestoreAt requires RestoreFrom and Archive.");
+        }
+
+        return options.RestoreFrom is { Length: > 0 } source
+            ? new(
+                BackupLocations.CheckSource(nameof(options.RestoreFrom), source),
+                options.RestoreAt is { } time ? PointInTimeTarget.At(time) : null,
+                keys
+            )
+            : null;
     }
 
     private static TlsMaterial LoadTls(DistDbOptions options, Uri self)
@@ -152,13 +219,11 @@ internal static class SettingsFactory
         static string? FullPath(string? path) => path is null ? null : Path.GetFullPath(path);
     }
 
-    private static void RequireTimeout(TimeSpan timeout, string option)
-    {
-        if (timeout < TimeSpan.FromMilliseconds(1) || timeout > TimeSpan.FromDays(1))
-        {
-            throw new ArgumentException($"{option} is {timeout}; it must be from a millisecond to a day.");
-        }
-    }
+    private static void RequireTimeout(TimeSpan timeout, string option) =>
+        InRange(timeout, option, TimeSpan.FromMilliseconds(1), TimeSpan.FromDays(1));
+
+    private static TimeSpan InRange(TimeSpan time, string option, TimeSpan min, TimeSpan max) =>
+        time >= min && time <= max ? time : throw new ArgumentException($"{option} is {time}; it must be from {min} to {max}.");
 
     private static Uri ParseAddress(string text, string option) =>
         Uri.TryCreate(text, UriKind.Absolute, out var address)

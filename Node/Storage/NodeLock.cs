@@ -10,6 +10,8 @@ namespace DistDb.Node.Storage;
 /// </summary>
 internal sealed class NodeLock : IDisposable
 {
+    private const string FileName = "node.lock";
+
     // The error codes if another process has locked the file: EWOULDBLOCK on Linux and macOS, a sharing violation on Windows.
     private static readonly int[] _inUse = [11, 35, unchecked((int)0x80070020)];
 
@@ -29,7 +31,7 @@ internal sealed class NodeLock : IDisposable
     /// <exception cref="UnauthorizedAccessException">The file cannot be opened.</exception>
     public static NodeLock Acquire(string folder)
     {
-        var path = Path.Combine(folder, "node.lock");
+        var path = Path.Combine(folder, FileName);
         FileStream file;
         try
         {
@@ -49,6 +51,12 @@ internal sealed class NodeLock : IDisposable
         file.Flush();
         return new(file);
     }
+
+    /// <summary>Checks that no node is running in a folder. Writes nothing.</summary>
+    /// <exception cref="IOException">A node is running, or has never run there.</exception>
+    /// <exception cref="UnauthorizedAccessException">The file cannot be opened.</exception>
+    public static void RequireFree(string folder) =>
+        File.OpenHandle(Path.Combine(folder, FileName), FileMode.Open, FileAccess.ReadWrite, FileShare.None).Dispose();
 
     public void Dispose() => _file.Dispose();
 }

@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Data.Common;
 using System.Diagnostics;
 using DistDb.Data;
+using DistDb.Hosting;
 using DistDb.Tools;
 using Microsoft.Data.Sqlite;
 using Microsoft.EntityFrameworkCore;
@@ -32,8 +33,30 @@ internal static class InProcessCommand
         return command;
     }
 
+    /// <summary>The time from the start of a temporary node to its first write. The first start of a process compiles the code.</summary>
+    private static async Task MeasureStartsAsync(TextWriter output)
+    {
+        List<double> times = [];
+        for (var round = 0; round <= Rounds; round++)
+        {
+            var started = Stopwatch.GetTimestamp();
+            var node = await DistDbNode.StartTemporaryAsync().ConfigureAwait(false);
+            await using (node.ConfigureAwait(false))
+            {
+                using var connection = await node.CreateDataSource("main").OpenConnectionAsync().ConfigureAwait(false);
+                Run(connection, CreateNotes);
+                times.Add(Stopwatch.GetElapsedTime(started).TotalMilliseconds);
+            }
+        }
+
+        await output
+            .WriteLineAsync($"start of a temporary node: {times[0]:0} ms, later ones {Median(times.Skip(1)):0} ms")
+            .ConfigureAwait(false);
+    }
+
     private static async Task<int> RunAsync(TextWriter output)
     {
+        await MeasureStartsAsync(output).ConfigureAwait(false);
         var folder = Directory.CreateTempSubdirectory("distdb-bench-");
         try
         {

@@ -14,7 +14,7 @@ if (node is null)
 }
 else
 {
-    builder.Services.AddDistDb(options => options.Nodes = [node]);
+    builder.Services.AddDistDb(options => (options.Nodes, options.BackupTo) = ([node], builder.Configuration["backups"]));
     builder.Services.AddDbContext<Accounts>(options => options.UseDistDb());
 }
 
@@ -32,6 +32,14 @@ await scope.ServiceProvider.GetRequiredService<RoleManager<IdentityRole>>().Crea
 await users.CreateAsync(new("ann"), password);
 await users.AddToRoleAsync((await users.FindByNameAsync("ANN"))!, "admin");
 var isValid = await users.CheckPasswordAsync((await users.GetUsersInRoleAsync("admin")).Single(), password);
+if (builder.Configuration["then"] is { } command)
+{
+    // Runs while the application does.
+    using var process = System.Diagnostics.Process.Start("bash", ["-ec", command]);
+    await process.WaitForExitAsync();
+    isValid &= process.ExitCode == 0;
+}
+
 await app.StopAsync();
 return isValid ? 0 : 1;
 

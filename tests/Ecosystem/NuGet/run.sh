@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds the NuGet packages and uses them in a new application with ASP.NET Core Identity: the commands of `dotnet ef` with a cluster of
-# three nodes, and a node inside the application.
+# three nodes, and with a node inside the application.
 set -euo pipefail
 . "$(dirname "$0")/../../Support/free-port.sh"
 root=$(cd "$(dirname "$0")/../../.." && pwd)
@@ -45,5 +45,19 @@ use_cluster() {
 }
 export -f use_cluster
 "$root/run-cluster.sh" 2 --base-port "$port" --data "$work/cluster" -- bash -ec use_cluster
-dotnet run --no-launch-profile -- --node "http://127.0.0.1:$(free_port)"
+
+# The commands of dotnet ef use the node of the running application.
+node=http://127.0.0.1:$(free_port)
+dotnet run --no-launch-profile -- --node "$node" --then "dotnet ef migrations list --no-build -- --node $node >list.txt"
+grep -q '_Initial$' list.txt
+if grep -iE 'error|unable|pending' list.txt; then exit 1; fi
+
+# Only an application with DistDb.S3 contains the AWS SDK. Nothing listens at the address of its store.
+rm -r data
+export AWS_ENDPOINT_URL_S3=http://127.0.0.1:1 AWS_REGION=test AWS_ACCESS_KEY_ID=test AWS_SECRET_ACCESS_KEY=test
+if find bin -name 'AWSSDK*' | grep .; then exit 1; fi
+if dotnet run --no-build --no-launch-profile -- --node "$node" --backups s3://bucket >s3.log 2>&1; then exit 1; fi
+grep -q 'Add the package DistDb.S3' s3.log
+add DistDb.S3 --prerelease
+dotnet run --no-launch-profile -- --node "$node" --backups s3://bucket
 echo "The packages work."

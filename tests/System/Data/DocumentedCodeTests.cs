@@ -155,6 +155,22 @@ public sealed class DocumentedCodeTests : IClassFixture<SharedCluster>, IDisposa
         }
     }
 
+    [Fact]
+    public async Task Examples_with_a_temporary_node_work()
+    {
+        await using var node = await DistDbNode.StartTemporaryAsync();
+        await using var connection = await node.CreateDataSource("main").OpenConnectionAsync();
+        (await connection.ExecuteAsync("CREATE TABLE notes(text); INSERT INTO notes VALUES ('hello')")).Should().Be(1);
+
+        var builder = CreateBuilder();
+        var services = builder.Services;
+        services.AddDistDb(options => options.Temporary = true);
+        await using var app = builder.Build();
+        var path = Path.Combine(_folder.FullName, "backup.db");
+        await app.Services.GetRequiredService<DistDbNode>().BackUpAsync(path);
+        _folder.GetFileSystemInfos().Select(file => file.Name).Should().Equal("backup.db");
+    }
+
     /// <summary>Replaces the addresses of an example with those of the test.</summary>
     private static string Here(string text) =>
         _addresses.Aggregate(text, (result, address) => result.Replace(address.Key, address.Value, StringComparison.Ordinal));
