@@ -283,8 +283,9 @@ internal sealed class Cluster
             {
                 return await exchange.WaitAsync(_signOfLife, CancellationToken.None).ConfigureAwait(false);
             }
-            catch (TimeoutException) when (!exchange.IsCompleted)
+            catch (TimeoutException e) when (e != exchange.Exception?.InnerException)
             {
+                // The response may have arrived since the timeout; then the loop returns it.
                 if (
                     !await IsAliveAsync(server, cancellation).ConfigureAwait(false)
                     && !exchange.IsCompleted
