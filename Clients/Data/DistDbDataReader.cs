@@ -141,8 +141,8 @@ public sealed class DistDbDataReader : DbDataReader
     public override string GetName(int ordinal) => Columns()[Checked(ordinal)];
 
     /// <summary>
-    /// Returns the index of a column. An exact match has priority over one in another case. As in Microsoft.Data.Sqlite, the last of several
-    /// equal names counts.
+    /// Returns the index of a column. An exact match has priority over one in another case. As in Microsoft.Data.Sqlite, the last of
+    /// several equal names counts.
     /// </summary>
     /// <exception cref="ArgumentOutOfRangeException">No column matches.</exception>
     /// <exception cref="InvalidOperationException">Several columns match, and differ only in case.</exception>
@@ -308,8 +308,8 @@ public sealed class DistDbDataReader : DbDataReader
     public override DataTable GetSchemaTable() => GetSchemaTableAsync().GetAwaiter().GetResult()!;
 
     /// <summary>
-    /// Returns a row for each column with its name, types, table and constraints, for which it sends a request. In SQLite, each value has its
-    /// own type, and joins do not keep constraints. So the remaining rows are read into memory, and the description fits all of them.
+    /// Returns a row for each column with its name, types, table and constraints, for which it sends a request. In SQLite, each value has
+    /// its own type, and joins do not keep constraints. So the remaining rows are read into memory, and the description fits all of them.
     /// </summary>
     /// <exception cref="DistDbException">The connection was lost.</exception>
     public override async Task<DataTable?> GetSchemaTableAsync(CancellationToken cancellationToken = default)

@@ -6,7 +6,7 @@ namespace DistDb.Data;
 internal interface ILocalNode
 {
     /// <summary>Starts the node if necessary, and waits for that without a time limit.</summary>
-    /// <returns>Its version.</returns>
+    /// <returns>The version of its SQLite.</returns>
     Task<string> OpenAsync(CancellationToken cancellation);
 
     /// <summary>Executes a query whose result is small.</summary>

@@ -6,8 +6,8 @@ using DistDb.Data.Core;
 namespace DistDb.Data;
 
 /// <summary>
-/// Creates the table of <c>GetSchemaTable</c>, with the columns that Microsoft.Data.Sqlite has. <c>DataTable.Load</c> enforces what it says:
-/// it rejects nulls and duplicates, and merges rows with equal keys. So it has a table's constraint only if the result satisfies it.
+/// Creates the table of <c>GetSchemaTable</c>, with the columns that Microsoft.Data.Sqlite has. <c>DataTable.Load</c> enforces what it
+/// says: it rejects nulls and duplicates, and merges rows with equal keys. So it has a table's constraint only if the result satisfies it.
 /// </summary>
 internal static class ResultSchema
 {
@@ -80,7 +80,9 @@ internal static class ResultSchema
         bool HasNull(int column) => rows.Any(row => row[column].Kind == SqlValueKind.Null);
     }
 
-    /// <summary>Whether a <see cref="DataTable"/> can tell all rows apart. It ignores case and trailing spaces, and nulls are equal.</summary>
+    /// <summary>
+    /// Whether a <see cref="DataTable"/> can tell all rows apart. It ignores case and trailing spaces, and nulls are equal.
+    /// </summary>
     private static bool AreDistinct(IReadOnlyList<SqlValue[]> rows, int[] columns)
     {
         var seen = new HashSet<string>(

@@ -1,8 +1,8 @@
 using DistDb.Data;
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
+using DistDb.Node.Database;
 using DistDb.Node.Database.Reads;
-using DistDb.Node.Replication;
 using DistDb.Node.Replication.Reads;
 using StatementResult = DistDb.Data.StatementResult;
 
@@ -14,7 +14,7 @@ internal sealed class LocalNode(DistDbNode owner) : ILocalNode
     public async Task<string> OpenAsync(CancellationToken cancellation)
     {
         await owner.OpenAsync(cancellation).ConfigureAwait(false);
-        return BuildVersion.Current;
+        return SqliteLibrary.Bundled.Version;
     }
 
     public async ValueTask<(StatementResult Result, long Index)?> TryQueryAsync(

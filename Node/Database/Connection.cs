@@ -521,7 +521,9 @@ internal sealed unsafe class Connection : IDisposable
         }
     }
 
-    /// <summary>Deletes the file of temporary tables, which never shrinks, if one may exist. Requires that no transaction is open.</summary>
+    /// <summary>
+    /// Deletes the file of temporary tables, which never shrinks, if one may exist. Requires that no transaction is open.
+    /// </summary>
     /// <exception cref="StorageFailedException">The storage failed.</exception>
     public void DeleteTemporaryFile()
     {

@@ -1,8 +1,8 @@
 namespace DistDb.Data.Core;
 
 /// <summary>
-/// The settings that a client has changed with <c>PRAGMA</c>. As on a SQLite connection, they apply to all its later statements, so they are
-/// sent with each write and transaction.
+/// The settings that a client has changed with <c>PRAGMA</c>. As on a SQLite connection, they apply to all its later statements, so they
+/// are sent with each write and transaction.
 /// </summary>
 /// <param name="bits">The initial settings, as in <see cref="Bits"/>.</param>
 internal sealed class SessionSettings(byte bits = 0)

@@ -1,3 +1,4 @@
+using System.Text;
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Native;
@@ -65,8 +66,8 @@ internal static unsafe class ResultInfo
             isKey,
             isAutoincrement;
         fixed (
-            byte* tableName = System.Text.Encoding.UTF8.GetBytes(table + "\0"),
-                columnName = System.Text.Encoding.UTF8.GetBytes(column + "\0")
+            byte* tableName = Encoding.UTF8.GetBytes(table + "\0"),
+                columnName = Encoding.UTF8.GetBytes(column + "\0")
         )
         {
             code = connection.Sqlite.sqlite3_table_column_metadata(
@@ -83,10 +84,13 @@ internal static unsafe class ResultInfo
         }
 
         // It does not know table-valued functions.
-        return code != Sqlite3.Ok
-            ? Nothing
-            : $"{Text(table)}, {Text(column)}, {isNotNull}, {isKey}, {Math.Min(connection.ReadTexts(FindUniqueIndex, table, column).Count, 1)}, "
-                + isAutoincrement;
+        if (code != Sqlite3.Ok)
+        {
+            return Nothing;
+        }
+
+        var isUnique = connection.ReadTexts(FindUniqueIndex, table, column).Count > 0 ? 1 : 0;
+        return $"{Text(table)}, {Text(column)}, {isNotNull}, {isKey}, {isUnique}, {isAutoincrement}";
     }
 
     private static string Text(string text) => $"'{text.Replace("'", "''", StringComparison.Ordinal)}'";

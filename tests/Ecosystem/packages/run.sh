@@ -320,13 +320,13 @@ await connection.OpenAsync();
 await using var command = connection.CreateCommand();
 command.CommandText = "CREATE TABLE packed (a); INSERT INTO packed VALUES (@a); SELECT a FROM packed";
 command.Parameters.AddWithValue("@a", 7);
-Console.WriteLine($"{await command.ExecuteScalarAsync()} of DistDb {connection.ServerVersion}");
+Console.WriteLine($"{await command.ExecuteScalarAsync()} of SQLite {connection.ServerVersion}");
 PROGRAM
 dotnet restore "$work/program" --source "$PWD/artifacts/packages" --packages "$work/nuget" >"$work/program.log" ||
   { cat "$work/program.log" >&2; fail "the package could not be restored."; }
 dotnet run --project "$work/program" --no-restore -- "http://127.0.0.1:$port" >"$work/out" 2>&1 ||
   { cat "$work/out" >&2; fail "the program failed."; }
-grep -q "^7 of DistDb $version" "$work/out" || fail "the program printed $(cat "$work/out")."
+grep -q "^7 of SQLite 3" "$work/out" || fail "the program printed $(cat "$work/out")."
 kill "$node"
 wait "$node" || true
 node=

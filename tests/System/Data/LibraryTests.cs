@@ -34,7 +34,8 @@ public sealed class LibraryTests(SharedCluster shared) : IClassFixture<SharedClu
     [
         "CREATE TABLE people (id INTEGER PRIMARY KEY, name TEXT);\nINSERT INTO people VALUES (1, 'ann');",
         "UPDATE people SET name = upper(name);\nCREATE TEMP TABLE old AS SELECT * FROM people;\nDROP TABLE people;\n"
-            + "CREATE TABLE people (id INTEGER PRIMARY KEY, name TEXT, age INT);\nINSERT INTO people SELECT *, 7 FROM old;\nDROP TABLE old;",
+            + "CREATE TABLE people (id INTEGER PRIMARY KEY, name TEXT, age INT);\n"
+            + "INSERT INTO people SELECT *, 7 FROM old;\nDROP TABLE old;",
     ];
 
     [Fact]
@@ -56,7 +57,8 @@ public sealed class LibraryTests(SharedCluster shared) : IClassFixture<SharedClu
                 }
 
                 var columns = db.DataProvider.GetSchemaProvider().GetSchema(db).Tables.Single().Columns.Select(c => c.ColumnName);
-                return $"{id} {copied} {people.Count()} {people.Single(person => person.Id == id).Born:yyyy-MM-dd} {string.Join(',', columns)}";
+                var born = people.Single(person => person.Id == id).Born;
+                return $"{id} {copied} {people.Count()} {born:yyyy-MM-dd} {string.Join(',', columns)}";
             })
             .Should()
             .Be(("1 2500 2499 2001-02-03 Id,Name,Born", "1 2500 2499 2001-02-03 Id,Name,Born"));
