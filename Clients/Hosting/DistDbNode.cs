@@ -3,6 +3,7 @@ using DistDb.Data;
 using DistDb.Node;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Status;
+using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Replication;
 using DistDb.Node.Storage;
@@ -20,7 +21,7 @@ namespace DistDb.Hosting;
 /// A node in this process. It starts before the application's web server and stops after it. If <see cref="DistDbOptions.Nodes"/> is set,
 /// it has its own port for the other nodes, the command-line tools and the web console.
 /// </summary>
-public sealed class DistDbNode : IHostedService, IAsyncDisposable
+public sealed class DistDbNode : IHostedService, IAsyncDisposable, IDisposable
 {
     private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(5);
 
@@ -124,6 +125,9 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable
         }
     }
 
+    /// <inheritdoc/>
+    public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
+
     /// <summary>Creates a source of connections to one of the node's databases. They use no network.</summary>
     /// <param name="database">The name of the database.</param>
     public DistDbDataSource CreateDataSource(string database) =>
@@ -136,12 +140,17 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable
     /// <param name="path">The file to create. It must not exist.</param>
     /// <param name="database">The name of the database.</param>
     /// <param name="cancellationToken">Cancels the backup.</param>
+    /// <exception cref="ArgumentException">The name of the database is invalid.</exception>
     /// <exception cref="DistDbException">The database does not exist, or the node cannot make a backup now.</exception>
     /// <exception cref="IOException">The file exists, or cannot be written.</exception>
     public async Task BackUpAsync(string path, string database = "main", CancellationToken cancellationToken = default)
     {
         ArgumentException.ThrowIfNullOrEmpty(path);
-        ArgumentException.ThrowIfNullOrEmpty(database);
+        if (!DatabaseName.TryParse(database, out _))
+        {
+            throw new ArgumentException($"\"{database}\" is not a valid database name: {DatabaseName.Rule}.", nameof(database));
+        }
+
         await OpenAsync(cancellationToken).ConfigureAwait(false);
         using var sender = new HttpMessageInvoker(new Sender(this));
         await BackupDownload.SaveAsync(sender, new(Sender.Address), database, path, cancellationToken).ConfigureAwait(false);
@@ -164,14 +173,14 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable
     }
 
     /// <summary>
-    /// Returns the way to another process that runs the node, or starts it and returns null. An application that is started always needs
-    /// its own node.
+    /// Returns the way to another process that runs the node, or starts it and returns null. Only EF's tools use another process: a second
+    /// instance of the application would migrate the database of the first, and then fail to start.
     /// </summary>
     private async ValueTask<HttpMessageInvoker?> StartOrFindAsync(CancellationToken cancellationToken)
     {
         if (
             !_start.IsValueCreated
-            && !_options.Value.Temporary
+            && _options.Value is { IsDesignTime: true, Temporary: false }
             && await _otherProcess.Value.WaitAsync(cancellationToken).ConfigureAwait(false) is { } other
         )
         {
@@ -182,7 +191,7 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable
         return null;
     }
 
-    private static ClusterNode OpenFiles(WebApplication app, NodeLocation location)
+    private static ClusterNode OpenFiles(WebApplication app, NodeLocation location, bool isDesignTime)
     {
         try
         {
@@ -192,7 +201,11 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable
         {
             throw new IOException(
                 $"Another process already runs node {location.Id} in {Path.GetFullPath(location.DataFolder)}. Nothing was changed; stop "
-                    + "that process, or set another NodeId or DataFolder.",
+                    + (
+                        isDesignTime
+                            ? "that process, or run this tool with its user, its temporary folder and the same path in DataFolder."
+                            : "that process, or set another NodeId or DataFolder."
+                    ),
                 e
             );
         }
@@ -220,7 +233,7 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable
         _lifetime = _app.Lifetime;
         NodeHost.SetFilesAside(settings, logger);
         NodeHost.WarnAboutLimits(logger);
-        Cluster = OpenFiles(_app, settings.Location);
+        Cluster = OpenFiles(_app, settings.Location, options.IsDesignTime);
         NodeHost.RequireNoVote(settings, Cluster);
         await _app.StartAsync().ConfigureAwait(false);
         if (settings.OpensPort)

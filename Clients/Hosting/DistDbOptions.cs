@@ -114,6 +114,11 @@ public sealed class DistDbOptions
     /// </summary>
     public bool Temporary { get; set; }
 
+    /// <summary>Whether a tool such as <c>dotnet ef</c> has built the application. This package does not depend on EF Core.</summary>
+    internal bool IsDesignTime { get; set; } =
+        Type.GetType("Microsoft.EntityFrameworkCore.EF, Microsoft.EntityFrameworkCore")?.GetProperty("IsDesignTime")?.GetValue(null)
+        is true;
+
     /// <summary>The options that apply if <see cref="Temporary"/> is set.</summary>
     internal DistDbOptions ForTemporaryNode(string folder) =>
         new()

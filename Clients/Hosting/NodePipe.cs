@@ -9,7 +9,7 @@ using Microsoft.Extensions.Logging;
 namespace DistDb.Hosting;
 
 /// <summary>
-/// The named pipe through which other processes of the application, such as <c>dotnet ef</c>, use its running node. Both ends accept only
+/// The named pipe through which tools such as <c>dotnet ef</c> use an application's running node. Both ends accept only
 /// the same user, who can access the node's files anyway.
 /// </summary>
 internal sealed class NodePipe(DistDbOptions options)

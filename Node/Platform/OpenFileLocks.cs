@@ -16,18 +16,22 @@ namespace DistDb.Node.Platform;
 internal static unsafe class OpenFileLocks
 {
     private const int GetLock = 5;
+    private const int SetLock = 6;
     private const int SetLockAndWait = 7;
 
     /// <summary>The distance of F_OFD_GETLK, F_OFD_SETLK and F_OFD_SETLKW from the commands for POSIX locks.</summary>
     private const int OpenFileOffset = 31;
 
+    private const short Shared = 0;
     private const short Unlocked = 2;
+    private const int BadDescriptor = 9;
     private const int InvalidArgument = 22;
 
     /// <summary>The locks of a database begin here. Those of a <c>-shm</c> file are in its header.</summary>
     private const long PendingByte = 0x4000_0000;
 
     private const long SharedFirstByte = PendingByte + 2;
+    private const long SharedByteCount = 510;
 
     /// <summary>The descriptor that has the locks of each locked database.</summary>
     private static readonly ConcurrentDictionary<(ulong Device, ulong Inode), int> _holders = [];
@@ -58,7 +62,15 @@ internal static unsafe class OpenFileLocks
         }
 
         var id = (status.Device, status.Inode);
-        var result = Lock(_holders.GetValueOrDefault(id, file), command, range);
+        var holder = _holders.GetValueOrDefault(id, file);
+        var result = Lock(holder, command, range);
+        if (result != 0 && holder != file && Marshal.GetLastSystemError() == BadDescriptor && MoveSharedLock(holder, file))
+        {
+            // The holder is read-only, so it cannot take a write lock.
+            _holders[id] = file;
+            result = Lock(file, command, range);
+        }
+
         var error = Marshal.GetLastSystemError();
         if (command != GetLock && *range is { Type: Unlocked, Start: 0, Length: 0 })
         {
@@ -72,6 +84,19 @@ internal static unsafe class OpenFileLocks
         // SQLite reads it.
         Marshal.SetLastSystemError(error);
         return result;
+    }
+
+    /// <summary>Moves the shared lock, which is all that a read-only descriptor can have, without releasing it in between.</summary>
+    private static bool MoveSharedLock(int from, int to)
+    {
+        var shared = new Range
+        {
+            Type = Shared,
+            Start = SharedFirstByte,
+            Length = SharedByteCount,
+        };
+        var all = new Range { Type = Unlocked };
+        return Lock(to, SetLock, &shared) == 0 && Lock(from, SetLock, &all) == 0;
     }
 
     private static int Lock(int file, int command, Range* range)

@@ -1,3 +1,4 @@
+using DistDb.Data.Core;
 using Microsoft.EntityFrameworkCore.Migrations.Operations;
 
 namespace DistDb.EntityFrameworkCore.Migrations;
@@ -64,12 +65,33 @@ internal sealed class ColumnDefaults
             case ColumnOperation column:
                 ColumnsOf(column.Table).Remove(column.Name);
                 break;
+            case SqlOperation script:
+                Forget(script.Sql);
+                break;
             case DropColumnOperation drop:
                 ColumnsOf(drop.Table).Remove(drop.Name);
                 break;
             case RenameColumnOperation rename when ColumnsOf(rename.Table).Remove(rename.Name, out var source):
                 ColumnsOf(rename.Table)[rename.NewName] = source;
                 break;
+        }
+    }
+
+    /// <summary>Forgets the defaults that SQL may have replaced, because an outdated default is worse than none.</summary>
+    private void Forget(string script)
+    {
+        foreach (var statement in StatementSplitter.Split(script))
+        {
+            var names = statement.FirstWords(count: 10);
+            if (names is ["ALTER" or "DROP", "TABLE", ..])
+            {
+                foreach (var (_, columns) in _tables.Where(table => Mentions(table.Key)))
+                {
+                    columns.Keys.Where(column => names[0] == "DROP" || Mentions(column)).ToList().ForEach(column => columns.Remove(column));
+                }
+            }
+
+            bool Mentions(string name) => names.Contains(name, StringComparer.OrdinalIgnoreCase);
         }
     }
 

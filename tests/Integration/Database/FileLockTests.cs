@@ -34,6 +34,24 @@ public sealed class FileLockTests : IDisposable
     }
 
     [Fact]
+    public async Task A_connection_can_write_while_a_read_only_one_has_taken_the_lock()
+    {
+        using var writer = Open();
+        writer.Execute("CREATE TABLE t AS SELECT 1 AS a");
+        using (var reader = Open(";Mode=ReadOnly"))
+        {
+            reader.Execute("BEGIN; SELECT * FROM t");
+            writer.Execute("BEGIN; INSERT INTO t VALUES (2)");
+            reader.Execute("COMMIT");
+        }
+
+        await this.Awaiting(_ => SqliteProgram.RunAsync(FilePath, "DELETE FROM t")).Should().ThrowAsync<Exception>();
+        writer.Execute("COMMIT");
+
+        (await SqliteProgram.RunAsync(FilePath, "INSERT INTO t VALUES (3); SELECT sum(a) FROM t")).Should().Be("6\n");
+    }
+
+    [Fact]
     public void The_last_connection_removes_the_write_ahead_log()
     {
         using (var second = Open())
@@ -50,9 +68,9 @@ public sealed class FileLockTests : IDisposable
         Directory.GetFiles(_folder.FullName).Should().Equal(FilePath);
     }
 
-    private SqliteConnection Open()
+    private SqliteConnection Open(string more = "")
     {
-        var connection = new SqliteConnection($"Data Source={FilePath};Pooling=False");
+        var connection = new SqliteConnection($"Data Source={FilePath};Pooling=False{more}");
         connection.Open();
         return connection;
     }

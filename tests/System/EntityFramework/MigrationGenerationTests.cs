@@ -57,6 +57,7 @@ public sealed class MigrationGenerationTests
             m => m.AlterColumn<int>("Rank", "Posts", oldClrType: typeof(int), oldDefaultValue: 7),
             m => m.AlterColumn<int>("Rank", "Posts", oldClrType: typeof(string)),
             m => m.DropColumn("Rank", "Posts"),
+            m => m.Sql("ALTER TABLE \"Posts\" DROP COLUMN Rank; ALTER TABLE Posts ADD Rank INTEGER NOT NULL DEFAULT 8"),
         ];
 
         changes

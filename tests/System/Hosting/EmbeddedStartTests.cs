@@ -35,7 +35,7 @@ public sealed class EmbeddedStartTests : IDisposable
         await own.ExecuteAsync("CREATE TABLE notes AS SELECT 'own' AS text");
 
         // Like dotnet ef, which builds the application, but does not start it.
-        using (var tool = _folder.Build())
+        using (var tool = _folder.Build(options => options.IsDesignTime = true))
         {
             await using var other = Connect(tool);
             await other.OpenAsync();
@@ -56,20 +56,31 @@ public sealed class EmbeddedStartTests : IDisposable
     }
 
     [Fact]
-    public async Task An_application_that_has_used_its_predecessor_starts_its_own_node()
+    public async Task A_second_instance_cannot_migrate_the_database_of_the_first()
     {
-        using var next = _folder.Build();
-        await using var connection = Connect(next);
-        using (var previous = _folder.Build())
-        {
-            await previous.StartAsync();
-            await connection.ExecuteAsync("CREATE TABLE notes AS SELECT 'kept' AS text");
-            await previous.StopAsync();
-        }
+        using var first = _folder.Build();
+        await first.StartAsync();
+        using var second = _folder.Build();
+        await using var connection = Connect(second);
 
-        await next.StartAsync();
+        await connection
+            .Awaiting(c => c.OpenAsync())
+            .Should()
+            .ThrowAsync<IOException>()
+            .WithMessage("Another process already runs node 0*");
+    }
 
-        (await connection.QueryAsync<string>("SELECT text FROM notes")).Should().Equal("kept");
+    [Fact]
+    public async Task A_container_that_is_disposed_synchronously_stops_its_node()
+    {
+        var services = new ServiceCollection().AddLogging().AddDistDb(options => options.Temporary = true).BuildServiceProvider();
+        var node = services.GetRequiredService<DistDbNode>();
+        await node.StartAsync(CancellationToken.None);
+        await node.Awaiting(n => n.BackUpAsync(_folder.PathOf("backup.db"), "..")).Should().ThrowAsync<ArgumentException>();
+
+        services.Dispose();
+
+        node.Running.Should().BeNull();
     }
 
     [Fact]
