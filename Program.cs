@@ -64,6 +64,7 @@ internal static class Program
         root.Add(StatusTool.Create());
         root.Add(HealthTool.Create());
         root.Add(DoctorTool.Create());
+        root.Add(ActivityTool.Create());
         root.Add(ShowAllTool.Create());
         root.Add(ChangesTool.Create());
         root.Add(SendDummyTool.Create());

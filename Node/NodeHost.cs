@@ -1,3 +1,4 @@
+using DistDb.Node.Api.Monitoring;
 using System.Net;
 using System.Net.Sockets;
 using System.Text.RegularExpressions;
@@ -343,6 +344,8 @@ internal static partial class NodeHost
         TransactionEndpoints.Map(app);
         HranaEndpoints.Map(app);
         StatusEndpoints.Map(app);
+        ActivityEndpoints.Map(app);
+        StatementEndpoints.Map(app);
         HealthEndpoints.Map(app);
         LogLevelEndpoint.Map(app);
         MetricsEndpoint.Map(app);
@@ -502,6 +505,7 @@ internal static partial class NodeHost
         services.AddSingleton(provider => new StreamTokenSigner(SecretsOf(provider)));
         services.AddSingleton<StreamStore>();
         services.AddSingleton<StreamOwnerProxy>();
+        services.AddSingleton<ClusterPoll>();
         HealthEndpoints.AddChecks(services);
         services.AddSingleton(provider => new MachineMonitor(
             location.DataFolder,

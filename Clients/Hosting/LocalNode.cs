@@ -34,9 +34,10 @@ internal sealed class LocalNode(DistDbNode owner) : ILocalNode
 
         var time = node.TimeoutOf(timeout == Timeout.InfiniteTimeSpan ? TimeSpan.MaxValue : timeout, token: null);
         var query = new Statement(statement.Sql, StatementParameters.FromPositional(statement.Values)) { Counters = counters };
+        var limits = new ReadLimits(time) { Caller = new(ClientAddress.Application, Token: null), IsTrial = true };
         switch (
             await node
-                .Reads.QueryAsync(database, query, new(isStrong, new(minIndex)), new ReadLimits(time), cancellation)
+                .Reads.QueryAsync(database, query, new(isStrong, new(minIndex)), limits, cancellation)
                 .ConfigureAwait(false)
         )
         {
@@ -50,6 +51,8 @@ internal sealed class LocalNode(DistDbNode owner) : ILocalNode
             case QueryResult.NotDone { Failure: { Code: FailureCode.Timeout } failure }:
                 // A second attempt would take as long again.
                 throw new DistDbException(failure.Detail, "timeout", isTransient: true, DistDbOutcome.NotDone);
+            case QueryResult.NotDone { Failure: { Code: FailureCode.Cancelled } failure }:
+                throw new DistDbException(failure.Detail, "cancelled", isTransient: false, DistDbOutcome.NotDone);
             default:
                 // The request reports the error.
                 return null;

@@ -1,3 +1,4 @@
+using DistDb.Node.Api.Monitoring;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using DistDb.Data.Core;
@@ -13,6 +14,10 @@ namespace DistDb.Node.Api;
 [JsonSerializable(typeof(NodeStatus))]
 [JsonSerializable(typeof(ClusterStatus))]
 [JsonSerializable(typeof(HealthStatus))]
+[JsonSerializable(typeof(ActivityAnswer))]
+[JsonSerializable(typeof(StatementsAnswer))]
+[JsonSerializable(typeof(PlanRequest))]
+[JsonSerializable(typeof(PlanAnswer))]
 [JsonSerializable(typeof(LogLevelRequest))]
 [JsonSerializable(typeof(LogLevelAnswer))]
 [JsonSerializable(typeof(PromoteRequest))]

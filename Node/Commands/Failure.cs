@@ -87,6 +87,12 @@ internal enum FailureCode : byte
 
     /// <summary>A statement of a transaction changed or returned another number of rows than required; nothing was changed.</summary>
     UnexpectedRows = 27,
+
+    /// <summary>An operator has cancelled the statement or transaction; nothing was changed.</summary>
+    Cancelled = 28,
+
+    /// <summary>No running statement or open transaction has that id.</summary>
+    NoSuchActivity = 29,
 }
 
 /// <summary>A failed request, with the information for the client.</summary>

@@ -11,6 +11,9 @@ internal sealed record StatementResult(long RowsAffected, long LastInsertId, Row
     /// <summary>The counters after the statement; null if it cannot change them.</summary>
     public SessionCounters? Counters { get; init; }
 
+    /// <summary>The rows that it has scanned without an index, for statistics. Not stored with an idempotency key.</summary>
+    public long ScannedRows { get; init; }
+
     /// <summary>The counters after the last of some statements; null if none can change them.</summary>
     public static SessionCounters? CountersAfter(IEnumerable<StatementResult> results) =>
         results.LastOrDefault(result => result.Counters is not null)?.Counters;

@@ -1,3 +1,5 @@
+using DistDb.Node.Database.Statements;
+using DistDb.Node.Replication.Monitoring;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Writes;
@@ -23,6 +25,7 @@ internal sealed class ClusterNode : BackgroundService
     private readonly bool _isReadReplica;
     private readonly RequestMeter _meter;
     private readonly Replica _replica;
+    private readonly NodeFolder _folder;
     private readonly ReplicaLoops _loops;
     private readonly TokenDirectory _tokens;
     private readonly TransactionRegistry _transactions;
@@ -48,6 +51,7 @@ internal sealed class ClusterNode : BackgroundService
     )
     {
         instruments ??= new();
+        _folder = folder;
         (_options, _transport, _isReadReplica, _meter) = (
             options,
             transport,
@@ -60,6 +64,8 @@ internal sealed class ClusterNode : BackgroundService
         var (raft, writes, position, barrier) = (replica.Raft, replica.Writes, replica.Position, replica.Barrier);
         var resultBytesMax = databaseOptions.ResultBytesMax;
 
+        var statements = new StatementStatistics(Time, logger);
+        var runningReads = new RunningReads(Id, statements, Time);
         Reads = new(
             RequestTimeout,
             options.Writes.ChangesBytesMax,
@@ -72,7 +78,8 @@ internal sealed class ClusterNode : BackgroundService
             replica.Damage,
             availability,
             Time,
-            _meter
+            _meter,
+            runningReads
         );
         Writes = new(
             Id,
@@ -86,10 +93,12 @@ internal sealed class ClusterNode : BackgroundService
             availability,
             Time,
             _meter,
+            statements,
             logger
         );
         _tokens = new(RequestTimeout, Time, cluster, writes, Writes, barrier, raft, health, availability, logger);
         _transactions = new(
+            Id,
             options.Transactions,
             databases,
             replica.LeaderCalls,
@@ -99,8 +108,10 @@ internal sealed class ClusterNode : BackgroundService
             position,
             _tokens,
             availability,
+            statements,
             Time
         );
+        Activity = new(runningReads, replica.Pending, _transactions, writes, statements);
         _recorder = options.Writes.RecordsReads ? new(Writes, Time, logger) : null;
         _readiness = new(
             databases,
@@ -157,6 +168,16 @@ internal sealed class ClusterNode : BackgroundService
 
     /// <inheritdoc cref="WriteService"/>
     public WriteService Writes { get; }
+
+    /// <summary>What runs on this node, and what has run.</summary>
+    public NodeActivity Activity { get; }
+
+    /// <summary>On the leader, the databases whose writes wait for long.</summary>
+    public IReadOnlyList<BlockedWrites> BlockedWrites => _replica.Writes.FindBlocked();
+
+    /// <inheritdoc cref="IndexAdvisor.Suggest"/>
+    public string? SuggestIndex(string sql, IReadOnlyList<SchemaObject> schema) =>
+        IndexAdvisor.Suggest(sql, schema, _folder.TransferPath, _replica.Databases.Options with { Library = _replica.Databases.Library });
 
     /// <summary>The node's clock.</summary>
     public TimeProvider Time => _options.TimeProvider;

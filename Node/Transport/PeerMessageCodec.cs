@@ -34,7 +34,7 @@ namespace DistDb.Node.Transport;
 /// 28 TransactionRequest     term id:16 bytes number remaining-ms flags:byte (1 start, 2 statement, 4 describe) via [start] [statement]
 ///    start                  database role:byte client token without-foreign-keys:bool basis (-1 for none)
 /// 29 TransactionReply       term id:16 bytes number is-over:bool flags:byte (1 result, 2 failure)
-///                           [results with one result, declared type of each column] [failure]
+///                           [results with one result, scanned rows, declared type of each column] [failure]
 /// 30 ComparisonRequest      index database:optional text
 /// 31 ComparisonReply        index stage:byte reports:bytes problem:optional text
 /// 32 DetailRequest          index table:optional text buckets:bytes number
@@ -304,6 +304,7 @@ internal static class PeerMessageCodec
         if (message.Result is { } result)
         {
             StatementResultCodec.Write(writer, [result]);
+            writer.WriteSigned(result.ScannedRows);
             foreach (var declared in result.Rows?.Declared ?? [])
             {
                 writer.WriteOptionalText(declared);
@@ -327,7 +328,7 @@ internal static class PeerMessageCodec
         if ((has & 1) != 0)
         {
             result = StatementResultCodec.Read(ref reader) is [var only]
-                ? only
+                ? only with { ScannedRows = reader.ReadSigned() }
                 : throw new InvalidDataException("A response has several results.");
             if (result.Rows is { } rows)
             {

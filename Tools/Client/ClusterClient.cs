@@ -1,3 +1,4 @@
+using DistDb.Node.Api.Monitoring;
 using System.Globalization;
 using System.Net;
 using System.Net.Http.Headers;
@@ -130,6 +131,21 @@ internal sealed class ClusterClient : IDisposable
     /// <exception cref="NodeException">The node did not respond, or the response is invalid.</exception>
     public Task<SharedSettings> GetSettingsAsync(Uri node, CancellationToken cancellation) =>
         GetAsync(node, "/cluster/settings", ApiJsonContext.Default.SharedSettings, cancellation);
+
+    /// <summary>Lists the running statements and open transactions of the cluster.</summary>
+    /// <exception cref="NodeException">The node did not respond, or the response is invalid.</exception>
+    public Task<ActivityAnswer> GetActivityAsync(Uri node, CancellationToken cancellation) =>
+        GetAsync(node, "/activity", ApiJsonContext.Default.ActivityAnswer, cancellation);
+
+    /// <summary>Cancels a statement or transaction.</summary>
+    /// <exception cref="NodeException">It has ended or is being committed, or the request failed.</exception>
+    public Task<bool> CancelActivityAsync(Uri node, string id, CancellationToken cancellation) =>
+        SendAsync(
+            node,
+            new(HttpMethod.Delete, new Uri(node, "/activity/" + Uri.EscapeDataString(id))),
+            (_, _, _) => Task.FromResult(true),
+            cancellation
+        );
 
     /// <summary>Changes the cluster's settings. Idempotent.</summary>
     /// <exception cref="NodeException">The request failed, or its outcome is unknown.</exception>

@@ -10,7 +10,10 @@ public class SharedCluster : IAsyncLifetime
     /// <summary>Number of nodes in addition to the master.</summary>
     protected virtual int NodeCount => 2;
 
-    public async ValueTask InitializeAsync() => Cluster = await ProcessCluster.StartAsync(NodeCount);
+    /// <summary>Options that differ from the defaults.</summary>
+    protected virtual string[] Options => [];
+
+    public async ValueTask InitializeAsync() => Cluster = await ProcessCluster.StartAsync(NodeCount, Options);
 
     public async ValueTask DisposeAsync()
     {

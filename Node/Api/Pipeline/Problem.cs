@@ -38,6 +38,8 @@ internal static class Problem
             FailureCode.Busy => ("busy", StatusCodes.Status409Conflict, "Conflicting write"),
             FailureCode.NoSuchTransaction => ("no_such_transaction", StatusCodes.Status404NotFound, "Transaction not found"),
             FailureCode.ChangesGone => ("changes_gone", StatusCodes.Status410Gone, "The changes are no longer available"),
+            FailureCode.Cancelled => ("cancelled", StatusCodes.Status409Conflict, "Cancelled"),
+            FailureCode.NoSuchActivity => ("no_such_activity", StatusCodes.Status404NotFound, "Activity not found"),
             FailureCode.NoSuchWrite => ("no_such_write", StatusCodes.Status404NotFound, "Write not found"),
             _ => throw new UnreachableException(code.ToString()),
         };

@@ -119,6 +119,7 @@ internal sealed class QueryEndpoint(
         var limits = new ReadLimits(node.TimeoutOf(request.Timeout, ClientAccess.Of(context).Token))
         {
             RowsMax = request.RowsMax,
+            Caller = new(ClientOf(context), ClientAccess.Of(context).TokenName),
             Memory = memory,
         };
         var read = await reads

@@ -2,7 +2,7 @@ import { AppShell, Burger, Center, Group, Loader, Text } from '@mantine/core'
 import { useDisclosure } from '@mantine/hooks'
 import { lazy, Suspense, useEffect, type ComponentType } from 'react'
 import { ErrorBoundary } from './components/ErrorBoundary'
-import { ClusterIcon, DataIcon, HistoryIcon, MasterIcon, OperationsIcon, SqlIcon, type IconProps } from './icons'
+import { ActivityIcon, ClusterIcon, DataIcon, HistoryIcon, MasterIcon, OperationsIcon, SqlIcon, StatementsIcon, type IconProps } from './icons'
 import { ClusterPage } from './pages/cluster/ClusterPage'
 import { SignInPage } from './pages/signin/SignInPage'
 import { BackupNotice } from './shell/BackupNotice'
@@ -29,6 +29,8 @@ const loaders = {
   operations: () => import('./pages/operations/OperationsPage'),
   master: () => import('./pages/master/MasterPage'),
   history: () => import('./pages/history/HistoryPage'),
+  activity: () => import('./pages/activity/ActivityPage'),
+  statements: () => import('./pages/activity/StatementsPage'),
   sql: () => import('./pages/sql/SqlPage'),
 }
 
@@ -36,6 +38,8 @@ const pages: PageEntry[] = [
   { path: 'cluster', title: 'Cluster', Icon: ClusterIcon, Page: ClusterPage },
   { path: 'sql', title: 'SQL', Icon: SqlIcon, Page: lazy(loaders.sql) },
   { path: 'data', title: 'Data', Icon: DataIcon, Page: lazy(loaders.data) },
+  { path: 'activity', title: 'Activity', Icon: ActivityIcon, Page: lazy(loaders.activity) },
+  { path: 'statements', title: 'Statements', Icon: StatementsIcon, Page: lazy(loaders.statements) },
   { path: 'operations', title: 'Operations', Icon: OperationsIcon, Page: lazy(loaders.operations) },
   { path: 'master', title: 'Master', Icon: MasterIcon, Page: lazy(loaders.master) },
   { path: 'history', title: 'Query log', Icon: HistoryIcon, Page: lazy(loaders.history) },

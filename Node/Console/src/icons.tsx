@@ -33,6 +33,8 @@ export const ClusterIcon = icon(
     <path d="M10.8 7.2 6.2 16.3M13.2 7.2l4.6 9.1M7.5 18.5h9" />
   </>,
 )
+export const ActivityIcon = icon(<path d="M3 12h4l3-7 4 14 3-7h4" />)
+export const StatementsIcon = icon(<path d="M4 6h16M4 12h10M4 18h5" />)
 export const SqlIcon = icon(
   <>
     <path d="m5 8 4 4-4 4M12 17h7" />

@@ -254,6 +254,14 @@ internal sealed unsafe class Sqlite3(nint library)
         return _step(statement);
     }
 
+    /// <summary>The rows that a statement has scanned without an index, or to build a temporary one, since the last call.</summary>
+    public long TakeScannedRows(nint statement)
+    {
+        const int StatusFullScanStep = 1;
+        const int StatusAutomaticIndex = 3;
+        return (long)(uint)sqlite3_stmt_status(statement, StatusFullScanStep, 1) + (uint)sqlite3_stmt_status(statement, StatusAutomaticIndex, 1);
+    }
+
     /// <summary>How often SQLite has compiled a statement again, usually because the schema had changed.</summary>
     public int RecompileCount(nint statement)
     {

@@ -41,6 +41,9 @@ internal sealed class DatabaseReader : IDisposable
         _resultBytesMax = options.ResultBytesMax;
     }
 
+    /// <inheritdoc cref="StatementRunner.ScannedRows"/>
+    public long ScannedRows => _runner.ScannedRows;
+
     /// <summary>
     /// Begins a query. If the result fits into the buffer, or the query fails, it also ends it. Only after
     /// <see cref="ReadOutcome.RowsBegun"/> is the connection still in use, until <see cref="End"/>.
@@ -73,7 +76,7 @@ internal sealed class DatabaseReader : IDisposable
             _connection.Counters.Values = statement.Counters;
             var outcome = BeginRead(prepared, statement.Parameters, limits);
             isInUse = outcome is ReadOutcome.RowsBegun;
-            return outcome;
+            return _runner.ScannedRows == 0 ? outcome : outcome with { ScannedRows = _runner.ScannedRows };
         }
         finally
         {

@@ -1,3 +1,5 @@
+using DistDb.Node.Commands;
+
 namespace DistDb.Node.Database.Reads;
 
 /// <summary>The limits of a query. In addition, each row is limited by <see cref="DatabaseOptions.ResultBytesMax"/>.</summary>
@@ -14,6 +16,12 @@ internal sealed record ReadLimits
     /// fails without rows if there are too many. Together they may have up to <see cref="DatabaseOptions.ResultBytesMax"/>.
     /// </summary>
     public long? RowsMax { get; init; }
+
+    /// <summary>Who has sent the query. Only clients' queries are listed as activity, and counted in the statistics.</summary>
+    public Caller Caller { get; init; }
+
+    /// <summary>Whether the caller sends the query again if it fails or its rows are streamed. Only that attempt is counted then.</summary>
+    public bool IsTrial { get; init; }
 
     /// <summary>The memory reservation for buffered rows; null for none.</summary>
     public MemoryReservation? Memory { get; init; }

@@ -34,6 +34,9 @@ internal sealed class RowCursor : IDisposable
     /// </summary>
     public CancellationToken Stopped => _stop!.Token;
 
+    /// <inheritdoc cref="StatementRunner.ScannedRows"/>
+    public long ScannedRows => _reader.ScannedRows;
+
     /// <summary>Reads the next rows on the calling thread.</summary>
     /// <exception cref="OperationCanceledException">The client has disconnected.</exception>
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>

@@ -18,6 +18,9 @@ internal sealed unsafe class StatementRunner(Connection connection)
     /// <summary>The bytes of a query's row at which its values are no longer read, because the caller rejects it.</summary>
     public long RowBytesMax { get; init; } = long.MaxValue;
 
+    /// <summary>The rows that the last statement has scanned without an index so far.</summary>
+    public long ScannedRows { get; private set; }
+
     /// <summary>Executes a statement to its end. The caller resets it, and rolls back the effects of a failed one.</summary>
     /// <param name="statement">The statement; not running.</param>
     /// <param name="collectRows">Whether to return its rows.</param>
@@ -56,7 +59,7 @@ internal sealed unsafe class StatementRunner(Connection connection)
         }
         finally
         {
-            EndSteps();
+            EndSteps(statement);
             connection.Counters.EndWrite(statement.Kind, hasFailed: failure is not null);
         }
 
@@ -66,14 +69,17 @@ internal sealed unsafe class StatementRunner(Connection connection)
         }
 
         var rowsAffected = statement.Kind == StatementKind.RowWrite ? connection.Changes : 0;
-        result = new(rowsAffected, connection.LastInsertId, rows) { Counters = connection.Counters.Values };
+        result = new(rowsAffected, connection.LastInsertId, rows) { Counters = connection.Counters.Values, ScannedRows = ScannedRows };
         return true;
     }
 
     /// <summary>Binds a statement's parameters.</summary>
     /// <returns>Why the values do not match, or null.</returns>
-    public Failure? Bind(PreparedStatement statement, StatementParameters parameters) =>
-        ParameterBinder.Bind(connection, statement, parameters);
+    public Failure? Bind(PreparedStatement statement, StatementParameters parameters)
+    {
+        ScannedRows = 0;
+        return ParameterBinder.Bind(connection, statement, parameters);
+    }
 
     /// <summary>Reads the next rows of a query until <paramref name="isEnough"/> returns true or there are no more.</summary>
     /// <param name="statement">The query, with its parameters.</param>
@@ -105,7 +111,7 @@ internal sealed unsafe class StatementRunner(Connection connection)
         }
         finally
         {
-            EndSteps();
+            EndSteps(statement);
         }
     }
 
@@ -116,8 +122,9 @@ internal sealed unsafe class StatementRunner(Connection connection)
         connection.Limit.Arm();
     }
 
-    private void EndSteps()
+    private void EndSteps(PreparedStatement statement)
     {
+        ScannedRows += connection.Sqlite.TakeScannedRows(statement.Handle);
         connection.Limit.Disarm();
         connection.Authorizer.Bypass = true;
     }

@@ -1,3 +1,4 @@
+using DistDb.Node.Replication.Monitoring;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Reads;
@@ -10,7 +11,10 @@ namespace DistDb.Node.Replication.Reads;
 /// </summary>
 internal sealed class QueryRows : IDisposable
 {
+    private const string Client = "its client to read the rows";
+
     private readonly RowCursor _rows;
+    private readonly RunningReads.Read? _activity;
     private readonly DatabaseLease _lease;
     private readonly Func<DatabaseLease, Func<RowBatch>, RowBatch?> _read;
     private readonly Func<Failure> _closed;
@@ -18,8 +22,11 @@ internal sealed class QueryRows : IDisposable
     /// <param name="lease">The database that is read.</param>
     /// <param name="read">Reads a batch; returns null if the content was found to be bad.</param>
     /// <param name="closed">The error for clients in that case.</param>
-    internal QueryRows(RowCursor rows, DatabaseLease lease, Func<DatabaseLease, Func<RowBatch>, RowBatch?> read, Func<Failure> closed)
+    /// <param name="activity">Ends with these rows; null for a query of the node itself.</param>
+    internal QueryRows(RowCursor rows, DatabaseLease lease, Func<DatabaseLease, Func<RowBatch>, RowBatch?> read, Func<Failure> closed, RunningReads.Read? activity)
     {
+        _activity = activity;
+        _activity?.WaitsFor = Client;
         _rows = rows;
         _lease = lease;
         _read = read;
@@ -32,11 +39,32 @@ internal sealed class QueryRows : IDisposable
     /// <summary>Reads the next batch on the calling thread.</summary>
     /// <exception cref="OperationCanceledException">The client has disconnected.</exception>
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
-    public RowBatch Next() => _read(_lease, _rows.Next) ?? new([], IsLast: true, _closed());
+    public RowBatch Next()
+    {
+        RowBatch batch;
+        _activity?.WaitsFor = null;
+        try
+        {
+            batch = _read(_lease, _rows.Next) ?? new([], IsLast: true, _closed());
+        }
+        catch (OperationCanceledException) when (_activity is { IsCancelled: true })
+        {
+            batch = new([], IsLast: true, ActivityItem.Cancellation("query"));
+        }
+
+        if (_activity is { } activity)
+        {
+            activity.Rows += batch.Rows.Count;
+            (activity.ScannedRows, activity.Failure, activity.WaitsFor) = (_rows.ScannedRows, batch.Failure?.Code, Client);
+        }
+
+        return batch;
+    }
 
     public void Dispose()
     {
         _rows.Dispose();
         _lease.Dispose();
+        _activity?.Dispose();
     }
 }

@@ -1,3 +1,4 @@
+using DistDb.Node.Replication.Monitoring;
 using System.Diagnostics;
 using System.Globalization;
 using DistDb.Node.Commands;
@@ -26,7 +27,8 @@ internal sealed class ReadService(
     DamagePolicy damage,
     NodeAvailability availability,
     TimeProvider time,
-    RequestMeter meter
+    RequestMeter meter,
+    RunningReads running
 )
 {
     /// <summary>
@@ -49,7 +51,45 @@ internal sealed class ReadService(
         CancellationToken cancellationToken
     )
     {
+        if (limits.Caller.Client is null)
+        {
+            return await QueryAsync(database, statement, consistency, limits, read: null, cancellationToken).ConfigureAwait(false);
+        }
+
+        var read = running.Begin(database, statement.Sql, limits.Caller, cancellationToken);
+        QueryResult? result = null;
+        try
+        {
+            return result = await QueryAsync(database, statement, consistency, limits, read, read.Stopped).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (read.IsCancelled)
+        {
+            return result = new QueryResult.NotDone(ActivityItem.Cancellation("query"));
+        }
+        finally
+        {
+            read.Failure = result is null ? FailureCode.Cancelled : (result as QueryResult.NotDone)?.Failure.Code;
+            read.IsCounted =
+                result is not QueryResult.NotARead
+                && (!limits.IsTrial || result is QueryResult.Done || read.Failure is FailureCode.Timeout or FailureCode.Cancelled);
+            if (result is not QueryResult.Begun)
+            {
+                read.Dispose();
+            }
+        }
+    }
+
+    private async Task<QueryResult> QueryAsync(
+        string database,
+        Statement statement,
+        ReadConsistency consistency,
+        ReadLimits limits,
+        RunningReads.Read? read,
+        CancellationToken cancellationToken
+    )
+    {
         using var span = NodeTracing.Start("query");
+        read?.WaitsFor = "its node to catch up";
         var started = time.GetTimestamp();
         var deadline = time.DeadlineAfter(limits.Time);
         if (await barrier.WaitAsync(database, consistency, deadline, cancellationToken).ConfigureAwait(false) is { } failure)
@@ -57,12 +97,13 @@ internal sealed class ReadService(
             return new QueryResult.NotDone(failure);
         }
 
+        read?.WaitsFor = null;
         var index = position.AppliedOf(database);
         var (outcome, lease) = await ReadAsync<ReadOutcome>(
                 database,
                 readers => readers.QueryAsync(statement, limits with { Time = deadline.Remaining }, cancellationToken),
                 refused => new ReadOutcome.Failed(refused),
-                goesOn: read => read is ReadOutcome.RowsBegun,
+                goesOn: begun => begun is ReadOutcome.RowsBegun,
                 cancellationToken
             )
             .ConfigureAwait(false);
@@ -79,13 +120,15 @@ internal sealed class ReadService(
             meter.CountRead(started);
         }
 
+        read?.ScannedRows = outcome.ScannedRows;
+        read?.Rows = ((outcome as ReadOutcome.RowsRead)?.Rows ?? (outcome as ReadOutcome.RowsBegun)?.First)?.Rows.Count ?? 0;
         return outcome switch
         {
             ReadOutcome.RowsRead { Rows: var rows } => new QueryResult.Done(index, rows),
             ReadOutcome.RowsBegun { First: var first, Rest: var rest } => new QueryResult.Begun(
                 index,
                 first,
-                new(rest, lease!, ReadOn, availability.Unavailable)
+                new(rest, lease!, ReadOn, availability.Unavailable, read)
             ),
             ReadOutcome.NotARead { IsSchema: var isSchema, ReturnsRows: var returnsRows } => new QueryResult.NotARead(
                 isSchema,

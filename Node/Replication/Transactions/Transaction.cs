@@ -1,3 +1,4 @@
+using DistDb.Node.Replication.Monitoring;
 using System.Diagnostics;
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
@@ -14,7 +15,7 @@ namespace DistDb.Node.Replication.Transactions;
 /// <summary>
 /// An interactive transaction, on the client's node. It reads from a snapshot on this node until its first write. After that it runs on the
 /// leader (<see cref="TransactionManager"/>), and this class forwards the statements. Not thread safe, except for <see cref="Lose"/>,
-/// <see cref="Dispose"/> and the deadlines.
+/// <see cref="Dispose"/>, <see cref="Describe"/>, <see cref="TryCancel"/> and the deadlines.
 /// </summary>
 internal sealed class Transaction : IDisposable
 {
@@ -39,11 +40,18 @@ internal sealed class Transaction : IDisposable
     private int _isEnded;
     private volatile Failure? _loss;
 
+    // What operators see. The lock orders a cancellation and the start of the commit.
+    private readonly Lock _commitLock = new();
+    private readonly long _begunAt;
+    private volatile Progress _progress;
+
     internal Transaction(TransactionRegistry owner, LeaderConnection desk, TransactionOptions options)
     {
         _owner = owner;
         _desk = desk;
         _options = options;
+        _begunAt = owner.Time.GetTimestamp();
+        _progress = new("BEGIN", ActivityItem.Idle, _begunAt);
     }
 
     /// <summary>The transaction's options.</summary>
@@ -81,9 +89,15 @@ internal sealed class Transaction : IDisposable
         var deadline = _owner.Time.DeadlineAfter(limit);
         if (_options.BeginsOnLeader)
         {
-            return _options.Mode == TransactionMode.Concurrent || isStatementNext
-                ? null
-                : (await SendAsync(null, deadline, cancellationToken).ConfigureAwait(false)).Failure;
+            if (_options.Mode == TransactionMode.Concurrent || isStatementNext)
+            {
+                return null;
+            }
+
+            Enter(ActivityItem.Running, "BEGIN");
+            var outcome = await SendAsync(null, deadline, cancellationToken).ConfigureAwait(false);
+            Enter(ActivityItem.Idle, "BEGIN");
+            return outcome.Failure;
         }
 
         if (
@@ -117,6 +131,59 @@ internal sealed class Transaction : IDisposable
             return new(null, _loss ?? new(FailureCode.NoSuchTransaction, "The transaction has ended."), IsOver: true);
         }
 
+        var started = Enter(ActivityItem.Running, statement.Sql);
+        var outcome = await ExecuteAsync(statement, limit, cancellationToken).ConfigureAwait(false);
+        var time = _owner.Time.GetElapsedTime(started, Enter(ActivityItem.Idle, statement.Sql));
+        _owner.Statistics.Add(
+            _options.Database,
+            statement.Sql,
+            StatementCall.Of(time, outcome.Result is { } result ? [result] : [], outcome.Failure)
+        );
+        return outcome;
+    }
+
+    /// <summary>Describes it for operators; null if the leader has rolled it back, because its client was idle.</summary>
+    /// <param name="self">This node.</param>
+    public ActivityItem? Describe(NodeId self)
+    {
+        var (sql, state, since) = _progress;
+        return state == ActivityItem.Idle && _owner.Time.GetElapsedTime(since) > _owner.Limits.Idle
+            ? null
+            : new(
+                ActivityId.OfTransaction(self.Value, _id),
+                "transaction",
+                _options.Database,
+                ActivityItem.Shorten(sql),
+                _options.Token?.Name,
+                _options.Client,
+                self.Value,
+                (long)_owner.Time.GetElapsedTime(_begunAt).TotalMilliseconds
+            )
+            {
+                State = state,
+                WaitsFor = state switch
+                {
+                    ActivityItem.Idle => "its client",
+                    ActivityItem.Committing => "a majority, and then its own node",
+                    _ => null,
+                },
+            };
+    }
+
+    /// <summary>Rolls it back for an operator. False if its commit has begun.</summary>
+    public bool TryCancel()
+    {
+        lock (_commitLock)
+        {
+            return _progress.State != ActivityItem.Committing && Lose(ActivityItem.Cancellation("transaction")).Code == FailureCode.Cancelled;
+        }
+    }
+
+    /// <summary>Changes what operators see, and returns the timestamp.</summary>
+    private long Enter(string state, string sql) => (_progress = new(sql, state, _owner.Time.GetTimestamp())).Since;
+
+    private async Task<StepOutcome> ExecuteAsync(Statement statement, TimeSpan limit, CancellationToken cancellationToken)
+    {
         Touch();
         var deadline = _owner.Time.DeadlineAfter(limit);
         if (_leader is null && TransactionControl.Parse(statement.Sql) is { } control)
@@ -150,7 +217,7 @@ internal sealed class Transaction : IDisposable
             case ReadOutcome.Failed when _loss is { } loss:
                 return new(null, loss, IsOver: true);
             case ReadOutcome.RowsRead { Rows: var rows }:
-                return Remember(statement, new(new(0, 0, rows), null));
+                return Remember(statement, new(new(0, 0, rows) { ScannedRows = outcome.ScannedRows }, null));
             case ReadOutcome.NotARead when _options.Mode == TransactionMode.ReadOnly:
                 return new(
                     null,
@@ -207,6 +274,11 @@ internal sealed class Transaction : IDisposable
     /// key.</returns>
     public async Task<WriteResult> CommitAsync(string? key, TimeSpan limit, CancellationToken cancellationToken)
     {
+        lock (_commitLock)
+        {
+            Enter(ActivityItem.Committing, "COMMIT");
+        }
+
         if (IsOver)
         {
             return new WriteResult.NotDone(_loss ?? new(FailureCode.NoSuchTransaction, "The transaction has ended."));
@@ -235,6 +307,7 @@ internal sealed class Transaction : IDisposable
         switch (result)
         {
             case WriteResult.NotDone { Failure.Code: FailureCode.Constraint }:
+                Enter(ActivityItem.Idle, "COMMIT");
                 break;
             case WriteResult.NotDone { Failure: { Code: FailureCode.Timeout or FailureCode.Overloaded or FailureCode.NoQuorum } failure }:
                 // Their advice is meant for a write that can be sent again.
@@ -461,6 +534,9 @@ internal sealed class Transaction : IDisposable
             "The leader that executed the transaction does not respond, or is no longer the leader. The "
                 + "transaction was rolled back; run it again from the beginning."
         );
+
+    /// <summary>Its current or last statement, and its state since a timestamp.</summary>
+    private sealed record Progress(string Sql, string State, long Since);
 
     /// <summary>The snapshot that is read until the first write.</summary>
     private sealed record Reading(ReadSnapshot Snapshot, DatabaseLease Lease) : IDisposable

@@ -1,3 +1,4 @@
+using DistDb.Node.Replication.Monitoring;
 using System.Security.Cryptography;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
@@ -78,6 +79,35 @@ internal sealed class TransactionManager(
                 Take(from, incarnation, request);
             }
         });
+    }
+
+    /// <summary>The transactions whose requests wait.</summary>
+    public List<ActivityItem> List()
+    {
+        (LeaderTransaction Transaction, string? Sql)[] waiting;
+        lock (_lock)
+        {
+            waiting = [.. _all.Values.Where(t => t is { Request: not null, Execution: null }).Select(t => (t, t.Request!.Statement?.Sql))];
+        }
+
+        return
+        [
+            .. from entry in waiting
+            let start = entry.Transaction.Start
+            let id = ActivityId.OfTransaction(entry.Transaction.Origin.Value, entry.Transaction.Id)
+            let blocker = queue.BlockerOf(start.Database)
+            where blocker != id
+            select new ActivityItem(
+                id,
+                "transaction",
+                start.Database,
+                ActivityItem.Shorten(entry.Sql ?? "BEGIN"),
+                start.Token,
+                start.Client,
+                entry.Transaction.Origin.Value,
+                AgeMs: 0
+            ).WaitingFor(blocker),
+        ];
     }
 
     /// <summary>Ends the transactions that have reached a deadline. Called every few dozen milliseconds.</summary>
@@ -572,7 +602,8 @@ internal sealed class TransactionManager(
                 null,
                 new(
                     FailureCode.Timeout,
-                    "database is locked: other clients were writing until the request's time limit. The "
+                    "database is locked: other clients were writing until the request's time limit"
+                        + $"{ActivityId.Mention(queue.BlockerOf(transaction.Start.Database))}. The "
                         + (
                             transaction.Content is null
                                 ? "transaction was not begun; try again."

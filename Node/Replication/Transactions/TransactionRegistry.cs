@@ -1,3 +1,4 @@
+using DistDb.Node.Replication.Monitoring;
 using System.Collections.Concurrent;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
@@ -9,6 +10,7 @@ namespace DistDb.Node.Replication.Transactions;
 
 /// <summary>The interactive transactions of this node's clients (docs/adr/0018). Thread safe.</summary>
 internal sealed class TransactionRegistry(
+    NodeId self,
     TransactionLimits limits,
     DatabaseSet databases,
     LeaderConnection leaderCalls,
@@ -18,6 +20,7 @@ internal sealed class TransactionRegistry(
     ReplicaPosition position,
     TokenDirectory tokens,
     NodeAvailability availability,
+    StatementStatistics statistics,
     TimeProvider time
 )
 {
@@ -35,6 +38,15 @@ internal sealed class TransactionRegistry(
 
     /// <inheritdoc cref="ReadBarrier"/>
     public ReadBarrier Barrier => barrier;
+
+    /// <inheritdoc cref="StatementStatistics"/>
+    public StatementStatistics Statistics => statistics;
+
+    /// <summary>The open transactions.</summary>
+    public IEnumerable<ActivityItem> List() => _transactions.Keys.Select(t => t.Describe(self)).OfType<ActivityItem>();
+
+    /// <summary>Rolls a transaction back. False if it has ended, or is being committed.</summary>
+    public bool Cancel(string id) => _transactions.Keys.FirstOrDefault(t => t.Describe(self)?.Id == id)?.TryCancel() == true;
 
     /// <inheritdoc cref="ReplicaPosition.AppliedOf"/>
     public LogIndex AppliedOf(string database) => position.AppliedOf(database);

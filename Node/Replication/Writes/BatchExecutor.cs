@@ -1,3 +1,4 @@
+using DistDb.Node.Replication.Monitoring;
 using System.Diagnostics;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
@@ -95,7 +96,8 @@ internal sealed class BatchExecutor(
     public void Execute(Worker worker, WriteStep.Execute step)
     {
         var batch = new ExecutedBatch(step.Scope!, step.Term, _time.GetTimestamp());
-        var candidates = queue.Take(batch.Scope.Lane, step.Operation, step.Term);
+        using var running = new RunningBatch(worker.Interruption);
+        var candidates = queue.Take(batch.Scope.Lane, step.Operation, step.Term, running);
         if (candidates.Count == 0)
         {
             return;
@@ -108,7 +110,7 @@ internal sealed class BatchExecutor(
             _seeds.Next(),
             options.Writes.ChangesBytesMax
         );
-        var run = new Run(batch, applied.Rules, worker.Interruption);
+        var run = new Run(batch, applied.Rules, running);
         try
         {
             ExecuteInOrder(candidates, run, context);
@@ -121,6 +123,10 @@ internal sealed class BatchExecutor(
                 batch.Term
             );
             throw;
+        }
+        finally
+        {
+            queue.EndRun(batch.Scope.Lane);
         }
 
         var (isInterrupted, operation) = (
@@ -344,11 +350,12 @@ internal sealed class BatchExecutor(
         var (batch, limit) = (run.Batch, write.Deadline.Remaining);
         if (limit == TimeSpan.Zero)
         {
-            batch.Unlogged.Add((write, new WriteOutcome.Failed(scheduler.TimedOut(write.Command, isBehindTransaction: false))));
+            batch.Unlogged.Add((write, new WriteOutcome.Failed(scheduler.TimedOut(write.Command, blocker: null))));
             return true;
         }
 
-        if (RefusalOf(write.Command, run.Rules) is { } refusal)
+        run.Running.Current = write.Command;
+        if ((write.IsCancelled.Value ? ActivityItem.Cancellation("write") : RefusalOf(write.Command, run.Rules)) is { } refusal)
         {
             batch.Unlogged.Add((write, new WriteOutcome.Failed(refusal)));
             return true;
@@ -562,5 +569,8 @@ internal sealed class BatchExecutor(
     }
 
     /// <summary>A batch while it is executed, with the rules that apply to all its writes.</summary>
-    private sealed record Run(ExecutedBatch Batch, WriteRules Rules, CancellationToken Interruption);
+    private sealed record Run(ExecutedBatch Batch, WriteRules Rules, RunningBatch Running)
+    {
+        public CancellationToken Interruption => Running.Interruption;
+    }
 }

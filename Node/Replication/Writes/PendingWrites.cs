@@ -1,3 +1,4 @@
+using DistDb.Node.Replication.Monitoring;
 using System.Diagnostics;
 using DistDb.Node.Commands;
 using DistDb.Node.Raft;
@@ -152,6 +153,32 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
 
         SendOutbox();
         return pending.Completion.Task;
+    }
+
+    /// <summary>The writes, without operations and commits. Those that wait or run on the leader seem to be committing.</summary>
+    public List<ActivityItem> List()
+    {
+        (WriteCommand Command, long AddedAtMs, string? Obstacle)[] writes;
+        lock (_lock)
+        {
+            writes = [.. _pending.Values.Where(p => p.Command.IsPlain).Select(p => (p.Command, p.AddedAtMs, ObstacleOf(p)))];
+        }
+
+        return
+        [
+            .. writes.Select(write =>
+                ActivityItem.Of(write.Command, TimeSpan.FromMilliseconds(time.GetTickMs() - write.AddedAtMs)) with
+                {
+                    State = write.Obstacle is null ? ActivityItem.Committing : ActivityItem.Waiting,
+                    WaitsFor = write.Obstacle ?? "a majority, and then its own node",
+                }
+            ),
+        ];
+
+        string? ObstacleOf(Pending pending) =>
+            _leadership?.Leader is null ? "a leader"
+            : pending.SentTerm != _leadership.Term ? "its node to catch up"
+            : null;
     }
 
     /// <summary>Whether a client of this node waits for a write in the log.</summary>

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Diagnostics;
 using DistDb.Node.Commands;
 using DistDb.Node.Replication.Transactions;
@@ -25,6 +26,12 @@ internal sealed record QueuedWrite(
 
     /// <summary>The node that must be the master if the write changes the schema.</summary>
     public int SchemaNode => Master ?? Command.Id.Node;
+
+    /// <summary>When it has reached the leader, as a timestamp.</summary>
+    public long ArrivedAt { get; init; }
+
+    /// <summary>Set if an operator has cancelled it. Copies of this record share it.</summary>
+    public StrongBox<bool> IsCancelled { get; } = new();
 
     /// <summary>Whether it took too long to share a batch, so that the writes behind it must stay in the queue.</summary>
     public bool RunsAlone { get; init; }

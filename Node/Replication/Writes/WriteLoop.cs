@@ -1,3 +1,4 @@
+using DistDb.Node.Replication.Monitoring;
 using System.Diagnostics;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
@@ -160,6 +161,15 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
         Scheduler.LeadershipChanged(leadership);
         _transactions.Lead(leadership.IsLeader ? leadership.Term : null);
     }
+
+    /// <summary>On the leader, the writes and transactions that wait or run. Thread safe.</summary>
+    public IEnumerable<ActivityItem> List() => _queue.List().Concat(_transactions.List());
+
+    /// <inheritdoc cref="WriteQueue.Cancel"/>
+    public bool Cancel(string id) => _queue.Cancel(id);
+
+    /// <summary>On the leader, the databases in which something has waited for a second. Thread safe.</summary>
+    public List<BlockedWrites> FindBlocked() => _queue.FindBlocked(TimeSpan.FromSeconds(1));
 
     /// <summary>Ends the writes and transactions that have timed out, even while their lanes are busy. Thread safe.</summary>
     public void Sweep()

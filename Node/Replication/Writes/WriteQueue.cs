@@ -1,3 +1,4 @@
+using DistDb.Node.Replication.Monitoring;
 using DistDb.Node.Commands;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Transactions;
@@ -24,6 +25,9 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
 
     // Only the lanes with a waiting write or a turn.
     private readonly Dictionary<string, LaneQueue> _lanes = [];
+
+    // The batches that are being executed, by lane.
+    private readonly Dictionary<string, RunningBatch> _running = [];
     private readonly DuplicateFilter _duplicates = new();
     private readonly EarlyWrites _early = new(time);
     private readonly WaitingWrites _waiting = new(2L * options.PendingWritesMax, 2 * options.PendingBytesMax);
@@ -153,6 +157,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
                 )
                 {
                     IsQueued = write.IsQueued,
+                    ArrivedAt = time.GetTimestamp(),
                 }
             );
         _waiting.Add(write.Command, bytes);
@@ -170,7 +175,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
             }
 
             LaneOf(transaction.Start.Database)
-                .Add(new QueuedWrite(new WriteCommand { Database = transaction.Start.Database }, 0, default, 0) { Turn = transaction });
+                .Add(new QueuedWrite(new WriteCommand { Database = transaction.Start.Database }, 0, default, 0) { Turn = transaction, ArrivedAt = time.GetTimestamp() });
         }
     }
 
@@ -193,7 +198,8 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
     /// <param name="name">The lane.</param>
     /// <param name="operation">The only write to take; null for the next ones.</param>
     /// <param name="term">The term of the batch.</param>
-    public List<QueuedWrite> Take(string name, WriteId? operation, Term term)
+    /// <param name="running">Lets operators see and cancel them until <see cref="EndRun"/>; or null.</param>
+    public List<QueuedWrite> Take(string name, WriteId? operation, Term term, RunningBatch? running = null)
     {
         lock (_lock)
         {
@@ -221,7 +227,92 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
             }
 
             Retire(name, lane);
+            if (running is not null && operation is null && taken.Count > 0)
+            {
+                (running.Writes, _running[name]) = ([.. taken], running);
+            }
+
             return taken;
+        }
+    }
+
+    /// <summary>A lane has executed its batch. From now on, its writes cannot be cancelled unless they are put back.</summary>
+    public void EndRun(string name)
+    {
+        lock (_lock)
+        {
+            _running.Remove(name);
+        }
+    }
+
+    /// <summary>The writes and commits that wait or run.</summary>
+    public List<ActivityItem> List()
+    {
+        List<(QueuedWrite Write, string? Blocker)> writes = [];
+        lock (_lock)
+        {
+            foreach (var name in _lanes.Keys.Union(_running.Keys))
+            {
+                var blocker = FindBlocker(name);
+                writes.AddRange(WritesOf(name).Where(w => w is { Turn: null, Command.Operation: null }).Select(w => (w, blocker)));
+            }
+        }
+
+        return
+        [
+            .. from entry in writes
+            let item = ActivityItem.Of(entry.Write.Command, time.GetElapsedTime(entry.Write.ArrivedAt))
+            select item.Id == entry.Blocker ? item : item.WaitingFor(entry.Blocker),
+        ];
+    }
+
+    /// <summary>The id of the transaction or write that has a database now; null if there is none.</summary>
+    public string? BlockerOf(string name)
+    {
+        lock (_lock)
+        {
+            return FindBlocker(name);
+        }
+    }
+
+    /// <summary>The databases in which something has waited for at least this long.</summary>
+    public List<BlockedWrites> FindBlocked(TimeSpan wait)
+    {
+        lock (_lock)
+        {
+            return
+            [
+                .. from lane in _lanes
+                where lane.Key != DatabaseName.Cluster && lane.Value.Writes.Count > 0
+                let longest = time.GetElapsedTime(lane.Value.Writes.Min(write => write.ArrivedAt))
+                where longest >= wait
+                select new BlockedWrites(lane.Key, lane.Value.Writes.Count, longest, FindBlocker(lane.Key)),
+            ];
+        }
+    }
+
+    /// <summary>Cancels a write that waits or runs. It is rejected soon, and the others of its batch are executed again.</summary>
+    /// <returns>False if there is none with this id.</returns>
+    public bool Cancel(string id)
+    {
+        lock (_lock)
+        {
+            var write = _lanes
+                .Keys.Union(_running.Keys)
+                .SelectMany(WritesOf)
+                .FirstOrDefault(w => w is { Turn: null, Command.IsPlain: true } && ActivityId.Of(w.Command) == id);
+            if (write is null)
+            {
+                return false;
+            }
+
+            write.IsCancelled.Value = true;
+            if (_running.GetValueOrDefault(write.Command.Lane) is { } batch && batch.Writes.Any(w => w.Command.Id == write.Command.Id))
+            {
+                batch.Interrupt();
+            }
+
+            return true;
         }
     }
 
@@ -257,10 +348,10 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
         }
     }
 
-    /// <summary>Rejects the writes that have timed out. This depends on no data, so it needs no confirmation of the leader.</summary>
-    /// <param name="explain">Returns the error for a write; the flag says whether a transaction has the turn for its database.</param>
+    /// <summary>Rejects the writes that have timed out or were cancelled. This depends on no data, so it needs no confirmation of the leader.</summary>
+    /// <param name="explain">Returns the error for a write; also gets the result of <see cref="BlockerOf"/>.</param>
     /// <returns>The answers to send.</returns>
-    public List<WriteRefused> RefuseExpired(Func<WriteCommand, bool, Failure> explain)
+    public List<WriteRefused> RefuseExpired(Func<WriteCommand, string?, Failure> explain)
     {
         List<WriteRefused> refused = [];
         lock (_lock)
@@ -269,10 +360,11 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
             {
                 for (var (node, next) = (lane.Writes.First, lane.Writes.First?.Next); node is not null; (node, next) = (next, next?.Next))
                 {
-                    if (node.Value is { Deadline.HasPassed: true, Command: var command })
+                    if (node.Value is ({ Deadline.HasPassed: true } or { IsCancelled.Value: true }) and { Command: var command } write)
                     {
                         Remove(lane, node);
-                        refused.Add(new(command.Id, _term!.Value, explain(command, lane.Turn is not null)));
+                        var failure = write.IsCancelled.Value ? ActivityItem.Cancellation("write") : explain(command, FindBlocker(name));
+                        refused.Add(new(command.Id, _term!.Value, failure));
                         _duplicates.Refuse(command.Id, refused[^1].Failure);
                     }
                 }
@@ -333,6 +425,14 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
             }
         }
     }
+
+    private IEnumerable<QueuedWrite> WritesOf(string name) =>
+        (_running.GetValueOrDefault(name)?.Writes ?? []).Concat(_lanes.GetValueOrDefault(name)?.Writes ?? []);
+
+    private string? FindBlocker(string name) =>
+        _running.GetValueOrDefault(name)?.Current is { } write ? ActivityId.Of(write)
+        : _lanes.GetValueOrDefault(name)?.Turn is { } turn ? ActivityId.OfTransaction(turn.Origin.Value, turn.Id)
+        : null;
 
     private LaneQueue LaneOf(string name) => _lanes.GetValueOrDefault(name) ?? (_lanes[name] = new());
 

@@ -1,3 +1,4 @@
+using DistDb.Node.Replication.Monitoring;
 using DistDb.Node.Commands;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
@@ -313,8 +314,8 @@ internal sealed class WriteScheduler
 
     /// <summary>The error for a write that has timed out before its execution.</summary>
     /// <param name="write">The write.</param>
-    /// <param name="isBehindTransaction">Whether a transaction has the turn for its database.</param>
-    public Failure TimedOut(WriteCommand write, bool isBehindTransaction)
+    /// <param name="blocker">The id of the transaction or write that has its database, or null.</param>
+    public Failure TimedOut(WriteCommand write, string? blocker)
     {
         if (!_health.Current.IsTrusted)
         {
@@ -337,11 +338,11 @@ internal sealed class WriteScheduler
 
         var cause =
             longest >= LongWrite ? $"a write to this database that has run for {(long)longest.TotalSeconds} s"
-            : isBehindTransaction ? "another client's transaction"
+            : blocker is not null && ActivityId.IsOfTransaction(blocker) ? "another client's transaction"
             : "earlier writes";
         return new(
             FailureCode.Timeout,
-            $"The write exceeded its time limit while waiting for {cause}. It was not executed; send it again."
+            $"The write exceeded its time limit while waiting for {cause}{ActivityId.Mention(blocker)}. It was not executed; send it again."
         );
     }
 

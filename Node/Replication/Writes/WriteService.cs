@@ -1,3 +1,4 @@
+using DistDb.Node.Replication.Monitoring;
 using System.Diagnostics;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
@@ -22,6 +23,7 @@ internal sealed class WriteService(
     NodeAvailability availability,
     TimeProvider time,
     RequestMeter meter,
+    StatementStatistics statistics,
     ILogger logger
 )
 {
@@ -111,6 +113,20 @@ internal sealed class WriteService(
         if (result is WriteResult.Done)
         {
             meter.CountWrite(started);
+        }
+
+        if (write is { Client: not null, Operation: null })
+        {
+            var (results, failure) = ((result as WriteResult.Done)?.Results ?? [], (result as WriteResult.NotDone)?.Failure);
+            if (write.Interactive is null)
+            {
+                statistics.Add(write, StatementCall.Of(time.GetElapsedTime(started), results, failure));
+            }
+            else
+            {
+                // The rows of its statements were counted when the client sent them.
+                statistics.Add(write.Database, "COMMIT", StatementCall.Of(time.GetElapsedTime(started), [], failure));
+            }
         }
 
         return result;

@@ -1,3 +1,4 @@
+using DistDb.Node.Api.Monitoring;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
@@ -118,6 +119,10 @@ public sealed partial class OpenApiTests
     [InlineData(typeof(NodeStatus))]
     [InlineData(typeof(ClusterStatus))]
     [InlineData(typeof(HealthStatus))]
+    [InlineData(typeof(ActivityAnswer))]
+    [InlineData(typeof(StatementsAnswer))]
+    [InlineData(typeof(PlanRequest))]
+    [InlineData(typeof(PlanAnswer))]
     [InlineData(typeof(LogLevelRequest))]
     [InlineData(typeof(LogLevelAnswer))]
     [InlineData(typeof(PromoteRequest))]
@@ -179,7 +184,7 @@ public sealed partial class OpenApiTests
             var member = Nullable.GetUnderlyingType(property.PropertyType) ?? property.PropertyType;
             var described = schema.GetProperty("properties").GetProperty(property.Name).GetRawText();
             var item = member.IsGenericType && member.GetGenericArguments() is [var only] ? only : member;
-            if (item.Namespace == type.Namespace)
+            if (item.Namespace == type.Namespace || item.Namespace == typeof(Node.Replication.Monitoring.ActivityItem).Namespace)
             {
                 described.Should().Contain($"#/components/schemas/{item.Name}\"", $"{type.Name}.{property.Name} is one");
                 CompareRecord(item, seen);

@@ -195,7 +195,7 @@ public sealed class WriteQueueTests
         queue.BeginTurn("main").Should().NotBeNull();
         queue.Enqueue(Write(1, "other") with { RemainingMs = 0 });
 
-        var refused = queue.RefuseExpired((_, isBehindTransaction) => new(FailureCode.Timeout, $"{isBehindTransaction}"));
+        var refused = queue.RefuseExpired((_, blocker) => new(FailureCode.Timeout, $"{blocker?.StartsWith('t') == true}"));
 
         refused.Select(r => (r.Id.Sequence, r.Failure.Detail)).Should().BeEquivalentTo([(1L, "True"), (3L, "False")]);
         queue.Size.Writes.Should().Be(1);

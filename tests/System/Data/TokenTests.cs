@@ -9,6 +9,35 @@ namespace DistDb.Tests.System.Data;
 public sealed class TokenTests(GuardedCluster guarded) : IClassFixture<GuardedCluster>
 {
     [Fact]
+    public async Task A_token_sees_and_cancels_only_its_own_activity()
+    {
+        await using var admin = await OpenAsync(GuardedCluster.Admin, "other");
+        await using var limited = await OpenAsync(guarded.Limited, "shop");
+        using var http = new HttpClient { BaseAddress = new(limited.DataSource) };
+        var endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT max(i) AS hidden FROM n";
+        await admin.ExecuteAsync("SELECT 1 AS hidden");
+        var query = admin.ExecuteScalarAsync(endless, commandTimeout: 120);
+        var listed = "";
+        await guarded.Cluster.WaitUntilAsync("the query runs", async () => (listed = await SendAsync("GET", "/activity")).Contains("hidden"));
+        var path = $"/activity/{global::System.Text.Json.JsonElement.Parse(listed).GetProperty("activity")[0].GetProperty("id")}";
+
+        (await SendAsync("GET", "/activity", guarded.Limited)).Should().NotContain("hidden");
+        (await SendAsync("GET", "/statements", guarded.Limited)).Should().NotContain("hidden");
+        (await SendAsync("POST", "/statements/plan", guarded.Limited)).Should().Contain("forbidden");
+        (await SendAsync("DELETE", path, guarded.Limited)).Should().Contain("no_such_activity");
+        (await SendAsync("DELETE", path)).Should().BeEmpty();
+        (await FluentActions.Awaiting(() => query).Should().ThrowAsync<DistDbException>()).Which.Code.Should().Be("cancelled");
+
+        async Task<string> SendAsync(string method, string url, string? token = null)
+        {
+            using var request = new HttpRequestMessage(new(method), url) { Headers = { Authorization = new("Bearer", token ?? GuardedCluster.Admin) } };
+            request.Content = method == "POST" ? new StringContent("""{"sql":"SELECT 1","database":"other"}""") : null;
+            using var response = await http.SendAsync(request);
+            return await response.Content.ReadAsStringAsync();
+        }
+    }
+
+    [Fact]
     public async Task Token_grants_its_permissions_and_is_not_exposed()
     {
         await using var admin = await OpenAsync(GuardedCluster.Admin, "shop");

@@ -137,13 +137,14 @@ public sealed partial class LayeringTests
         ["Node/Database/Comparison"] = ["Native", "Statements", "Recomputing", "Files"],
         ["Node/Database/Writes"] = ["Native", "Statements", "Recomputing", "Files", "Changes"],
         ["Node/Database/Reads"] = ["Native", "Statements", "Changes"],
+        ["Node/Replication/Monitoring"] = [],
         ["Node/Replication/Snapshots"] = [],
         ["Node/Replication/Consensus"] = ["Snapshots"],
         ["Node/Replication/Members"] = ["Consensus"],
         ["Node/Replication/Integrity"] = ["Snapshots", "Consensus", "Members"],
-        ["Node/Replication/Writes"] = ["Snapshots", "Consensus", "Members", "Integrity"],
-        ["Node/Replication/Reads"] = ["Consensus", "Members", "Integrity", "Writes"],
-        ["Node/Replication/Transactions"] = ["Consensus", "Members", "Integrity", "Writes", "Reads"],
+        ["Node/Replication/Writes"] = ["Monitoring", "Snapshots", "Consensus", "Members", "Integrity"],
+        ["Node/Replication/Reads"] = ["Monitoring", "Consensus", "Members", "Integrity", "Writes"],
+        ["Node/Replication/Transactions"] = ["Monitoring", "Consensus", "Members", "Integrity", "Writes", "Reads"],
     };
 
     /// <summary>Existing dependencies against this order, each with its reason.</summary>

@@ -19,6 +19,12 @@ export type Role = Access['role']
 export type Token = Schemas['TokenAnswer']
 export type NewToken = Schemas['NewTokenAnswer']
 export type SavedQuery = Required<Schemas['SavedQueryFields']>
+export type ActivityAnswer = Schemas['ActivityAnswer']
+export type ActivityItem = Schemas['ActivityItem']
+export type MissingNode = Schemas['MissingNode']
+export type StatementsAnswer = Schemas['StatementsAnswer']
+export type StatementTotals = Schemas['StatementTotals']
+export type PlanAnswer = Schemas['PlanAnswer']
 export type Problem = Schemas['Problem']
 export type ProblemCode = Schemas['ProblemCode']
 

@@ -11,7 +11,16 @@ import { useDatabases, useGet } from '../state/request'
 import { follow, hrefOf, lastHrefOf, withParams } from '../state/route'
 import { useSession } from '../state/session'
 
-const pages = { cluster: 'Cluster', sql: 'SQL', data: 'Data', operations: 'Operations', master: 'Master', history: 'Query log' }
+const pages = {
+  cluster: 'Cluster',
+  sql: 'SQL',
+  data: 'Data',
+  activity: 'Activity',
+  statements: 'Statements',
+  operations: 'Operations',
+  master: 'Master',
+  history: 'Query log',
+}
 
 interface CommandPaletteProps {
   onClose: () => void

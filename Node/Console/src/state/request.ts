@@ -33,6 +33,17 @@ export function useGet<T>(path: string, version = 0): Fetched<T> {
   return { ...state, reload }
 }
 
+/** Like `useGet`, but sends the request again a while after each response. */
+export function usePoll<T>(path: string, intervalMs: number): Fetched<T> {
+  const fetched = useGet<T>(path)
+  const { isLoading, reload } = fetched
+  useEffect(() => {
+    const handle = isLoading ? undefined : setTimeout(reload, intervalMs)
+    return () => clearTimeout(handle)
+  }, [isLoading, reload, intervalMs])
+  return fetched
+}
+
 /** All databases with their tables. */
 export function useDatabases(): Fetched<DatabasesAnswer> {
   return { ...useGet<DatabasesAnswer>('/databases', useSchemaRound()), reload: reloadSchema }

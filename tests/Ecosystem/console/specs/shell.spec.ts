@@ -4,6 +4,8 @@ const pages = [
   'cluster',
   'sql',
   'data',
+  'activity',
+  'statements',
   'operations',
   'master',
   'data/main?show=new',

@@ -1,0 +1,113 @@
+using System.Collections.Concurrent;
+using DistDb.Node.Commands;
+using DistDb.Node.Raft;
+
+namespace DistDb.Node.Replication.Monitoring;
+
+/// <summary>The running queries of this node's clients, outside of transactions. Thread safe.</summary>
+internal sealed class RunningReads(NodeId self, StatementStatistics statistics, TimeProvider time)
+{
+    private readonly ConcurrentDictionary<long, Read> _reads = [];
+
+    // Random, so that an id from before a restart names nothing.
+    private long _lastNumber = Random.Shared.Next();
+
+    /// <summary>Adds a query. The caller must dispose it.</summary>
+    /// <param name="client">Cancelled when its client has disconnected.</param>
+    public Read Begin(string database, string sql, Caller caller, CancellationToken client)
+    {
+        var read = new Read(this, Interlocked.Increment(ref _lastNumber), database, sql, caller, time.GetTimestamp(), client);
+        _reads[read.Number] = read;
+        return read;
+    }
+
+    public IEnumerable<ActivityItem> List() =>
+        _reads.Select(entry => entry.Value.Describe(self, time.GetElapsedTime(entry.Value.Started)));
+
+    /// <summary>Cancels a query. False if it has ended.</summary>
+    public bool Cancel(string id) => _reads.FirstOrDefault(entry => ActivityId.OfRead(self.Value, entry.Key) == id).Value?.Cancel() == true;
+
+    private void End(Read read, string database, string sql)
+    {
+        if (_reads.TryRemove(read.Number, out _) && read.IsCounted)
+        {
+            statistics.Add(database, sql, new(time.GetElapsedTime(read.Started), read.Rows, read.ScannedRows, read.Failure));
+        }
+    }
+
+    /// <summary>A query. Only its request may use the setters.</summary>
+    internal sealed class Read(
+        RunningReads owner,
+        long number,
+        string database,
+        string sql,
+        Caller caller,
+        long started,
+        CancellationToken client
+    ) : IDisposable
+    {
+        private readonly CancellationTokenSource _stop = CancellationTokenSource.CreateLinkedTokenSource(client);
+
+        public long Number => number;
+
+        /// <summary>When it arrived, as a timestamp.</summary>
+        public long Started => started;
+
+        /// <summary>Cancelled when its client has disconnected, or an operator has cancelled it.</summary>
+        public CancellationToken Stopped => _stop.Token;
+
+        /// <summary>Whether an operator has cancelled it, and its client waits for the error.</summary>
+        public bool IsCancelled => _stop.IsCancellationRequested && !client.IsCancellationRequested;
+
+        /// <inheritdoc cref="ActivityItem.WaitsFor"/>
+        public string? WaitsFor { get; set; }
+
+        /// <summary>Whether it belongs in the statistics; not if it turns out to be a write.</summary>
+        public bool IsCounted { get; set; } = true;
+
+        /// <summary>The rows that it has returned so far.</summary>
+        public long Rows { get; set; }
+
+        /// <summary>The rows that it has scanned without an index so far.</summary>
+        public long ScannedRows { get; set; }
+
+        /// <summary>Its error, or null.</summary>
+        public FailureCode? Failure { get; set; }
+
+        public void Dispose()
+        {
+            owner.End(this, database, sql);
+            _stop.Dispose();
+        }
+
+        internal ActivityItem Describe(NodeId node, TimeSpan age) =>
+            new(
+                ActivityId.OfRead(node.Value, number),
+                "read",
+                database,
+                ActivityItem.Shorten(sql),
+                caller.Token,
+                caller.Client,
+                node.Value,
+                (long)age.TotalMilliseconds
+            )
+            {
+                State = WaitsFor is null ? ActivityItem.Running : ActivityItem.Waiting,
+                WaitsFor = WaitsFor,
+            };
+
+        internal bool Cancel()
+        {
+            try
+            {
+                _stop.Cancel();
+                return true;
+            }
+            catch (ObjectDisposedException)
+            {
+                // It has just ended.
+                return false;
+            }
+        }
+    }
+}

@@ -1,0 +1,85 @@
+using System.CommandLine;
+using System.Globalization;
+using DistDb.Node.Api;
+using DistDb.Node.Api.Monitoring;
+using DistDb.Tools.Client;
+
+namespace DistDb.Tools.Admin;
+
+/// <summary><c>distdb activity</c>: lists the running statements and open transactions, or cancels one.</summary>
+internal static class ActivityTool
+{
+    /// <summary>The table must fit a terminal. JSON and CSV have more.</summary>
+    private const int SqlLengthMax = 60;
+
+    public static Command Create()
+    {
+        var cancel = new Option<string>("--cancel") { Description = "Cancel this statement or transaction", HelpName = "id" };
+        var connection = new ConnectionOptions();
+        var command = new Command(
+            "activity",
+            """
+            Show running statements and open transactions, or cancel one
+
+            Examples:
+              distdb activity
+              distdb activity --cancel t1-5f0c2a91be
+            """
+        )
+        {
+            cancel,
+        };
+        connection.AddTo(command, hasTable: true);
+        command.SetTool(
+            async (parsed, cancellation) =>
+            {
+                var (settings, output) = (connection.Read(parsed), parsed.InvocationConfiguration.Output);
+                using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
+                if (parsed.GetValue(cancel) is { } id)
+                {
+                    await cluster.SendAsync(node => cluster.Client.CancelActivityAsync(node, id, cancellation), cancellation);
+                    await (settings.Json || settings.Csv ? TextWriter.Null : output).WriteLineAsync($"Cancelled {id}.");
+                    return ExitCode.Success;
+                }
+
+                var answer = await cluster.SendAsync(node => cluster.Client.GetActivityAsync(node, cancellation), cancellation);
+                Show(answer, settings, output);
+                foreach (var (node, detail) in answer.Missing)
+                {
+                    await parsed.InvocationConfiguration.Error.WriteLineAsync($"distdb: The activity of node {node} is missing. {detail}");
+                }
+
+                return ExitCode.Success;
+            }
+        );
+        return command;
+    }
+
+    private static void Show(ActivityAnswer answer, ConnectionSettings settings, TextWriter output)
+    {
+        if (settings.Json || (answer.Activity.Count == 0 && !settings.Csv))
+        {
+            output.WriteLine(settings.Json ? ToolJson.Write(answer, ApiJsonContext.Default.ActivityAnswer) : "Nothing is running.");
+            return;
+        }
+
+        var table = new ToolTable("id", "database", "client", "token", "age s", "state", "waits for", "sql");
+        foreach (var item in answer.Activity)
+        {
+            // Other clients wrote this text, so it must not control the terminal.
+            var sql = string.Concat(item.Sql.Select(c => char.IsControl(c) ? ' ' : c));
+            table.Add(
+                item.Id,
+                item.Database,
+                item.Client ?? $"node {item.Node}",
+                item.Token ?? "",
+                (item.AgeMs / 1000.0).ToString("0.0", CultureInfo.InvariantCulture),
+                item.State,
+                item.BlockedBy ?? item.WaitsFor ?? "",
+                settings.Csv || sql.Length <= SqlLengthMax ? sql : $"{string.Concat(sql.EnumerateRunes().Take(SqlLengthMax))}..."
+            );
+        }
+
+        table.Write(output, settings.Csv);
+    }
+}
