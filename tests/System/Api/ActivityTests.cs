@@ -117,7 +117,7 @@ public sealed class ActivityTests(ActivityTests.PatientCluster shared) : IClassF
         answer.Json.GetProperty("missing").EnumerateArray().Select(node => node.GetProperty("node").GetInt32()).Should().Contain(2);
     }
 
-    private async Task CancelAsync(int node, ActivityItem item, Task<Answer> request)
+    private async Task CancelAsync(int node, ActivityItem item, Task<Support.Answer> request)
     {
         await Cluster.WaitUntilAsync($"{item.Id} is cancelled", async () => (await Cluster[node].DeleteAsync($"/activity/{item.Id}")).Status == 204);
         (await request).Code.Should().Be("cancelled");
@@ -152,7 +152,7 @@ public sealed class ActivityTests(ActivityTests.PatientCluster shared) : IClassF
     private async Task<string> ReadAsync(string database) =>
         (await Cluster[0].PostAsync($$"""{"command":"query","query":"SELECT a FROM t","database":"{{database}}","consistency":"strong"}""")).Rows;
 
-    private Task<Answer> SendAsync(int node, string database, string command, string sql, int timeoutMs = 120_000) =>
+    private Task<Support.Answer> SendAsync(int node, string database, string command, string sql, int timeoutMs = 120_000) =>
         Cluster[node].PostAsync($$"""{"command":"{{command}}","query":"{{sql}}","database":"{{database}}","timeout_ms":{{timeoutMs}}}""");
 
     /// <summary>Its transactions can pause for as long as a busy machine needs.</summary>

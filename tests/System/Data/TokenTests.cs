@@ -1,5 +1,6 @@
 using System.Data;
 using System.Globalization;
+using System.Text.Json;
 using Dapper;
 using DistDb.Data;
 
@@ -19,7 +20,7 @@ public sealed class TokenTests(GuardedCluster guarded) : IClassFixture<GuardedCl
         var query = admin.ExecuteScalarAsync(endless, commandTimeout: 120);
         var listed = "";
         await guarded.Cluster.WaitUntilAsync("the query runs", async () => (listed = await SendAsync("GET", "/activity")).Contains("hidden"));
-        var path = $"/activity/{global::System.Text.Json.JsonElement.Parse(listed).GetProperty("activity")[0].GetProperty("id")}";
+        var path = $"/activity/{JsonElement.Parse(listed).GetProperty("activity")[0].GetProperty("id")}";
 
         (await SendAsync("GET", "/activity", guarded.Limited)).Should().NotContain("hidden");
         (await SendAsync("GET", "/statements", guarded.Limited)).Should().NotContain("hidden");
