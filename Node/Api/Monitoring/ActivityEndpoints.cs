@@ -29,7 +29,7 @@ internal static class ActivityEndpoints
             return new(ListOwn(context, node), []);
         }
 
-        var (answers, missing) = await poll.GetAsync(context, ApiJsonContext.Default.ActivityAnswer).ConfigureAwait(false);
+        var (answers, missing) = await poll.GetAsync(context, "/activity", ApiJsonContext.Default.ActivityAnswer).ConfigureAwait(false);
         answers.Add((node.Id.Value, new(ListOwn(context, node), [])));
         var isOwn = answers.SelectMany(answer => answer.Answer.Activity, (answer, item) => (answer.Node, Item: item))
             .ToLookup(entry => entry.Item.Node == entry.Node, entry => entry.Item);

@@ -29,10 +29,10 @@ internal sealed class ClusterPoll(ClusterNode node, TlsStore tls) : IDisposable
     public static void MakeLocal(HttpContext context) => context.Request.QueryString = new($"?{Local}");
 
     /// <summary>Sends a GET request to all other members at once.</summary>
-    public async Task<(List<(int Node, T Answer)> Answers, List<MissingNode> Missing)> GetAsync<T>(HttpContext context, JsonTypeInfo<T> type)
+    public async Task<(List<(int Node, T Answer)> Answers, List<MissingNode> Missing)> GetAsync<T>(HttpContext context, string path, JsonTypeInfo<T> type)
         where T : class
     {
-        var all = await Task.WhenAll(node.Peers.Select(peer => GetAsync(context, peer, type))).ConfigureAwait(false);
+        var all = await Task.WhenAll(node.Peers.Select(peer => GetAsync(context, peer, path, type))).ConfigureAwait(false);
         return (
             [.. all.Where(one => one.Answer is not null).Select(one => (one.Node, one.Answer!))],
             [.. all.Where(one => one.Answer is null).Select(one => new MissingNode(one.Node, one.Problem)).OrderBy(one => one.Node)]
@@ -41,10 +41,10 @@ internal sealed class ClusterPoll(ClusterNode node, TlsStore tls) : IDisposable
 
     public void Dispose() => _http.Dispose();
 
-    private async Task<(int Node, T? Answer, string Problem)> GetAsync<T>(HttpContext context, NodeId peer, JsonTypeInfo<T> type)
+    private async Task<(int Node, T? Answer, string Problem)> GetAsync<T>(HttpContext context, NodeId peer, string path, JsonTypeInfo<T> type)
         where T : class
     {
-        if (!node.ViewOf(peer).Link.IsConnected || !Uri.TryCreate($"{node.AddressOf(peer)}{context.Request.Path}?{Local}", UriKind.Absolute, out var url))
+        if (!node.ViewOf(peer).Link.IsConnected || !Uri.TryCreate($"{node.AddressOf(peer)}{path}?{Local}", UriKind.Absolute, out var url))
         {
             return (peer.Value, null, "It is not connected.");
         }

@@ -32,7 +32,7 @@ internal static class StatementEndpoints
         StatementsAnswer answer = new([.. node.Activity.Statistics.List().Where(s => access.MayUse(s.Database) && databases.Contains(s.Database))], []);
         if (!ClusterPoll.IsLocal(context))
         {
-            var (others, missing) = await poll.GetAsync(context, ApiJsonContext.Default.StatementsAnswer).ConfigureAwait(false);
+            var (others, missing) = await poll.GetAsync(context, "/statements", ApiJsonContext.Default.StatementsAnswer).ConfigureAwait(false);
             var all = StatementTotals.Merge(others.SelectMany(other => other.Answer.Statements).Concat(answer.Statements));
             answer = new([.. all.Take(StatementStatistics.CountMax)], missing);
         }
