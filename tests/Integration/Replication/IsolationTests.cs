@@ -205,8 +205,19 @@ public sealed class IsolationTests : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData("SELECT sqlite_version()", "only available outside of writes")]
-    [InlineData("SELECT name FROM pragma_table_info('t')", "only available outside of writes")]
+    [InlineData("SELECT sqlite_version()")]
+    [InlineData("SELECT name FROM pragma_table_info('t')")]
+    public async Task A_description_of_the_database_is_repeated_like_any_read(string read)
+    {
+        var transaction = Begin(nameof(TransactionMode.Deferred));
+        await RunAsync(transaction, read);
+        await WriteAsync("UPDATE t SET value = 11");
+
+        (await StepAsync(transaction, "INSERT INTO t VALUES (3, 30)")).Failure.Should().BeNull();
+    }
+
+    [Theory]
+    [InlineData("EXPLAIN SELECT 1", "only available outside of writes")]
     [InlineData("SELECT zeroblob(5000000)", "too large")]
     public async Task A_read_that_the_leader_cannot_repeat_is_named_as_such(string read, string cause)
     {

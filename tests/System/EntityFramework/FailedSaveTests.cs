@@ -54,7 +54,7 @@ public sealed class FailedSaveTests(SharedNode shared) : IClassFixture<SharedNod
     }
 
     [Fact]
-    public async Task Failed_commit_ends_the_transaction_on_the_node()
+    public async Task Failed_commit_keeps_the_transaction_until_it_is_disposed()
     {
         using var requests = new RecordingHandler();
         await using var source = new DistDbDataSource($"Servers={shared.Cluster.Master.Address}", requests);
@@ -63,6 +63,8 @@ public sealed class FailedSaveTests(SharedNode shared) : IClassFixture<SharedNod
         await using var transaction = connection.BeginTransaction();
         await connection.ExecuteAsync("INSERT INTO c VALUES (1)");
         (await transaction.Awaiting(t => t.CommitAsync()).Should().ThrowAsync<DistDbException>()).Which.Code.Should().Be("constraint");
+        (await connection.ExecuteScalarAsync<int>("SELECT count(*) FROM c")).Should().Be(1, "the application can mend it, as in SQLite");
+        await transaction.DisposeAsync();
         var again = await shared.Cluster.Master.PostAsync(requests.Take()[^1].Path, """{"commit":true}""");
         again.Code.Should().Be("no_such_transaction", "an open transaction would block other writes");
     }
