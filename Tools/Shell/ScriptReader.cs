@@ -4,7 +4,8 @@ using DistDb.Data.Core;
 namespace DistDb.Tools.Shell;
 
 /// <summary>
-/// Splits a script into SQL statements and shell commands. A command is a line that starts with a dot, outside of a statement.
+/// Splits a script into SQL statements and shell commands. A command is a line outside of a statement that starts with a dot, or is
+/// <c>exit</c> or <c>quit</c>.
 /// </summary>
 internal static class ScriptReader
 {
@@ -81,5 +82,12 @@ internal static class ScriptReader
     }
 
     /// <summary>Whether a line is a shell command.</summary>
-    public static bool IsCommand(string line) => line.StartsWith('.') && line.Length > 1 && char.IsAsciiLetter(line[1]);
+    public static bool IsCommand(string line) => (line.StartsWith('.') && line.Length > 1 && char.IsAsciiLetter(line[1])) || IsExit(line);
+
+    /// <summary>Whether a line is one of the words that end other shells. No SQL statement begins with them.</summary>
+    public static bool IsExit(string line)
+    {
+        var word = line.AsSpan().Trim().TrimEnd(';');
+        return word.Equals("exit", StringComparison.OrdinalIgnoreCase) || word.Equals("quit", StringComparison.OrdinalIgnoreCase);
+    }
 }

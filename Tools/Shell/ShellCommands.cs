@@ -65,7 +65,7 @@ internal sealed class ShellCommands
             new(".timer", "on|off", "Show the execution time of each statement", 0, 1, SetTimerAsync),
             new(".mode", "table|json|csv|line", "Output format; tables on a terminal truncate long values", 0, 1, SetModeAsync),
             new(".help", "", "This list", 0, 0, HelpAsync),
-            new(".quit", "", "Quit the shell (also Ctrl-D)", 0, 0, QuitAsync),
+            new(".quit", "", "Quit the shell (also exit, quit and Ctrl-D)", 0, 0, QuitAsync),
         ];
     }
 
@@ -74,12 +74,12 @@ internal sealed class ShellCommands
     /// <summary>Whether the user has quit.</summary>
     public bool HasQuit { get; private set; }
 
-    /// <summary>Runs a line that starts with a dot.</summary>
+    /// <summary>Runs a line that is a command.</summary>
     /// <exception cref="ShellException">The command failed.</exception>
     /// <exception cref="NodeException">The command failed on the cluster.</exception>
     public Task RunAsync(string line, CancellationToken cancellation)
     {
-        var words = Words(line);
+        var words = Words(ScriptReader.IsExit(line) ? ".quit" : line);
         var matching = All.Where(command => command.Name.StartsWith(words[0], StringComparison.OrdinalIgnoreCase)).ToArray();
         var command = matching.FirstOrDefault(one => one.Name.Length == words[0].Length)
             ?? (

@@ -170,6 +170,10 @@ internal sealed class ShellRunner
             await foreach (var statement in ScriptReader.ReadAsync(reader))
             {
                 await DoAsync(statement, cancellation);
+                if (_commands.HasQuit)
+                {
+                    return;
+                }
             }
         }
         catch (Exception e) when (e is ShellException or NodeProblemException)

@@ -69,7 +69,7 @@ public sealed class ShellTerminalTests
             );
             shell.Type(PseudoTerminal.Enter);
             await shell.WaitForAsync("the row", rows => rows.Contains("│ several lines │") && AtPrompt(rows));
-            shell.Type(".quit" + PseudoTerminal.Enter);
+            shell.Type("exit" + PseudoTerminal.Enter);
             (await shell.WaitForExitAsync()).Should().Be(0);
         }
     }

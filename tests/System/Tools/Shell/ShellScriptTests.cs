@@ -46,6 +46,22 @@ public sealed class ShellScriptTests(SharedNode shared) : IClassFixture<SharedNo
     }
 
     [Theory]
+    [InlineData("exit")]
+    [InlineData("QUIT;")]
+    [InlineData("SELECT 1; exit;")]
+    public async Task Exit_and_quit_end_the_shell_but_not_within_a_statement(string line)
+    {
+        await CreateAsync();
+
+        await RunAsync(
+            $"CREATE TABLE t (\nexit\n);\nINSERT INTO t VALUES (1);\n{line}\nINSERT INTO t VALUES (2);\n",
+            "distdb shell --database $DB < script.sql"
+        );
+
+        (await QueryAsync("SELECT exit FROM t")).Should().Be("[[1]]");
+    }
+
+    [Theory]
     [InlineData("distdb shell --database $DB < script.sql")]
     [InlineData("distdb import $DB script.sql --replace")]
     public async Task Dumps_of_SQLite_3_50_can_be_loaded(string command)
