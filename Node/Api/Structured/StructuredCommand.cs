@@ -60,6 +60,7 @@ internal enum ComparisonOperator
     Less,
     LessOrEqual,
     Like,
+    Contains,
     In,
     Between,
 }

@@ -181,10 +181,11 @@ internal static class StructuredJson
             "lt" => new(column, ComparisonOperator.Less, [ReadComparable(ref reader, where)]),
             "lte" => new(column, ComparisonOperator.LessOrEqual, [ReadComparable(ref reader, where)]),
             "like" => new(column, ComparisonOperator.Like, [SqlValue.From(StrictJson.ReadText(ref reader, where))]),
+            "contains" => new(column, ComparisonOperator.Contains, [SqlValue.From(StrictJson.ReadText(ref reader, where))]),
             "in" => new(column, ComparisonOperator.In, ReadValues(ref reader, where)),
             "between" => new(column, ComparisonOperator.Between, ReadRange(ref reader, where)),
             _ => throw StrictJson.Bad(
-                $"Unknown operator \"{where}\". Known operators: eq, ne, gt, gte, lt, lte, like, in, between. For a "
+                $"Unknown operator \"{where}\". Known operators: eq, ne, gt, gte, lt, lte, like, contains, in, between. For a "
                     + $"blob, use {{\"base64\": \"...\"}}."
             ),
         };

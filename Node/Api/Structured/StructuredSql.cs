@@ -205,6 +205,9 @@ internal static class StructuredSql
             case ComparisonOperator.Between:
                 values.AddRange(condition.Values);
                 return column + " BETWEEN ? AND ?";
+            case ComparisonOperator.Contains:
+                values.Add(condition.Values[0]);
+                return $"instr(lower({column}), lower(?)) > 0";
             default:
                 values.Add(condition.Values[0]);
                 return $"{column} {Symbol(condition.Operator)} ?";

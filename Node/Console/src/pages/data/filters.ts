@@ -55,9 +55,8 @@ export function conditionOf(filters: readonly Filter[], columns: readonly Column
 function termOf(operator: Operator, text: string, type: string): [string, SqlValue] {
   switch (operator) {
     case 'contains':
-      return ['like', `%${text}%`]
     case 'like':
-      return ['like', text]
+      return [operator, text]
     case 'null':
       return ['eq', null]
     case 'not_null':

@@ -78,7 +78,7 @@ function countOf(table: string, condition: Condition): { query: string; params: 
       }
 
       params.push(value)
-      return `${name} ${symbols[operator]} ?`
+      return operator === 'contains' ? `instr(lower(${name}), lower(?)) > 0` : `${name} ${symbols[operator]} ?`
     }),
   )
   return { query: `SELECT count(*) FROM ${quoteName(table)}${terms.length > 0 ? ` WHERE ${terms.join(' AND ')}` : ''}`, params }
