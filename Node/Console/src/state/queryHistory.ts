@@ -1,4 +1,4 @@
-import { isArrayOf, readStored, useStored } from '../components/useStored'
+import { changeStored, isArrayOf, readStored, useStored } from '../components/useStored'
 import { follow, withParams } from './route'
 
 /** A query that ran on the SQL page. */
@@ -13,7 +13,6 @@ export interface PastQuery {
 export interface QueryHistory {
   /** Newest first. */
   readonly past: readonly PastQuery[]
-  add(query: PastQuery): void
   clear(): void
 }
 
@@ -31,15 +30,14 @@ const isPast = isArrayOf<PastQuery>({ text: ['string'], database: ['string'], ti
 
 /** The query history, stored in this browser. */
 export function useQueryHistory(): QueryHistory {
-  const [past, setPast] = useStored<PastQuery[]>(key, () => [], isPast)
-  return {
-    past,
-    add: query => {
-      if (query.text.length <= charsMax) {
-        setPast(all => merged([query], all))
-      }
-    },
-    clear: () => setPast([]),
+  const [past, setPast] = useStored<PastQuery[]>(key, [], isPast)
+  return { past, clear: () => setPast(() => []) }
+}
+
+/** Adds a query to the history. */
+export function addToHistory(query: PastQuery): void {
+  if (query.text.length <= charsMax) {
+    changeStored(key, [], isPast, all => merged([query], all))
   }
 }
 
@@ -68,10 +66,10 @@ export function receiveHistory(): void {
     const past: unknown = JSON.parse(received)
     // Any web site can link to this page. An invalid time would break the history, and a future one would stay on top.
     if (isPast(past) && past.every(({ time }) => time >= 0 && time <= Date.now())) {
-      localStorage.setItem(key, JSON.stringify(merged(past, readStored(key, isPast) ?? [])))
+      changeStored(key, [], isPast, all => merged(past, all))
     }
   } catch {
-    // The link was cut off, or localStorage is full or disabled. The page works without the history.
+    // The link was cut off. The page works without the history.
   }
 }
 

@@ -1,5 +1,6 @@
 import { createContext, useEffect, useMemo, useState, type ReactNode } from 'react'
 import type { Access, NewToken, Role } from '../api/types'
+import { removeStored } from '../components/useStored'
 import { useConnection, useConnectionState } from './cluster'
 import { pendingEdits } from './edits'
 import { importFile } from './imports'
@@ -14,6 +15,8 @@ export interface Session {
   readonly access: Access | null
   /** True if the permissions include those of a role. */
   can(role: Role): boolean
+  /** False if the token is limited to other databases. */
+  mayUse(database: string): boolean
   readonly hasToken: boolean
   signIn(token: string): void
   signOut(): void
@@ -30,6 +33,13 @@ export function storedToken(): string | null {
   return sessionStorage.getItem(tokenKey)
 }
 
+const signOutListeners: (() => void)[] = []
+
+/** Registers a function that deletes the user's data from memory when the user signs out. */
+export function onSignOut(listener: () => void): void {
+  signOutListeners.push(listener)
+}
+
 /** Deletes everything in this browser that may contain the user's data. */
 function forgetWork(): void {
   pendingEdits.discard([...pendingEdits.state.edits.values()])
@@ -37,9 +47,11 @@ function forgetWork(): void {
   // The location can contain filters and SQL.
   window.location.replace('#/')
   sessionStorage.clear()
-  for (const key of ['distdb.sql.tabs', 'distdb.sql.tab', 'distdb.sql.history']) {
-    localStorage.removeItem(key)
+  for (const key of ['distdb.sql.tabs', 'distdb.sql.closed', 'distdb.sql.history']) {
+    removeStored(key)
   }
+
+  signOutListeners.forEach(listener => listener())
 }
 
 const Context = createContext<Session | null>(null)
@@ -78,6 +90,7 @@ export function SessionProvider({ children }: { children: ReactNode }) {
     return {
       access,
       can: role => access !== null && roles.indexOf(access.role) >= roles.indexOf(role),
+      mayUse: database => access?.databases?.includes(database) ?? true,
       hasToken: token !== null,
       signIn: change,
       signOut: () => {

@@ -1,3 +1,4 @@
+import type { Route } from '@playwright/test'
 import { expect, expectAccessible, expectToFit, open, test, type Page } from '../fixtures.ts'
 
 const runKey = 'Control+Enter'
@@ -190,6 +191,75 @@ test('tabs survive a reload', async ({ page, cluster }) => {
   await page.getByRole('tab', { selected: true }).focus()
   await page.keyboard.press('Delete')
   await expect(page.getByRole('tab', { name: 'SELECT 1 AS first' })).toHaveAttribute('aria-selected', 'true')
+})
+
+test('a script continues on another page, which reports its failure, and its results are kept', async ({ page, cluster }) => {
+  const held: Route[] = []
+  await page.route('**/query', route => (route.request().postData()?.includes('away 1') ? held.push(route) : route.continue()))
+  await open(page, cluster.url(0), 'sql')
+  await write(page, "INSERT INTO sql_items(name) VALUES ('away 1');\nINSERT INTO sql_items(name) VALUES ('away 2');\nSELECT nothing_here")
+  await page.keyboard.press('Control+Shift+Enter')
+  await expect.poll(() => held.length).toBe(1)
+  await page.getByRole('link', { name: 'Cluster' }).click()
+  await expect(page.getByRole('heading', { name: 'Cluster', level: 1 })).toBeVisible()
+  const closing = () => !window.dispatchEvent(new Event('beforeunload', { cancelable: true }))
+  expect(await page.evaluate(closing), 'asks before the page closes').toBe(true)
+  await held[0]!.continue()
+  await expect(page.getByText('A run on the SQL page failed')).toBeVisible()
+  expect(await page.evaluate(closing)).toBe(false)
+  const query = "SELECT name FROM sql_items WHERE name LIKE 'away%'"
+  expect((await cluster.send({ command: 'query', query })).rows).toEqual([['away 1'], ['away 2']])
+
+  await page.getByRole('link', { name: 'SQL', exact: true }).click()
+  const items = page.getByRole('list', { name: 'Statements' }).getByRole('button')
+  await expect(items).toContainText(['1 row changed', '1 row changed', 'failed'])
+  await expect(page.locator('.cm-sql-error')).toHaveText('nothing_here')
+})
+
+test('two browser tabs keep their own SQL and share the history', async ({ page, cluster, context }) => {
+  await open(page, cluster.url(0), 'sql')
+  await write(page, 'SELECT 1 AS one')
+  const other = await context.newPage()
+  await open(other, cluster.url(0), 'sql')
+  await expect(other.getByRole('textbox', { name: 'SQL' })).toHaveText('SELECT 1 AS one')
+  await write(other, 'SELECT 2 AS two')
+  await other.keyboard.press(runKey)
+  await expect(cell(other, 0, 0)).toHaveText('2')
+  await page.getByRole('button', { name: 'New tab' }).click()
+  await write(page, 'SELECT 3 AS three')
+  await page.keyboard.press(runKey)
+  await expect(cell(page, 0, 0)).toHaveText('3')
+
+  await page.reload()
+  await other.reload()
+  await expect(page.getByRole('tab')).toContainText(['SELECT 1 AS one', 'SELECT 3 AS three'])
+  await expect(other.getByRole('tab')).toContainText(['SELECT 2 AS two'])
+  await other.close()
+
+  const third = await context.newPage()
+  await open(third, cluster.url(0), 'sql')
+  await expect(third.getByRole('tab')).toHaveCount(3)
+  await third.getByRole('button', { name: 'History', exact: true }).click()
+  await expect(third.getByRole('dialog').locator('code')).toHaveText(['SELECT 3 AS three', 'SELECT 2 AS two'])
+})
+
+test('a closed tab can be reopened, also after a reload', async ({ page, cluster }) => {
+  await open(page, cluster.url(0), 'sql')
+  await write(page, 'SELECT 1 AS precious')
+  await page.getByTitle('Close (Delete)').click()
+  await expect(page).toHaveURL(`${cluster.url(0)}/#/sql`)
+  await page.reload()
+  await expect(page.getByRole('tab')).toContainText(['New query'])
+  await page.getByRole('button', { name: 'Reopen a closed tab' }).click()
+  await page.getByRole('menuitem', { name: 'SELECT 1 AS precious' }).click()
+  await expect(page.getByRole('textbox', { name: 'SQL' })).toHaveText('SELECT 1 AS precious')
+  await expect(page.getByRole('button', { name: 'Reopen a closed tab' })).toHaveCount(0)
+})
+
+test('the editor wraps long lines', async ({ page, cluster }) => {
+  await open(page, cluster.url(0), 'sql')
+  await write(page, `SELECT ${'1, '.repeat(200)}1`)
+  expect(await page.locator('.cm-scroller').evaluate(editor => editor.scrollWidth - editor.clientWidth)).toBe(0)
 })
 
 test('a saved query is available on every node, and can be replaced and deleted', async ({ page, cluster }) => {

@@ -60,7 +60,7 @@ export function RunView({ run, onResume, onPromote, onStop, onShow }: RunViewPro
       ) : (
         <EmptyState title={outcome.kind === 'skipped' ? 'Not run' : 'Rolled back'}>
           {outcome.kind === 'skipped'
-            ? 'A previous statement failed.'
+            ? 'A previous statement failed, or the run was stopped.'
             : 'Another statement of the transaction failed.'}
         </EmptyState>
       )}
@@ -83,7 +83,7 @@ interface DoneProps {
 
 function Done({ run, statement, outcome }: DoneProps) {
   const [isChart, setChart] = useState(false)
-  const [isPlanShown, setPlanShown] = useStored('distdb.sql.plan', () => false, value => typeof value === 'boolean')
+  const [isPlanShown, setPlanShown] = useStored('distdb.sql.plan', false, value => typeof value === 'boolean')
   const { result, rowsAffected, lastInsertId, cut } = outcome
   const { node, index, elapsedMs } = statement.answered!
   const facts = [
@@ -112,7 +112,7 @@ function Done({ run, statement, outcome }: DoneProps) {
               onChange={view => setChart(view === 'chart')}
             />
           )}
-          <Button variant="default" size="compact-xs" aria-pressed={isPlanShown} onClick={() => setPlanShown(!isPlanShown)}>
+          <Button variant="default" size="compact-xs" aria-pressed={isPlanShown} onClick={() => setPlanShown(isShown => !isShown)}>
             {isPlanShown ? 'Hide plan' : 'Plan'}
           </Button>
           {result && result.columns.length > 0 && <ResultTools result={result} name="result" />}

@@ -51,6 +51,7 @@ export function SqlEditor({ text, tables, onChange, onRun, onView }: SqlEditorPr
             ),
           ),
           lineNumbers(),
+          EditorView.lineWrapping,
           history(),
           drawSelection(),
           bracketMatching(),

@@ -10,7 +10,8 @@ import { Page } from '../../components/Page'
 import { useConnection, useNodes } from '../../state/cluster'
 import { useQueryHistory } from '../../state/queryHistory'
 import { useDatabases } from '../../state/request'
-import { useSession } from '../../state/session'
+import { onSignOut, useSession } from '../../state/session'
+import { Store, useStore } from '../../state/store'
 import { DangerDialog } from './DangerDialog'
 import { dangerOf, type Danger } from './dangers'
 import { errorPlace, type Span } from './errorPlace'
@@ -18,7 +19,8 @@ import { LibraryDrawer } from './LibraryDrawer'
 import { allStatements, markError, statementsToRun } from './marks'
 import { ParameterFields } from './ParameterFields'
 import { keyOf, parametersOf, valuesFor, type TypedParameters } from './parameters'
-import { changesSchema, execute, isRunning, isUnreachable, needsMaster, newRun, resumed, type Run, type StatementRun } from './run'
+import { isRunning, newRun, resumed, type Run, type StatementRun } from './run'
+import { forgetRun, startRun, stopRun, useRun } from './runs'
 import { RunView } from './RunView'
 import { SaveDialog } from './SaveDialog'
 import { SqlEditor } from './SqlEditor'
@@ -35,6 +37,11 @@ const noDatabases: never[] = []
 const noTables: never[] = []
 const noParameters: TypedParameters = {}
 
+// Like the runs, these inputs survive a change of page.
+const singleTransaction = new Store(false)
+const typedParameters = new Store<ReadonlyMap<string, TypedParameters>>(new Map())
+onSignOut(() => typedParameters.set(new Map()))
+
 /** The SQL editor and the results. */
 export default function SqlPage() {
   const connection = useConnection()
@@ -43,67 +50,34 @@ export default function SqlPage() {
   const { data, error, reload } = useDatabases()
   const databases = data?.databases ?? noDatabases
   const queries = useTabs()
-  const { tabs, current, choose, open, change, close } = queries
+  const { tabs, current, choose, open, change, close, closed, reopen } = queries
   useQueryLink(queries)
   const history = useQueryHistory()
   const saved = useSavedQueries()
   const view = useRef<EditorView | null>(null)
-  const [runs, setRuns] = useState<ReadonlyMap<string, Run>>(new Map())
-  const [isTransaction, setTransaction] = useState(false)
+  const isTransaction = useStore(singleTransaction)
   const [dialog, setDialog] = useState<'library' | 'save' | null>(null)
-  const [typed, setTyped] = useState<ReadonlyMap<string, TypedParameters>>(new Map())
+  const typed = useStore(typedParameters)
   const typedHere = typed.get(current.id) ?? noParameters
   const parameters = useMemo(() => parametersIn(current.text), [current.text])
   const [dangerous, setDangerous] = useState<{ tabId: string; run: Run; dangers: readonly Danger[] } | null>(null)
-  const aborts = useRef(new Map<string, AbortController>())
-  useEffect(() => () => aborts.current.forEach(abort => abort.abort()), [])
-  const run = runs.get(current.id)
-
-  const start = async (tabId: string, begun: Run) => {
-    aborts.current.get(tabId)?.abort()
-    const abort = new AbortController()
-    aborts.current.set(tabId, abort)
+  const run = useRun(current.id)
+  const failed = run?.statements.find(s => s.outcome.kind === 'failed')
+  useEffect(() => {
+    const isInEditor = failed && view.current?.state.sliceDoc(failed.statement.from, failed.statement.to) === failed.statement.text
     if (view.current) {
-      markError(view.current, null)
+      markError(view.current, isInEditor ? faultOf(failed) : null)
     }
+  }, [failed])
+  // A new tab starts with the database main, which the token may not include.
+  const otherDatabase = current.text === '' && !session.mayUse(current.database) ? session.access?.databases?.[0] : undefined
+  useEffect(() => {
+    if (otherDatabase !== undefined) {
+      change(current.id, { database: otherDatabase })
+    }
+  }, [current.id, otherDatabase])
 
-    const show = (changed: Run) => {
-      if (aborts.current.get(tabId) === abort) {
-        setRuns(all => new Map(all).set(tabId, changed))
-      }
-    }
-    let ended = await execute(connection, begun, abort.signal, show)
-    const master = nodes.find(n => n.role === 'master')
-    if (needsMaster(ended) && session.can('schema') && master?.reachable && master.origin !== ended.target.base) {
-      const again = { ...resumed(ended, { ...ended.target, base: master.origin }), isSentToMaster: true }
-      const atMaster = await execute(connection, again, abort.signal, show)
-      if (isUnreachable(atMaster)) {
-        // The master has just failed. The first error offers to promote another node.
-        show(ended)
-      } else {
-        ended = atMaster
-      }
-    }
-
-    if (aborts.current.get(tabId) !== abort) {
-      return
-    }
-
-    const failed = ended.statements.find(s => s.outcome.kind === 'failed')
-    history.add({
-      text: ended.statements.map(s => s.statement.text).join(';\n'),
-      database: ended.target.database,
-      time: Date.now(),
-      isGood: failed === undefined,
-    })
-    if (changesSchema(ended)) {
-      reload()
-    }
-
-    if (failed && view.current?.state.sliceDoc(failed.statement.from, failed.statement.to) === failed.statement.text) {
-      markError(view.current, faultOf(failed))
-    }
-  }
+  const start = (tabId: string, begun: Run) => startRun(connection, tabId, begun, session.can('schema'))
   const runStatements = (statements: readonly StatementText[]) => {
     if (statements.length === 0 || (run && isRunning(run))) {
       return
@@ -155,7 +129,18 @@ export default function SqlPage() {
     >
       <div className="sql-page" data-idle={run === undefined || undefined}>
         <section className="panel sql-work" aria-label="Editor">
-          <TabBar tabs={tabs} current={current} onChoose={choose} onClose={close} onOpen={() => open()} />
+          <TabBar
+            tabs={tabs}
+            current={current}
+            onChoose={choose}
+            onClose={id => {
+              close(id)
+              forgetRun(id)
+            }}
+            onOpen={() => open()}
+            closed={closed}
+            onReopen={reopen}
+          />
           <div id="sql-work" role="tabpanel" aria-label={titleOf(current)}>
             <div className="sql-tools">
               <Button
@@ -175,7 +160,7 @@ export default function SqlPage() {
               <Checkbox
                 label="Single transaction"
                 checked={isTransaction}
-                onChange={event => setTransaction(event.currentTarget.checked)}
+                onChange={event => singleTransaction.set(event.currentTarget.checked)}
               />
               <Group gap={6} ml="auto">
                 <Button
@@ -207,7 +192,7 @@ export default function SqlPage() {
             <ParameterFields
               parameters={parameters}
               typed={typedHere}
-              onChange={next => setTyped(all => new Map(all).set(current.id, next))}
+              onChange={next => typedParameters.set(new Map(typed).set(current.id, next))}
             />
           )}
           <p className="sql-hint">
@@ -230,7 +215,7 @@ export default function SqlPage() {
             <RunView
               key={current.id}
               run={run}
-              onStop={() => aborts.current.get(current.id)?.abort()}
+              onStop={() => void stopRun(connection, current.id)}
               onShow={show}
               onPromote={async id => {
                 await connection.request<PromoteAnswer>('/cluster/promote', { method: 'POST', body: { id } })

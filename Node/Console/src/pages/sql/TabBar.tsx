@@ -1,6 +1,6 @@
-import { ActionIcon } from '@mantine/core'
+import { ActionIcon, Menu } from '@mantine/core'
 import { useRef, type KeyboardEvent } from 'react'
-import { PlusIcon } from '../../icons'
+import { HistoryIcon, PlusIcon } from '../../icons'
 import { titleOf, type SqlTab } from './useTabs'
 
 interface TabBarProps {
@@ -9,10 +9,13 @@ interface TabBarProps {
   onChoose: (id: string) => void
   onClose: (id: string) => void
   onOpen: () => void
+  /** The tabs that can be reopened. */
+  closed: readonly SqlTab[]
+  onReopen: (tab: SqlTab) => void
 }
 
 /** The tabs of the editor. Arrow keys switch between them, and Delete closes the current one. */
-export function TabBar({ tabs, current, onChoose, onClose, onOpen }: TabBarProps) {
+export function TabBar({ tabs, current, onChoose, onClose, onOpen, closed, onReopen }: TabBarProps) {
   const list = useRef<HTMLDivElement>(null)
   const onKeyDown = (event: KeyboardEvent) => {
     const index = tabs.indexOf(current)
@@ -63,6 +66,23 @@ export function TabBar({ tabs, current, onChoose, onClose, onOpen }: TabBarProps
       <ActionIcon variant="subtle" color="gray" size={34} aria-label="New tab" onClick={onOpen}>
         <PlusIcon size={16} />
       </ActionIcon>
+      {closed.length > 0 && (
+        <Menu shadow="md" position="bottom-end">
+          <Menu.Target>
+            <ActionIcon variant="subtle" color="gray" size={34} ml="auto" aria-label="Reopen a closed tab" title="Reopen a closed tab">
+              <HistoryIcon size={16} />
+            </ActionIcon>
+          </Menu.Target>
+          <Menu.Dropdown>
+            <Menu.Label>Closed tabs</Menu.Label>
+            {closed.map((tab, i) => (
+              <Menu.Item key={i} onClick={() => onReopen(tab)}>
+                {titleOf(tab)}
+              </Menu.Item>
+            ))}
+          </Menu.Dropdown>
+        </Menu>
+      )}
     </div>
   )
 }

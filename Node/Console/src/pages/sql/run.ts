@@ -57,6 +57,14 @@ export interface Run {
   readonly isSentToMaster?: boolean
 }
 
+/** Ends a run early. */
+export interface RunControl {
+  /** Aborts the current request. */
+  readonly request: AbortController
+  /** True to send no further statement. */
+  isStopped: boolean
+}
+
 /** Creates a run. No statement is sent yet. */
 export function newRun(
   statements: readonly StatementText[],
@@ -112,7 +120,8 @@ export function changesSchema(run: Run): boolean {
  * Sends the waiting statements of a run: one after another until one fails, or all as a transaction.
  * @param onChange Called with the new state of the run after each change.
  */
-export async function execute(connection: Connection, run: Run, signal: AbortSignal, onChange: (run: Run) => void): Promise<Run> {
+export async function execute(connection: Connection, run: Run, control: RunControl, onChange: (run: Run) => void): Promise<Run> {
+  const { signal } = control.request
   let current = run
   const set = (change: (s: StatementRun, i: number) => Partial<StatementRun>) => {
     current = { ...current, statements: current.statements.map((s, i) => ({ ...s, ...change(s, i) })) }
@@ -136,6 +145,11 @@ export async function execute(connection: Connection, run: Run, signal: AbortSig
   for (const [index, { statement, params, id, outcome }] of run.statements.entries()) {
     if (outcome.kind !== 'waiting') {
       continue
+    }
+
+    if (control.isStopped) {
+      set((s, i) => (i >= index ? { outcome: { kind: 'skipped' } } : s))
+      break
     }
 
     set((s, i) => (i === index ? { outcome: { kind: 'running' } } : s))

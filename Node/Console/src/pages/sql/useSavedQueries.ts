@@ -50,7 +50,7 @@ export interface LocalQueries {
 export function useLocalQueries({ queries, save }: SavedQueries): LocalQueries {
   const [local, setLocal] = useStored<LocalQuery[]>(
     'distdb.sql.saved',
-    () => [],
+    [],
     isArrayOf<LocalQuery>({ name: ['string'], text: ['string'], database: ['string'] }),
   )
   const upload = async () => {
@@ -60,7 +60,7 @@ export function useLocalQueries({ queries, save }: SavedQueries): LocalQueries {
       const isTaken = queries.some(q => q.name === name && q.database === database && q.query !== text)
       try {
         await save({ name: isTaken ? `${name} (2)` : name, query: text, database })
-        setLocal(all => all.filter(q => q !== query))
+        setLocal(all => all.filter(q => q.name !== name || q.database !== database))
       } catch (error) {
         errors.push(error)
       }
@@ -70,5 +70,5 @@ export function useLocalQueries({ queries, save }: SavedQueries): LocalQueries {
       throw errors[0]
     }
   }
-  return { count: local.length, upload, clear: () => setLocal([]) }
+  return { count: local.length, upload, clear: () => setLocal(() => []) }
 }
