@@ -3,7 +3,7 @@ import { parseJson, toJson } from '../api/json'
 import type { SqlValue } from '../api/types'
 import { isArrayOf } from '../components/useStored'
 
-/** The unsaved values of a row. */
+/** The unsaved values of a row, or its unsaved deletion. */
 export interface RowEdit {
   readonly database: string
   readonly table: string
@@ -12,6 +12,8 @@ export interface RowEdit {
   /** The changed columns: the value when the user changed it first, and the new one. */
   readonly before: Readonly<Record<string, SqlValue>>
   readonly after: Readonly<Record<string, SqlValue>>
+  /** True if the row is to be deleted. Then `before` has the values that the user saw, and `after` is empty. */
+  readonly isDeleted: boolean
 }
 
 /** The row of a value. */
@@ -51,7 +53,8 @@ class PendingEdits {
     const { before = {}, after = {} } = edits.get(id) ?? {}
     if (!isSame(storedValue, value)) {
       const { database, table, key } = place
-      edits.set(id, { database, table, key, before: { [column]: storedValue, ...before }, after: { ...after, [column]: value } })
+      const values = { before: { [column]: storedValue, ...before }, after: { ...after, [column]: value } }
+      edits.set(id, { database, table, key, ...values, isDeleted: false })
     } else if (Object.keys(after).some(name => name !== column)) {
       edits.set(id, { ...edits.get(id)!, before: without(before, column), after: without(after, column) })
     } else {
@@ -59,6 +62,12 @@ class PendingEdits {
     }
 
     this.#set({ edits })
+  }
+
+  /** Marks rows for deletion, which replaces their other edits. */
+  remove(rows: readonly (RowPlace & Pick<RowEdit, 'before'>)[]): void {
+    const deletions = rows.map(row => [idOf(row), { ...row, after: {}, isDeleted: true }] as const)
+    this.#set({ edits: new Map([...this.#state.edits, ...deletions]) })
   }
 
   /** Removes the edits of rows, because they were discarded. */
@@ -104,7 +113,14 @@ export function idOf({ database, table, key }: RowPlace): string {
   return toJson([database, table, key])
 }
 
-const isEdits = isArrayOf<RowEdit>({ database: ['string'], table: ['string'], key: ['object'], before: ['object'], after: ['object'] })
+const isEdits = isArrayOf<RowEdit>({
+  database: ['string'],
+  table: ['string'],
+  key: ['object'],
+  before: ['object'],
+  after: ['object'],
+  isDeleted: ['boolean'],
+})
 
 function ask(event: BeforeUnloadEvent): void {
   event.preventDefault()

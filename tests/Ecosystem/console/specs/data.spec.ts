@@ -39,6 +39,21 @@ test('sorts, filters and pages through rows', async ({ page, cluster }) => {
   await expectAccessible(page)
 })
 
+test('the filter "contains" has no wildcards', async ({ page, cluster }) => {
+  await cluster.exec('CREATE TABLE songs (id INTEGER PRIMARY KEY, name TEXT)')
+  await cluster.exec("INSERT INTO songs (name) VALUES ('100% Pure'), ('1000 Miles'), ('a_b')")
+  await cluster.exec("INSERT INTO songs (name) SELECT 'Half is 50%' FROM goods LIMIT 120")
+  await open(page, cluster.url(0), 'data/main/songs?name.contains=100%25')
+  const names = page.locator('.grid-cell[data-column="1"]')
+  await expect(names).toHaveText(['100% Pure'])
+  await page.getByRole('textbox', { name: 'Value', exact: true }).fill('_')
+  await expect(names).toHaveText(['a_b'])
+  await page.getByRole('textbox', { name: 'Value', exact: true }).fill('pURE')
+  await expect(names).toHaveText(['100% Pure'])
+  await page.getByRole('textbox', { name: 'Value', exact: true }).fill('%')
+  await expect(page.getByRole('button', { name: 'Export 121 rows' })).toBeVisible()
+})
+
 test('exports all rows that match the filters, sorted, and the current page only if requested', async ({ page, cluster }) => {
   await page.addInitScript(() => delete (window as { showSaveFilePicker?: unknown }).showSaveFilePicker)
   await page.context().grantPermissions(['clipboard-read', 'clipboard-write'])
@@ -112,7 +127,87 @@ test('edits, adds and deletes rows, with the keyboard and with exact integers', 
   await page.locator('[data-row="5"]:not([data-column])').click({ modifiers: ['Shift'] })
   await page.keyboard.press('Delete')
   await page.getByRole('dialog').getByRole('button', { name: 'Delete 2 rows' }).click()
+  await page.getByRole('button', { name: 'Save (Ctrl+S)' }).click()
   await expect(page.locator('[data-row="4"][data-column="0"]')).toHaveText('7')
+})
+
+test('names the cascades of a deletion, and keeps it pending until it is saved', async ({ page, cluster }) => {
+  const transaction = [
+    'CREATE TABLE teams (id INTEGER PRIMARY KEY, name TEXT, parent REFERENCES teams ON DELETE CASCADE)',
+    `CREATE TABLE games (day TEXT, home INTEGER REFERENCES teams ON DELETE CASCADE, guest REFERENCES teams ON DELETE CASCADE,
+       PRIMARY KEY (day, home)) WITHOUT ROWID`,
+    'CREATE TABLE goals (day, home, FOREIGN KEY (day, home) REFERENCES games ON DELETE CASCADE)',
+    'CREATE TABLE fans (team REFERENCES teams ON DELETE SET NULL)',
+    'CREATE TABLE debts (team REFERENCES teams)',
+    'CREATE TRIGGER goal_removed AFTER DELETE ON goals BEGIN SELECT 1; END',
+    // A cycle of two teams, and a game that belongs to both.
+    "INSERT INTO teams VALUES (1, 'A', 2), (2, 'B', 1), (3, 'C', NULL), (4, 'D', NULL)",
+    "INSERT INTO games VALUES ('01', 1, 2), ('1', 3, 2), ('1', 4, 3)",
+    "INSERT INTO goals VALUES ('01', 1), ('01', 1), ('1', 3), ('1', 4)",
+    'INSERT INTO fans VALUES (1), (3)',
+    'INSERT INTO debts VALUES (4)',
+  ].map(query => ({ query }))
+  await cluster.send({ command: 'exec', transaction })
+  const query = 'SELECT (SELECT count(*) FROM teams), (SELECT count(*) FROM games), (SELECT count(*) FROM goals), count(team) FROM fans'
+  const counts = async () => (await cluster.send({ command: 'query', query })).rows![0]
+  const dialog = page.getByRole('dialog')
+  const bar = page.getByRole('group', { name: 'Unsaved changes' })
+  const askToDelete = async (row: number) => {
+    await page.locator(`[data-row="${row}"][data-column="1"]`).click()
+    await page.keyboard.press('Delete')
+  }
+  const effects = [
+    'Also deletes 2 rows of games.',
+    'Also deletes 3 rows of goals.',
+    'Also deletes 1 row of teams.',
+    'Sets team to NULL in 1 row of fans.',
+    'The trigger goal_removed on goals may change more rows.',
+  ]
+  page.on('dialog', question => void question.accept())
+  await open(page, cluster.url(0), 'data/main/teams')
+  await askToDelete(3)
+  await expect(dialog).toContainText('Fails unless you first change or delete 1 row of debts')
+  await dialog.getByRole('button', { name: 'Cancel' }).click()
+  await askToDelete(0)
+  await expect(dialog.getByRole('listitem')).toHaveText(effects)
+  await expectAccessible(page)
+  await dialog.getByRole('button', { name: 'Delete row' }).click()
+  await page.reload()
+  await expect(bar).toContainText('1 row to delete')
+  await expect(page.locator('[data-deleted] [data-column="1"]')).toHaveText('A')
+  await expectAccessible(page, 'color-contrast')
+  expect(await counts()).toEqual([4, 3, 4, 2])
+
+  // The row is no longer the one that the user saw.
+  await cluster.exec("UPDATE teams SET name = 'New' WHERE id = 1")
+  await page.keyboard.press('Control+s')
+  await expect(page.getByText('Edit conflict')).toBeVisible()
+  await bar.getByRole('button', { name: 'Discard' }).click()
+  await expect(page.locator('[data-deleted]')).toHaveCount(0)
+  expect(await counts()).toEqual([4, 3, 4, 2])
+
+  await page.getByRole('button', { name: 'Refresh', exact: true }).click()
+  await expect(page.locator('[data-row="0"][data-column="1"]')).toHaveText('New')
+  await askToDelete(0)
+  await dialog.getByRole('button', { name: 'Delete row' }).click()
+  await edit(page, 2, 'name', 'Third')
+  await expect(bar).toContainText('1 change in 1 row, 1 row to delete')
+  await bar.getByRole('button', { name: 'Review' }).click()
+  await expect(dialog.getByRole('listitem')).toHaveText(effects)
+  await page.keyboard.press('Escape')
+  await page.keyboard.press('Control+s')
+  await expect(page.locator('.grid-cell[data-column="1"]')).toHaveText(['Third', 'D'])
+  expect(await counts()).toEqual([2, 1, 1, 1])
+
+  // The primary key has two columns.
+  await page.getByRole('link', { name: 'games', exact: true }).click()
+  await expect(page.getByText('Rows 1 to 1 (last page)')).toBeVisible()
+  await page.locator('[data-row="0"][data-column="0"]').click()
+  await page.keyboard.press('Delete')
+  await expect(dialog).toContainText('Also deletes 1 row of goals.')
+  await dialog.getByRole('button', { name: 'Delete row' }).click()
+  await page.keyboard.press('Control+s')
+  await expect(page.getByText('games has no rows')).toBeVisible()
 })
 
 test('does not overwrite a concurrent change', async ({ page, cluster }) => {

@@ -40,6 +40,8 @@ interface DataGridProps {
   onSelect?: (selection: Rectangle | null) => void
   /** Unsaved values by row and column, shown instead of the stored ones. */
   drafts?: ReadonlyMap<number, ReadonlyMap<number, SqlValue>>
+  /** The rows whose deletion is not saved yet. */
+  deletedRows?: ReadonlySet<number>
   /** The row that a cell refers to, or null. Ctrl+Enter opens it. */
   linkOf?: (cell: CellPosition, value: SqlValue) => CellLink | null
   /** Columns that need space for the labels of their links. */
@@ -63,6 +65,7 @@ export function DataGrid({
   onDelete,
   onSelect,
   drafts,
+  deletedRows,
   linkOf,
   labelledColumns,
   overlay,
@@ -235,7 +238,14 @@ export function DataGrid({
           ))}
         </div>
         {rowItems.getVirtualItems().map(({ index: row, start: top }) => (
-          <div key={row} className="grid-row" role="row" aria-rowindex={row + 2} style={{ top, height: rowPx }}>
+          <div
+            key={row}
+            className="grid-row"
+            role="row"
+            aria-rowindex={row + 2}
+            {...(deletedRows?.has(row) && { 'data-deleted': true, title: 'Deleted when you save' })}
+            style={{ top, height: rowPx }}
+          >
             <div
               className="grid-gutter"
               role="rowheader"

@@ -1,6 +1,7 @@
 import { Button, Group, Text } from '@mantine/core'
 import { useEffect, useState } from 'react'
 import type { Database } from '../../api/types'
+import { rowsText } from '../../format'
 import { useConnection } from '../../state/cluster'
 import { pendingEdits, usePendingEdits } from '../../state/edits'
 import { saveEdits } from './editing'
@@ -47,10 +48,15 @@ export function EditsBar({ databases, onError }: EditsBarProps) {
   }
 
   const count = edits.reduce((sum, edit) => sum + Object.keys(edit.after).length, 0)
+  const deletedCount = edits.filter(edit => edit.isDeleted).length
+  const parts = [
+    count > 0 && `${count === 1 ? '1 change' : `${count} changes`} in ${rowsText(edits.length - deletedCount)}`,
+    deletedCount > 0 && `${rowsText(deletedCount)} to delete`,
+  ]
   return (
     <Group gap={6} className="data-edits" role="group" aria-label="Unsaved changes">
       <Text size="sm" role="status">
-        {count === 1 ? '1 change' : `${count} changes`} in {edits.length === 1 ? '1 row' : `${edits.length} rows`}
+        {parts.filter(part => part).join(', ')}
       </Text>
       <Button loading={isBusy} onClick={() => void save()}>
         Save

@@ -2,6 +2,7 @@ import { Button, Group, Modal, Stack, Table, Text } from '@mantine/core'
 import type { Database } from '../../api/types'
 import { CellValue } from '../../components/grid/GridCell'
 import { pendingEdits, type RowEdit } from '../../state/edits'
+import { CascadeList } from './CascadeList'
 import { describeKey } from './editing'
 
 interface ReviewDialogProps {
@@ -12,17 +13,24 @@ interface ReviewDialogProps {
 
 /** Shows all unsaved changes. Those of a single row can be discarded, for example after a conflict. */
 export function ReviewDialog({ edits, databases, onClose }: ReviewDialogProps) {
+  const deleted = edits.filter(edit => edit.isDeleted)
   return (
     <Modal opened onClose={onClose} title="Unsaved changes" size="lg" closeButtonProps={{ 'aria-label': 'Close' }}>
       <Stack gap="lg">
-        {edits.map(({ database, table, key, before, after }) => {
+        {[...new Set(deleted.map(edit => edit.database))].map(database => (
+          <div key={database}>
+            <Text size="sm">Effects of the deletions in {database}:</Text>
+            <CascadeList rows={deleted.filter(edit => edit.database === database)} />
+          </div>
+        ))}
+        {edits.map(({ database, table, key, before, after, isDeleted }) => {
           const columns = databases.find(d => d.name === database)?.tables.find(t => t.name === table)?.columns
           const row = `${table}, ${describeKey(key)}`
           return (
             <div key={`${database} ${row}`}>
               <Group justify="space-between" gap="xs" wrap="nowrap">
                 <Text size="sm" fw={600}>
-                  {row}
+                  {isDeleted ? `Delete ${row}` : row}
                 </Text>
                 <Button
                   variant="default"
@@ -44,11 +52,11 @@ export function ReviewDialog({ edits, databases, onClose }: ReviewDialogProps) {
                   <Table.Tr>
                     <Table.Th>Column</Table.Th>
                     <Table.Th>Before</Table.Th>
-                    <Table.Th>After</Table.Th>
+                    {!isDeleted && <Table.Th>After</Table.Th>}
                   </Table.Tr>
                 </Table.Thead>
                 <Table.Tbody>
-                  {Object.entries(after).map(([name, value]) => {
+                  {Object.entries(isDeleted ? before : after).map(([name, value]) => {
                     const type = columns?.find(c => c.name === name)?.type ?? null
                     return (
                       <Table.Tr key={name}>
@@ -56,9 +64,11 @@ export function ReviewDialog({ edits, databases, onClose }: ReviewDialogProps) {
                         <Table.Td className="mono">
                           <CellValue value={before[name] ?? null} type={type} />
                         </Table.Td>
-                        <Table.Td className="mono">
-                          <CellValue value={value} type={type} />
-                        </Table.Td>
+                        {!isDeleted && (
+                          <Table.Td className="mono">
+                            <CellValue value={value} type={type} />
+                          </Table.Td>
+                        )}
                       </Table.Tr>
                     )
                   })}

@@ -13,8 +13,9 @@ import { useConnection } from '../../state/cluster'
 import { idOf, pendingEdits, usePendingEdits } from '../../state/edits'
 import { useSchemaRound } from '../../state/schema'
 import { useSession } from '../../state/session'
+import { CascadeList } from './CascadeList'
 import { CellEditor } from './CellEditor'
-import { describeKey, insert, keyOf, readOnlyReason, remove, type Place } from './editing'
+import { comparedValuesOf, describeKey, insert, keyOf, readOnlyReason, type Place } from './editing'
 import { ExportMenu } from './ExportMenu'
 import { FilterBar } from './FilterBar'
 import type { ForeignKey } from './foreignKeys'
@@ -27,8 +28,6 @@ import { useReferences } from './useReferences'
 import { useRowCount } from './useRowCount'
 import { pageRows, searchFor, useRows } from './useRows'
 import { useSuggestions } from './useSuggestions'
-
-type Dialog = 'insert' | 'delete' | null
 
 interface RowsViewProps extends Place {
   /** All tables of the database, and their foreign keys. */
@@ -60,23 +59,28 @@ export function RowsView({ tables, foreignKeys, ...place }: RowsViewProps) {
   const referring = foreignKeys.filter(key => key.parent === table.name)
   const [selected, setSelected] = useState<Rectangle | null>(null)
   const [opened, setOpened] = useState<CellPosition | null>(null)
-  const [dialog, setDialog] = useState<Dialog>(null)
+  const [isInserting, setInserting] = useState(false)
+  /** The rows whose deletion the user is asked to confirm. */
+  const [doomed, setDoomed] = useState<Parameters<typeof pendingEdits.remove>[0] | null>(null)
   const keyColumns = useMemo(() => new Set(table.columns.flatMap((c, i) => (c.primary_key ? [i] : []))), [table.columns])
   const firstNumber = page * pageRows + 1
 
   const { edits, savedIndex } = usePendingEdits()
-  const drafts = useMemo(() => {
+  const { drafts, deletedRows } = useMemo(() => {
     const found = new Map<number, Map<number, SqlValue>>()
+    const deleted = new Set<number>()
     for (const row of result?.rows.keys() ?? []) {
       const key = keyOf(place, result!, row)
       const edit = key && edits.get(idOf({ database, table: table.name, key }))
-      if (edit) {
+      if (edit?.isDeleted) {
+        deleted.add(row)
+      } else if (edit) {
         const after = new Map(Object.entries(edit.after))
         found.set(row, new Map(table.columns.flatMap(({ name }, i) => (after.has(name) ? [[i, after.get(name)!] as const] : []))))
       }
     }
 
-    return found
+    return { drafts: found, deletedRows: deleted }
   }, [database, table, result, edits])
   /** True while the open editor contains an invalid value. */
   const isInvalid = useRef(false)
@@ -125,7 +129,7 @@ export function RowsView({ tables, foreignKeys, ...place }: RowsViewProps) {
       : []
   const deleteSelected = () => {
     if (keys.length > 0 && keys.every(key => key !== null)) {
-      setDialog('delete')
+      setDoomed(keys.map((key, i) => ({ database, table: table.name, key, before: comparedValuesOf(place, result!, selected!.top + i) })))
     } else if (keys.length > 0) {
       notifications.show({ color: 'yellow', message: 'Rows without a primary key value cannot be deleted here. Use the SQL page.' })
     }
@@ -134,6 +138,7 @@ export function RowsView({ tables, foreignKeys, ...place }: RowsViewProps) {
     opened !== null &&
     result !== null &&
     isEditable &&
+    !deletedRows.has(opened.row) &&
     !table.columns[opened.column]!.generated &&
     keyOf(place, result, opened.row) !== null
 
@@ -149,7 +154,7 @@ export function RowsView({ tables, foreignKeys, ...place }: RowsViewProps) {
         selectedCount={keys.length}
         isEditable={isEditable}
         readOnlyReason={mayWrite ? reason : null}
-        onAdd={() => setDialog('insert')}
+        onAdd={() => setInserting(true)}
         onDelete={deleteSelected}
         onOpen={() => selected && open({ row: selected.top, column: selected.left })}
         onFilter={() => changeQuery({ filters: [...typed, { column: table.columns[0]!.name, operator: 'eq', text: '' }], page: 0 })}
@@ -203,6 +208,7 @@ export function RowsView({ tables, foreignKeys, ...place }: RowsViewProps) {
               onOpen={open}
               onSelect={setSelected}
               drafts={drafts}
+              deletedRows={deletedRows}
               linkOf={references.linkOf}
               labelledColumns={references.labelled}
               {...(isEditable && { onDelete: deleteSelected })}
@@ -269,33 +275,30 @@ export function RowsView({ tables, foreignKeys, ...place }: RowsViewProps) {
           onClose={() => setOpened(null)}
         />
       )}
-      {dialog === 'insert' && (
+      {isInserting && (
         <InsertDialog
           table={table}
           suggestions={suggestions}
-          onClose={() => setDialog(null)}
+          onClose={() => setInserting(false)}
           onInsert={async data => stored(await insert(connection, place, data))}
         />
       )}
-      {dialog === 'delete' && (
+      {doomed && (
         <ConfirmDialog
-          title={keys.length === 1 ? 'Delete row?' : `Delete ${keys.length} rows?`}
-          action={keys.length === 1 ? 'Delete row' : `Delete ${keys.length} rows`}
+          title={doomed.length === 1 ? 'Delete row?' : `Delete ${doomed.length} rows?`}
+          action={doomed.length === 1 ? 'Delete row' : `Delete ${doomed.length} rows`}
           isDangerous
-          onClose={() => setDialog(null)}
-          onConfirm={async () => {
-            const deleted = keys.filter(key => key !== null)
-            stored(await remove(connection, place, deleted))
-            pendingEdits.discard(deleted.map(key => ({ database, table: table.name, key })))
-          }}
+          onClose={() => setDoomed(null)}
+          onConfirm={() => Promise.resolve(pendingEdits.remove(doomed))}
         >
           <Text size="sm">
-            This deletes from {table.name} in {database} on all nodes, and cannot be undone.
+            This deletes from {table.name} in {database} when you save your changes.
           </Text>
           <Text size="sm" mt={6} className="mono">
-            {keys.slice(0, 5).map(key => describeKey(key ?? {})).join('; ')}
-            {keys.length > 5 && `; and ${keys.length - 5} more`}
+            {doomed.slice(0, 5).map(({ key }) => describeKey(key)).join('; ')}
+            {doomed.length > 5 && `; and ${doomed.length - 5} more`}
           </Text>
+          <CascadeList rows={doomed} />
         </ConfirmDialog>
       )}
     </div>

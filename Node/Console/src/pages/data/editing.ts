@@ -3,13 +3,27 @@ import { keepsLongIntegers } from '../../api/json'
 import type { Connection } from '../../api/connection'
 import type { SqlValue, Table, TransactionAnswer, WriteAnswer } from '../../api/types'
 import { newId } from '../../components/newId'
-import { cellTextOf, quoteName, type Result } from '../../components/sqlValues'
-import { pendingEdits, type RowEdit } from '../../state/edits'
+import { cellTextOf, isBlob, quoteName, type Result } from '../../components/sqlValues'
+import { pendingEdits, type RowEdit, type RowPlace } from '../../state/edits'
 
 /** A table of a database. */
 export interface Place {
   readonly database: string
   readonly table: Table
+}
+
+/** SQL with the values of its parameters. */
+interface Sql {
+  readonly query: string
+  readonly params: readonly SqlValue[]
+}
+
+/** A statement that saves changes. */
+interface Step extends Sql {
+  /** Its rows, for errors. */
+  readonly subject: string
+  /** True if it fails because the row has changed. */
+  readonly isCheck: boolean
 }
 
 /** Why the rows of a table are read-only, or null if they can be edited. */
@@ -35,6 +49,33 @@ export function keyOf({ table }: Place, { rows }: Result, row: number): Record<s
   return key.some(([, value]) => value === null) ? null : Object.fromEntries(key)
 }
 
+const comparedCharsMax = 1000
+
+/**
+ * The values of a row that show whether it changes before its deletion is saved. Large values would fill the browser's storage, and a text
+ * that is not valid UTF-8 differs from what the node has sent.
+ */
+export function comparedValuesOf({ table }: Place, { rows }: Result, row: number): Record<string, SqlValue> {
+  const isCompared = (value: SqlValue) =>
+    typeof value === 'string' ? value.length <= comparedCharsMax && !value.includes('\ufffd') : !isBlob(value)
+  return Object.fromEntries(table.columns.map((c, i) => [c.name, rows[row]![i]!] as const).filter(([, value]) => isCompared(value)))
+}
+
+/** A condition that selects rows of one table by their primary keys. */
+export function whereKeys(rows: readonly RowPlace[]): Sql {
+  const names = Object.keys(rows[0]!.key)
+  const places = `(${names.map(() => '?').join()})`
+  return {
+    query: `(${names.map(name => `${quoteName(rows[0]!.table)}.${quoteName(name)}`).join()}) IN (VALUES ${rows.map(() => places).join()})`,
+    params: rows.flatMap(({ key }) => names.map(name => key[name]!)),
+  }
+}
+
+/** Groups rows by their table. */
+export function byTable<T extends RowPlace>(rows: readonly T[]): T[][] {
+  return [...new Set(rows.map(row => row.table))].map(table => rows.filter(row => row.table === table))
+}
+
 /** Describes a row by its primary key: `id = 7`. */
 export function describeKey(key: Readonly<Record<string, SqlValue>>): string {
   return Object.entries(key)
@@ -50,7 +91,8 @@ export async function saveEdits(connection: Connection): Promise<void> {
   const edits = [...pendingEdits.state.edits.values()]
   for (const database of new Set(edits.map(edit => edit.database))) {
     const changed = edits.filter(edit => edit.database === database)
-    const transaction = changed.flatMap(edit => [updateOf(edit), mustHaveChanged])
+    const steps = stepsOf(changed)
+    const transaction = steps.map(({ query, params }) => ({ query, params }))
     try {
       const { index } = await connection.request<TransactionAnswer>('/query', {
         method: 'POST',
@@ -58,35 +100,63 @@ export async function saveEdits(connection: Connection): Promise<void> {
       })
       pendingEdits.finish(changed, index)
     } catch (error) {
-      throw withRow(error, changed)
+      throw withRow(error, steps)
     }
   }
 }
 
-/** Fails, and so rolls the transaction back, if the previous UPDATE found no row. SQLite has no other way to do this without a trigger. */
-const mustHaveChanged = { query: "SELECT CASE changes() WHEN 0 THEN json('no row was changed') END" }
+/** Updates come before deletions, because they may move rows away from a parent whose deletion cascades. */
+function stepsOf(edits: readonly RowEdit[]): Step[] {
+  const deleted = edits.filter(edit => edit.isDeleted)
+  const subjectOf = ({ table, key }: RowEdit) => `${table}, ${describeKey(key)}`
+  // An error rolls the transaction back. SQLite has no other way to raise one without a trigger.
+  const check = (edit: RowEdit, count: string, params: Sql['params']): Step => ({
+    query: `SELECT CASE ${count} WHEN 0 THEN json('the row has changed') END`,
+    params,
+    subject: subjectOf(edit),
+    isCheck: true,
+  })
+  return [
+    ...deleted.map(edit => {
+      const { query, params } = whereUnchanged(edit)
+      return check(edit, `(SELECT count(*) FROM ${quoteName(edit.table)} WHERE ${query})`, params)
+    }),
+    ...edits
+      .filter(edit => !edit.isDeleted)
+      .flatMap(edit => [{ ...updateOf(edit), subject: subjectOf(edit), isCheck: false }, check(edit, 'changes()', [])]),
+    // One statement for each table, because its rows may refer to each other.
+    ...byTable(deleted).map(rows => {
+      const { query, params } = whereKeys(rows)
+      const subject = rows.length === 1 ? subjectOf(rows[0]!) : `${rows[0]!.table}, deleting ${rows.length} rows`
+      return { query: `DELETE FROM ${quoteName(rows[0]!.table)} WHERE ${query}`, params, subject, isCheck: false }
+    }),
+  ]
+}
 
-/** Changes a row if its key and the values to overwrite are still the same. */
-function updateOf({ table, key, before, after }: RowEdit): { query: string; params: SqlValue[] } {
+/** A condition that selects a row if its key and the values that the user saw are still the same. */
+function whereUnchanged({ table, key, before }: RowEdit): Sql {
   const expected = Object.entries({ ...before, ...key })
-  const assignments = Object.keys(after).map(name => `${quoteName(name)} = ?`)
   const conditions = expected.map(([name]) => `${quoteName(table)}.${quoteName(name)} ${Object.hasOwn(key, name) ? '=' : 'IS'} ?`)
+  return { query: conditions.join(' AND '), params: expected.map(([, value]) => value) }
+}
+
+function updateOf(edit: RowEdit): Sql {
+  const assignments = Object.keys(edit.after).map(name => `${quoteName(name)} = ?`)
+  const { query, params } = whereUnchanged(edit)
   return {
-    query: `UPDATE ${quoteName(table)} SET ${assignments.join(', ')} WHERE ${conditions.join(' AND ')}`,
-    params: [...Object.values(after), ...expected.map(([, value]) => value)],
+    query: `UPDATE ${quoteName(edit.table)} SET ${assignments.join(', ')} WHERE ${query}`,
+    params: [...Object.values(edit.after), ...params],
   }
 }
 
 /** Adds the row that caused a transaction to fail. */
-function withRow(error: unknown, edits: readonly RowEdit[]): unknown {
+function withRow(error: unknown, steps: readonly Step[]): unknown {
   if (!(error instanceof ApiError) || error.problem.statement == null) {
     return error
   }
 
-  // Each row has two statements.
-  const { table, key } = edits[Math.floor(error.problem.statement / 2)]!
-  const row = `${table}, ${describeKey(key)}`
-  return error.problem.statement % 2 === 1
+  const { subject: row, isCheck } = steps[error.problem.statement]!
+  return isCheck
     ? new ApiError(409, {
         code: 'conflict',
         title: 'Edit conflict',
@@ -96,22 +166,7 @@ function withRow(error: unknown, edits: readonly RowEdit[]): unknown {
 }
 
 /** Inserts a row. Omitted columns get their default values. Returns the log index. */
-export async function insert(connection: Connection, place: Place, data: Record<string, SqlValue>): Promise<number> {
-  return (await write(connection, place, { command: 'insert', data })).index
-}
-
-/** Deletes rows, with a single command if the primary key is a single column. Returns the log index. */
-export async function remove(connection: Connection, place: Place, keys: readonly Record<string, SqlValue>[]): Promise<number> {
-  const names = Object.keys(keys[0]!)
-  const conditions = names.length === 1 ? [{ [names[0]!]: { in: keys.map(key => key[names[0]!]!) } }] : keys
-  let index = 0
-  for (const condition of conditions) {
-    index = (await write(connection, place, { command: 'delete', condition })).index
-  }
-
-  return index
-}
-
-function write(connection: Connection, { database, table }: Place, command: object): Promise<WriteAnswer> {
-  return connection.request<WriteAnswer>('/query', { method: 'POST', body: { ...command, database, table: table.name, id: newId() } })
+export async function insert(connection: Connection, { database, table }: Place, data: Record<string, SqlValue>): Promise<number> {
+  const body = { command: 'insert', database, table: table.name, data, id: newId() }
+  return (await connection.request<WriteAnswer>('/query', { method: 'POST', body })).index
 }

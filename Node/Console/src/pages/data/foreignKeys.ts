@@ -1,4 +1,5 @@
 import { useEffect, useMemo, useState } from 'react'
+import type { Connection } from '../../api/connection'
 import { queryRows } from '../../api/queryRows'
 import type { SqlValue, Table } from '../../api/types'
 import { affinityOf, quoteName, textOf } from '../../components/sqlValues'
@@ -47,6 +48,16 @@ export function useForeignKeys(database: string | undefined, tables: readonly Ta
     return () => abort.abort()
   }, [connection, database, tables])
   return useMemo(() => (found && tables && found.database === database ? keysOf(found.rows, tables) : none), [found, database, tables])
+}
+
+/** Reads all foreign keys of a database whose parent table exists. */
+export async function readForeignKeys(
+  connection: Connection,
+  database: string,
+  tables: readonly Table[],
+  signal: AbortSignal,
+): Promise<ForeignKey[]> {
+  return keysOf(await queryRows(connection, database, keysSql, signal), tables)
 }
 
 function keysOf(rows: readonly SqlValue[][], tables: readonly Table[]): ForeignKey[] {
