@@ -13,8 +13,8 @@ const silenceMs = 3000
 const requestMs = 60_000
 
 /**
- * The `timeout_ms` for statements that may process a large table; send them with `isLong`. Not more, because a write cannot be cancelled,
- * and blocks all others.
+ * The `timeout_ms` for statements that may process a large table; send them with `isLong`. Not more, because a write blocks all others
+ * of its database.
  */
 export const longTimeoutMs = 600_000
 
@@ -274,7 +274,7 @@ export class Connection {
       return (text === '' ? undefined : parseJson(text)) as T
     }
 
-    const error = new ApiError(response.status, problemOf(base, response, text))
+    const error = new ApiError(response.status, withMasterState(problemOf(base, response, text), this.#state.cluster))
     if (error.status === 401 && this.#state.phase === 'live') {
       this.#set({ phase: 'signed_out' })
       this.#stream?.abort()
@@ -312,6 +312,20 @@ function mayBeSentAgain({ method = 'GET', body }: RequestOptions): boolean {
 /** True if another node may be able to process the request. */
 function isAboutTheNode(error: unknown): boolean {
   return error instanceof UnreachableError || (error instanceof ApiError && (error.code === 'not_ready' || error.code === 'repairing'))
+}
+
+/** Nodes advise to send a schema change to the master. That is impossible while it is down. */
+function withMasterState(problem: Problem, cluster: ClusterStatus | null): Problem {
+  const master = cluster?.nodes.find(n => n.role === 'master')
+  return problem.code === 'not_master' && master?.reachable === false
+    ? {
+        ...problem,
+        title: 'The master is down',
+        detail:
+          `Only the master may change the schema, and node ${master.id} does not respond. Nothing was done. ` +
+          'Start it, or make another node the master on the Master page.',
+      }
+    : problem
 }
 
 function problemOf(base: string, response: Response, text: string): Problem {

@@ -18,6 +18,27 @@ const exact: Reviver = (_, value, context) =>
 /** True if parseJson returns exact integers in this browser. */
 export const keepsLongIntegers = parseJson('9007199254740993') === 9007199254740993n
 
+/** A number that is a REAL even if it has no fraction. */
+export class Real {
+  constructor(readonly value: number) {}
+
+  /** The shortest text that converts back to the number, as nodes write it: `2.0`, `1.5E-07`. */
+  toString(): string {
+    const { value } = this
+    if (!Number.isFinite(value)) {
+      return value > 0 ? '9e999' : '-9e999'
+    }
+
+    const [digits = '', power = ''] = value.toExponential().split('e')
+    const exponent = Number(power)
+    if (exponent < -4 || exponent >= Math.max(15, digits.replace(/\D/g, '').length)) {
+      return `${digits}E${power[0]}${power.slice(1).padStart(2, '0')}`
+    }
+
+    return Object.is(value, -0) ? '-0.0' : Number.isInteger(value) ? `${value}.0` : String(value)
+  }
+}
+
 /** Converts a value to JSON: bigints as digits, and infinity as 9e999 like the node. */
 export function toJson(value: unknown, indent?: number): string {
   const marks: string[] = []
@@ -25,7 +46,8 @@ export function toJson(value: unknown, indent?: number): string {
   const mark = (json: string) => `\u0000${marks.push(json) - 1}\u0000`
   const text = JSON.stringify(
     value,
-    (_, v: unknown) => (typeof v === 'bigint' ? mark(v.toString()) : v === Infinity ? mark('9e999') : v === -Infinity ? mark('-9e999') : v),
+    (_, v: unknown) =>
+      typeof v === 'bigint' || v instanceof Real ? mark(v.toString()) : v === Infinity || v === -Infinity ? mark(`${new Real(v)}`) : v,
     indent,
   )
   return marks.length === 0 ? text : text.replace(/"\\u0000(\d+)\\u0000"/g, (_, i: string) => marks[Number(i)] ?? '')

@@ -23,7 +23,9 @@ export function CsvForm(props: ImportFormProps) {
   const connection = useConnection()
   const [page, opened] = useRoute()
   const usable = databases.filter(d => d.name !== 'history_query')
-  const [database, setDatabase] = useState(usable.find(d => page === 'data' && d.name === opened)?.name ?? 'main')
+  const [database, setDatabase] = useState(
+    (usable.find(d => page === 'data' && d.name === opened) ?? usable.find(d => d.name === 'main') ?? usable[0])?.name ?? 'main',
+  )
   const [typedTable, setTable] = useState<string | null>(null)
   const [separator, setSeparator] = useState<string | null>(null)
   const [checked, setChecked] = useState(0)
@@ -66,7 +68,7 @@ export function CsvForm(props: ImportFormProps) {
     const target = {
       database,
       table: existing?.name ?? table.trim(),
-      columns: targets.filter(t => t !== undefined),
+      columns: targets.map((t, i) => ({ ...t!, inferred: columns[i]!.type })),
       definition: existing ? null : definitionOf(columns.map(c => ({ name: c.name, type: typeOf(c) })), key),
     }
     const { count, index } = await importCsv(connection, master, file, separator!, target, onProgress, signal)

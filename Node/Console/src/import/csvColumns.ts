@@ -1,12 +1,15 @@
 import { FileError } from '../api/errors'
+import { Real } from '../api/json'
 import type { Column, SqlValue } from '../api/types'
-import { affinityOf, textOf } from '../components/sqlValues'
+import { affinityOf } from '../components/sqlValues'
 import { readCsv } from './csv'
+
+// Types and values follow the same rules as `distdb import` (Tools/Backup/CsvColumn.cs). A browser test compares the two.
 
 /** A column of a CSV file, and the types of its values. */
 export interface CsvColumn {
   readonly name: string
-  /** The narrowest type that keeps all values: `007` is text, and `1.10` a number. */
+  /** The narrowest type that changes no value: `007` and `1.10` are text. */
   readonly type: 'INTEGER' | 'REAL' | 'NUMERIC' | 'TEXT'
   /** True if all values are ascending integers, so that the column can be the primary key. */
   readonly isAscending: boolean
@@ -38,7 +41,11 @@ export async function summarize(
     signal.throwIfAborted()
     for (const { fields } of rows) {
       if (columns === null) {
-        columns = fields.map((name, i) => new ColumnObserver(name ?? `column_${i + 1}`))
+        if (fields.length === 0 || fields.includes(null)) {
+          throw new FileError('Invalid CSV', 'The first line contains a column without a name. Add one to the file.')
+        }
+
+        columns = fields.map(name => new ColumnObserver(name!))
         continue
       }
 
@@ -63,7 +70,7 @@ class ColumnObserver {
   #isReal = true
   #isNumber = true
   #isAscending = true
-  #last: number | bigint = -(2n ** 63n) - 1n
+  #last = -(2n ** 63n) - 1n
 
   constructor(private readonly name: string) {}
 
@@ -79,15 +86,16 @@ class ColumnObserver {
     }
 
     this.#hasValue = true
-    if (!this.#isNumber) {
+    if (!this.#isNumber && !this.#isReal) {
       return
     }
 
     const value = numberOf(text)
-    const isInteger = value !== null && !/[.e]/i.test(text)
-    this.#isNumber = value !== null
+    const isInteger = typeof value === 'bigint'
+    // NUMERIC stores 2.0 as 2.
+    this.#isNumber &&= isInteger || (value !== null && Math.trunc(value.value) !== value.value)
     this.#isInteger &&= isInteger
-    this.#isReal &&= this.#isNumber && !isInteger
+    this.#isReal &&= value instanceof Real
     if (isInteger) {
       this.#isAscending &&= value > this.#last
       this.#last = value
@@ -95,45 +103,52 @@ class ColumnObserver {
   }
 }
 
-const number = /^-?(0|[1-9]\d*)(\.\d+)?(e[+-]?\d+)?$/
-const int64 = { min: -(2n ** 63n), max: 2n ** 63n - 1n }
+const integer = /^(0|-?[1-9]\d*)$/
+const real = /^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i
+const base64 = /^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/
 
-/** A number, or null if the text is something else or has more digits than a number can store. */
-function numberOf(text: string): number | bigint | null {
-  if (!number.test(text)) {
-    return null
-  }
-
-  if (!/[.e]/.test(text)) {
+/** A number, or null if it would not convert back to the same text. */
+function numberOf(text: string): bigint | Real | null {
+  if (integer.test(text)) {
     const value = BigInt(text)
-    return text === '-0' || value < int64.min || value > int64.max ? null : Number.isSafeInteger(Number(value)) ? Number(value) : value
+    return BigInt.asIntN(64, value) === value ? value : null
   }
 
-  const withoutZeros = text.replace(/(\.\d+?)0+$/, '$1')
-  return textOf(Number(text), 'REAL') === withoutZeros ? Number(text) : null
+  const value = real.test(text) ? new Real(Number(text)) : null
+  return value?.toString() === text ? value : null
+}
+
+/** The column of a table that receives a column of a file. */
+export interface TargetColumn extends Pick<Column, 'name' | 'type' | 'not_null'> {
+  /** The type of the values in the file. */
+  readonly inferred: CsvColumn['type']
 }
 
 /**
  * Converts a field to a value for a column.
  * @throws FileError The column contains blobs, and the field is not base64.
  */
-export function valueOf(text: string | null, { name, type, not_null }: Pick<Column, 'name' | 'type' | 'not_null'>, line: number): SqlValue {
+export function valueOf(text: string | null, { name, type, not_null, inferred }: TargetColumn, line: number): SqlValue | Real {
   const affinity = affinityOf(type)
   if (text === null) {
     // Spreadsheets do not distinguish an empty text from a missing value.
     return not_null && affinity === 'text' ? '' : null
   }
 
-  switch (affinity) {
-    case 'text':
-      return text
-    case 'blob':
-      if (type !== '' && !/^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/.test(text)) {
-        throw new FileError('Invalid value', `Line ${line}: ${name} contains blobs, which must be in base64.`)
-      }
-
-      return type === '' ? (numberOf(text) ?? text) : { base64: text }
-    default:
-      return numberOf(text) ?? text
+  // These columns store values without conversion.
+  if (type === '' || type.toUpperCase() === 'ANY') {
+    return inferred === 'TEXT' ? text : numberOf(text)
   }
+
+  if (affinity === 'blob') {
+    const compact = text.replace(/[ \t\r\n]/g, '')
+    if (!base64.test(compact)) {
+      throw new FileError('Invalid value', `Line ${line}: ${name} contains blobs, which must be in base64.`)
+    }
+
+    return { base64: compact }
+  }
+
+  // SQLite converts the rest. Reals are parsed here, because some of its versions round a few of them to the adjacent double.
+  return affinity !== 'text' && /[.e]/i.test(text) && real.test(text) ? new Real(Number(text)) : text
 }

@@ -1,16 +1,17 @@
 import { longTimeoutMs, type Connection } from '../api/connection'
 import { FileError, describe } from '../api/errors'
-import type { Column, SqlValue, TransactionAnswer } from '../api/types'
+import type { Real } from '../api/json'
+import type { SqlValue, TransactionAnswer } from '../api/types'
 import { newId } from '../components/newId'
 import { quoteName } from '../components/sqlValues'
 import { readCsv } from './csv'
-import { valueOf } from './csvColumns'
+import { valueOf, type TargetColumn } from './csvColumns'
 
 export interface CsvTarget {
   readonly database: string
   readonly table: string
   /** The columns for the fields of the file, in the same order. */
-  readonly columns: readonly Pick<Column, 'name' | 'type' | 'not_null'>[]
+  readonly columns: readonly TargetColumn[]
   /** The columns of the new table, as in CREATE TABLE. Null if the table exists. */
   readonly definition: string | null
 }
@@ -74,7 +75,7 @@ export async function importCsv(
     const places = `(${columns.map(() => '?').join()})`
     let count = 0
     let bytes = 0
-    let values: SqlValue[] = []
+    let values: (SqlValue | Real)[] = []
     let chars = 0
     const send = async () => {
       const query = `INSERT INTO ${draft} (${names}) VALUES ${Array<string>(values.length / columns.length).fill(places).join()}`

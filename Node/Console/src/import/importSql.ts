@@ -1,6 +1,9 @@
+import { notifications } from '@mantine/notifications'
 import { longTimeoutMs, type Connection } from '../api/connection'
 import { ApiError, FileError } from '../api/errors'
+import type { RowsAnswer } from '../api/types'
 import { newId } from '../components/newId'
+import { quoteName } from '../components/sqlValues'
 import { isBegin, isCommit, splitStatements } from '../components/statements'
 import { readText } from './readText'
 
@@ -16,14 +19,17 @@ interface ScriptStatement {
   readonly text: string
   /** The number of its first line, from 1. */
   readonly line: number
+  /** True if the script has turned foreign keys on. As in SQLite, they are off at first. */
+  readonly hasForeignKeys: boolean
 }
 
 /**
- * Runs an SQL script, such as a dump, in a new database. If a statement fails, the database is dropped.
+ * Runs an SQL script, such as a dump, in a new database. If a statement fails, or the result violates a foreign key, the database is
+ * dropped.
  * @param master The origin of the master.
  * @param onProgress Called with the number of bytes executed.
  * @returns The log index of the last statement.
- * @throws FileError A statement failed.
+ * @throws FileError A statement failed, or a foreign key is violated.
  */
 export async function importSql(
   connection: Connection,
@@ -46,9 +52,8 @@ export async function importSql(
     for await (const statements of batchesOf(file, read => (bytes = read))) {
       signal.throwIfAborted()
       try {
-        // Dumps create tables in alphabetical order, so foreign keys may refer to later ones.
         const transaction = statements.map(({ text }) => ({ query: text }))
-        index = (await send({ command: 'exec', transaction, foreign_keys: false })).index
+        index = (await send({ command: 'exec', transaction, ...(!statements[0]!.hasForeignKeys && { foreign_keys: false }) })).index
       } catch (error) {
         throw withLine(error, statements)
       }
@@ -56,10 +61,39 @@ export async function importSql(
       onProgress(bytes)
     }
 
+    await checkForeignKeys(async (query, params) => {
+      const body = { command: 'query', database, query, params, min_index: index, timeout_ms: longTimeoutMs }
+      return (await connection.request<RowsAnswer>('/query', { method: 'POST', base: master, body, signal, isLong: true })).rows
+    })
     return index
   } catch (error) {
     await send({ command: 'drop_db', if_exists: true })
     throw error
+  }
+}
+
+/** Does the same check as a node does for the file that `distdb import` makes of a script. */
+async function checkForeignKeys(read: (query: string, params: string[]) => Promise<RowsAnswer['rows']>): Promise<void> {
+  const children = String.raw`SELECT DISTINCT t.name FROM sqlite_schema AS t JOIN pragma_foreign_key_list(t.name)
+    WHERE t.type = 'table' AND t.name NOT LIKE '\_distdb\_%' ESCAPE '\'`
+  for (const [table] of (await read(children, [])) as [string][]) {
+    const [violation] = await read('SELECT parent FROM pragma_foreign_key_check(?) LIMIT 1', [table]).catch((error: unknown) => {
+      // CREATE TABLE accepts a parent key that is not unique, or does not exist.
+      if (!(error instanceof ApiError && error.message.includes('foreign key mismatch'))) {
+        throw error
+      }
+
+      const message = `The foreign keys of the table ${quoteName(table)} cannot be checked. Writes that use them fail: ${error.message}`
+      notifications.show({ color: 'yellow', message, autoClose: false })
+      return []
+    })
+    if (violation) {
+      throw new FileError(
+        'Foreign key violated',
+        `The table ${table} (to ${String(violation[0])}) violates a foreign key. Nothing was imported. Correct its rows, or import the ` +
+          'file into a database that ignores foreign keys: CREATE DATABASE name WITH foreign_keys = off.',
+      )
+    }
   }
 }
 
@@ -71,7 +105,7 @@ export async function importSql(
  */
 export async function addSql(connection: Connection, master: string, file: Blob, database: string, signal: AbortSignal): Promise<number> {
   // Dumps can insert rows before those that they refer to.
-  const statements: ScriptStatement[] = [{ text: 'PRAGMA defer_foreign_keys = ON', line: 0 }]
+  const statements: ScriptStatement[] = [{ text: 'PRAGMA defer_foreign_keys = ON', line: 0, hasForeignKeys: true }]
   if (file.size < bytesMax) {
     for await (const batch of batchesOf(file, () => undefined)) {
       statements.push(...batch)
@@ -95,12 +129,17 @@ export async function addSql(connection: Connection, master: string, file: Blob,
   }
 }
 
-/** The statements of a script, without those that have no effect in DistDb's transactions. */
+/**
+ * The statements of a script, without those that have no effect in DistDb's transactions. Those of a batch agree in `hasForeignKeys`.
+ * @throws FileError The script ends within a transaction.
+ */
 async function* batchesOf(file: Blob, onProgress: (bytes: number) => void): AsyncGenerator<readonly ScriptStatement[]> {
   let text = ''
   let line = 1
   const batches: ScriptStatement[][] = [[]]
   let chars = 0
+  let isInTransaction = false
+  let hasForeignKeys = false
   /** A statement that is longer than a chunk is not split again for each chunk. */
   let charsWanted = 0
   const take = (isLast: boolean) => {
@@ -109,13 +148,22 @@ async function* batchesOf(file: Blob, onProgress: (bytes: number) => void): Asyn
     // The last statement may continue in the next chunk.
     for (const statement of isLast ? found : found.slice(0, -1)) {
       line += linesIn(text.slice(end, statement.from))
-      if (!isBegin(statement.text) && !isCommit(statement.text) && !/^PRAGMA\s+foreign_keys\b/i.test(statement.text)) {
-        batches.at(-1)!.push({ text: statement.text, line })
-        chars += statement.text.length
-        if (chars >= batchChars || batches.at(-1)!.length === batchStatements) {
+      if (isBegin(statement.text) || isCommit(statement.text)) {
+        isInTransaction = isBegin(statement.text)
+      } else if (/^PRAGMA\s+foreign_keys\b/i.test(statement.text)) {
+        // SQLite ignores it within a transaction.
+        if (!isInTransaction && /[=(]/.test(statement.text)) {
+          hasForeignKeys = /[=(]\s*['"]?(on|yes|true|[1-9])/i.test(statement.text)
+        }
+      } else {
+        const last = batches.at(-1)!
+        if (last.length > 0 && (chars >= batchChars || last.length === batchStatements || last[0]!.hasForeignKeys !== hasForeignKeys)) {
           batches.push([])
           chars = 0
         }
+
+        batches.at(-1)!.push({ text: statement.text, line, hasForeignKeys })
+        chars += statement.text.length
       }
 
       line += linesIn(text.slice(statement.from, statement.end))
@@ -137,6 +185,10 @@ async function* batchesOf(file: Blob, onProgress: (bytes: number) => void): Asyn
   }
 
   take(true)
+  if (isInTransaction) {
+    throw new FileError('Incomplete file', 'The file ends within a transaction and may be incomplete. Nothing was imported.')
+  }
+
   yield* batches.filter(batch => batch.length > 0)
 }
 
