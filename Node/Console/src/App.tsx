@@ -15,6 +15,7 @@ import { Logo } from './shell/Logo'
 import { useConnectionState } from './state/cluster'
 import { usePendingEdits } from './state/edits'
 import { hrefOf, lastHrefOf, useRoute } from './state/route'
+import { useSession } from './state/session'
 
 interface PageEntry {
   path: string
@@ -47,7 +48,9 @@ export function App() {
   const [isMenuOpen, menu] = useDisclosure()
   const [path] = useRoute()
   const { edits } = usePendingEdits()
-  const page = pages.find(p => p.path === path) ?? pages[0]!
+  const mayReadLog = useSession().mayUse('history_query')
+  const offered = pages.filter(p => p.path !== 'history' || mayReadLog)
+  const page = offered.find(p => p.path === path) ?? pages[0]!
   useEffect(menu.close, [path])
   useLoadAhead()
   return (
@@ -77,7 +80,7 @@ export function App() {
         </Group>
       </AppShell.Header>
       <AppShell.Navbar p="xs" className="frame" aria-label="Pages">
-        {pages.map(({ path, title, Icon }) => (
+        {offered.map(({ path, title, Icon }) => (
           <a
             key={path}
             className="nav-link"

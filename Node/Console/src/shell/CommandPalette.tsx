@@ -25,6 +25,7 @@ export default function CommandPalette({ onClose, onShortcuts }: CommandPaletteP
   const current = useConnectionState('node')
   const nodes = useNodes()
   const mayChange = useSession().can('schema')
+  const mayReadLog = useSession().mayUse('history_query')
   const { data } = useDatabases()
   const { data: saved } = useGet<{ queries: SavedQuery[] }>('/saved-queries')
   const { setColorScheme } = useMantineColorScheme()
@@ -54,7 +55,9 @@ export default function CommandPalette({ onClose, onShortcuts }: CommandPaletteP
     {
       group: 'Pages',
       actions: [
-        ...Object.entries(pages).map(([path, title]) => link(title, lastHrefOf(path))),
+        ...Object.entries(pages)
+          .filter(([path]) => path !== 'history' || mayReadLog)
+          .map(([path, title]) => link(title, lastHrefOf(path))),
         ...databases.map(d => link(`Diagram of ${d.name}`, view(d.name, 'diagram'))),
       ],
     },

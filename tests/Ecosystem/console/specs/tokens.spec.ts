@@ -64,6 +64,20 @@ test('creates the first token and a read-only one, which hides all write control
   await page.getByRole('dialog').getByRole('button', { name: 'Revoke' }).click()
   await expect(other.getByRole('heading', { name: 'Sign in' })).toBeVisible()
 
+  // A token for one database gets neither the query log nor the database main.
+  const headers = { Authorization: `Bearer ${await page.evaluate(() => sessionStorage.getItem('distdb.token'))}` }
+  await page.request.post(`${guarded.url(0)}/query`, { headers, data: { command: 'create_db', database: 'shop' } })
+  const data = { name: 'shop', role: 'read', databases: ['shop'] }
+  const created = await page.request.post(`${guarded.url(0)}/tokens`, { headers, data })
+  await other.getByLabel('Token', { exact: true }).fill(((await created.json()) as { token: string }).token)
+  await other.getByRole('button', { name: 'Sign in' }).click()
+  await other.getByRole('link', { name: 'SQL', exact: true }).click()
+  await expect(other.getByRole('combobox', { name: 'Database' })).toHaveValue('shop')
+  await expect(other.getByRole('link', { name: 'Query log' })).toHaveCount(0)
+  await other.keyboard.press('Control+k')
+  await expect(other.getByRole('button', { name: 'Operations' })).toBeVisible()
+  await expect(other.getByRole('button', { name: 'Query log' })).toHaveCount(0)
+
   // The token belongs to one tab. Signing out deletes the user's SQL.
   await page.getByRole('link', { name: 'SQL', exact: true }).click()
   await page.locator('.cm-content').fill("SELECT 'private'")
@@ -71,6 +85,9 @@ test('creates the first token and a read-only one, which hides all write control
   const stored = () => page.evaluate(() => Object.entries({ ...localStorage, ...sessionStorage }))
   const keysWithSql = async () => (await stored()).filter(([, value]) => value.includes('private')).map(([key]) => key)
   await expect.poll(keysWithSql).toEqual(expect.arrayContaining(['distdb.sql.tabs', 'distdb.sql.history']))
+  await page.getByTitle('Close (Delete)').click()
+  await expect.poll(keysWithSql).toContain('distdb.sql.closed')
+  await page.locator('.cm-content').fill("SELECT 'private too'")
   await page.getByRole('button', { name: 'Sign out' }).click()
   await expect(page.getByRole('heading', { name: 'Sign in' })).toBeVisible()
   expect(await keysWithSql()).toEqual([])
