@@ -31,7 +31,7 @@ export class Real {
 
     const [digits = '', power = ''] = value.toExponential().split('e')
     const exponent = Number(power)
-    if (exponent < -4 || exponent >= Math.max(15, digits.replace(/\D/g, '').length)) {
+    if (exponent < -4 || exponent >= 17) {
       return `${digits}E${power[0]}${power.slice(1).padStart(2, '0')}`
     }
 

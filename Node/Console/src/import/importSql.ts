@@ -1,4 +1,5 @@
 import { notifications } from '@mantine/notifications'
+import { cancelWrite } from '../api/cancelWrite'
 import { longTimeoutMs, type Connection } from '../api/connection'
 import { ApiError, FileError } from '../api/errors'
 import type { RowsAnswer } from '../api/types'
@@ -122,7 +123,10 @@ export async function addSql(connection: Connection, master: string, file: Blob,
   try {
     const transaction = statements.map(({ text }) => ({ query: text }))
     const body = { command: 'exec', database, transaction, id: newId(), timeout_ms: longTimeoutMs }
-    const options = { method: 'POST', base: master, body, signal, isLong: true } as const
+    signal.throwIfAborted()
+    // Aborting the request would not stop the write. Its response reports whether it was cancelled in time.
+    signal.addEventListener('abort', () => void cancelWrite(connection, body.id))
+    const options = { method: 'POST', base: master, body, isLong: true } as const
     return (await connection.request<{ index: number }>('/query', options)).index
   } catch (error) {
     throw withLine(error, statements)

@@ -154,6 +154,22 @@ test('asks for confirmation before a statement that affects a whole table, and s
   await expect(count()).rejects.toThrow('no such table')
 })
 
+test('the confirmation of a statement names its cascades', async ({ page, cluster }) => {
+  const transaction = [
+    'CREATE TABLE owners (id INTEGER PRIMARY KEY)',
+    'CREATE TABLE pets (owner REFERENCES owners ON DELETE CASCADE)',
+    'INSERT INTO owners VALUES (1)',
+    'INSERT INTO pets VALUES (1), (1), (NULL)',
+  ].map(query => ({ query }))
+  await cluster.send({ command: 'create_db', database: 'cascading' })
+  await cluster.send({ command: 'exec', database: 'cascading', transaction })
+  await open(page, cluster.url(0), `sql?database=cascading&query=${encodeURIComponent('DELETE FROM main."Owners"')}`)
+  await expect(page.getByRole('link', { name: 'owners' })).toBeVisible()
+  await page.getByRole('button', { name: 'Run all' }).click()
+  await expect(page.getByRole('dialog')).toContainText('Also deletes 2 rows of pets.')
+  await cluster.send({ command: 'drop_db', database: 'cascading' })
+})
+
 test('sends a schema change to the master, and then completes the new name', async ({ page, cluster }) => {
   await open(page, cluster.url(1), 'sql')
   await page.getByRole('combobox', { name: 'Node', exact: true }).click()

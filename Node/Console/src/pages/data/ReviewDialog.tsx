@@ -3,7 +3,7 @@ import type { Database } from '../../api/types'
 import { CellValue } from '../../components/grid/GridCell'
 import { pendingEdits, type RowEdit } from '../../state/edits'
 import { CascadeList } from './CascadeList'
-import { describeKey } from './editing'
+import { chosenByKeys, describeKey } from './editing'
 
 interface ReviewDialogProps {
   edits: readonly RowEdit[]
@@ -20,7 +20,7 @@ export function ReviewDialog({ edits, databases, onClose }: ReviewDialogProps) {
         {[...new Set(deleted.map(edit => edit.database))].map(database => (
           <div key={database}>
             <Text size="sm">Effects of the deletions in {database}:</Text>
-            <CascadeList rows={deleted.filter(edit => edit.database === database)} />
+            <CascadeList database={database} rows={chosenByKeys(deleted.filter(edit => edit.database === database))} />
           </div>
         ))}
         {edits.map(({ database, table, key, before, after, isDeleted }) => {

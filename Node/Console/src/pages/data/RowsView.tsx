@@ -15,7 +15,7 @@ import { useSchemaRound } from '../../state/schema'
 import { useSession } from '../../state/session'
 import { CascadeList } from './CascadeList'
 import { CellEditor } from './CellEditor'
-import { comparedValuesOf, describeKey, insert, keyOf, readOnlyReason, type Place } from './editing'
+import { chosenByKeys, comparedValuesOf, describeKey, insert, keyOf, readOnlyReason, type Place } from './editing'
 import { ExportMenu } from './ExportMenu'
 import { FilterBar } from './FilterBar'
 import type { ForeignKey } from './foreignKeys'
@@ -298,7 +298,7 @@ export function RowsView({ tables, foreignKeys, ...place }: RowsViewProps) {
             {doomed.slice(0, 5).map(({ key }) => describeKey(key)).join('; ')}
             {doomed.length > 5 && `; and ${doomed.length - 5} more`}
           </Text>
-          <CascadeList rows={doomed} />
+          <CascadeList database={database} rows={chosenByKeys(doomed)} />
         </ConfirmDialog>
       )}
     </div>

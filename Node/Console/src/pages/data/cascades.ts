@@ -3,15 +3,18 @@ import { queryRows } from '../../api/queryRows'
 import type { DatabasesAnswer, Table } from '../../api/types'
 import { quoteName } from '../../components/sqlValues'
 import { rowsText } from '../../format'
-import type { RowPlace } from '../../state/edits'
-import { byTable, whereKeys } from './editing'
+import type { ChosenRows } from './editing'
 import { readForeignKeys, type ForeignKey } from './foreignKeys'
 
 const triggersSql = "SELECT name, tbl_name, sql FROM sqlite_schema WHERE type = 'trigger' ORDER BY name"
 
 /** Describes what the deletion of rows of one database does to other rows, with a sentence for each effect. */
-export async function cascadesOf(connection: Connection, rows: readonly RowPlace[], signal: AbortSignal): Promise<string[]> {
-  const { database } = rows[0]!
+export async function cascadesOf(
+  connection: Connection,
+  database: string,
+  rows: readonly ChosenRows[],
+  signal: AbortSignal,
+): Promise<string[]> {
   const { databases } = await connection.request<DatabasesAnswer>('/databases', { signal })
   const { tables = [], foreign_keys: isEnforced = false } = databases.find(d => d.name === database) ?? {}
   const allKeys = isEnforced ? await readForeignKeys(connection, database, tables, signal) : []
@@ -23,7 +26,7 @@ export async function cascadesOf(connection: Connection, rows: readonly RowPlace
   }
 
   const keys = allKeys.filter(key => names.has(key.parent))
-  const effects = keys.length === 0 ? [] : await countEffects(connection, rows, tables, keys, signal)
+  const effects = keys.length === 0 ? [] : await countEffects(connection, database, rows, tables, keys, signal)
   const triggers = (await queryRows(connection, database, triggersSql, signal)) as string[][]
   const isLosing = (table: string) => [...names].some(name => name.toLowerCase() === table.toLowerCase())
   return [
@@ -40,7 +43,8 @@ export async function cascadesOf(connection: Connection, rows: readonly RowPlace
  */
 async function countEffects(
   connection: Connection,
-  rows: readonly RowPlace[],
+  database: string,
+  rows: readonly ChosenRows[],
   tables: readonly Table[],
   keys: readonly ForeignKey[],
   signal: AbortSignal,
@@ -60,8 +64,7 @@ async function countEffects(
      WHERE d.t = ${numberOf(parent)} AND ${identityOf(parent).map((name, i) => `p.${name} IS d.k${i}`).join(' AND ')}
        AND ${columns.map((name, i) => `p.${quoteName(parentColumns[i]!)} = c.${quoteName(name)}`).join(' AND ')}`
 
-  const chosen = byTable(rows).map(some => ({ table: some[0]!.table, ...whereKeys(some) }))
-  const first = chosen.map(({ table, query }) => `SELECT ${rowOf(table, quoteName(table))} FROM ${quoteName(table)} WHERE ${query}`)
+  const first = rows.map(({ table, query }) => `SELECT ${rowOf(table, quoteName(table))} FROM ${quoteName(table)} WHERE ${query}`)
   const cascading = keys.filter(key => key.onDelete === 'CASCADE')
   const effects = [
     ...[...new Set(cascading.map(key => key.table))].map(table => ({
@@ -75,7 +78,7 @@ async function countEffects(
   const query = `WITH RECURSIVE _chosen(t, ${slots.join()}) AS (${first.join(' UNION ALL ')}),
     _doomed(t, ${slots.join()}) AS (${['SELECT * FROM _chosen', ...cascading.map(childrenBy)].join(' UNION ')})
     SELECT ${effects.map(effect => `(SELECT count(*) FROM (${effect.query}))`).join()}`
-  const [counts] = await queryRows(connection, rows[0]!.database, query, signal, { params: chosen.flatMap(c => c.params) })
+  const [counts] = await queryRows(connection, database, query, signal, { params: rows.flatMap(r => r.params) })
   return effects.flatMap(({ text }, i) => (Number(counts![i]) > 0 ? [text(rowsText(Number(counts![i])))] : []))
 }
 

@@ -61,19 +61,23 @@ export function comparedValuesOf({ table }: Place, { rows }: Result, row: number
   return Object.fromEntries(table.columns.map((c, i) => [c.name, rows[row]![i]!] as const).filter(([, value]) => isCompared(value)))
 }
 
-/** A condition that selects rows of one table by their primary keys. */
-export function whereKeys(rows: readonly RowPlace[]): Sql {
-  const names = Object.keys(rows[0]!.key)
-  const places = `(${names.map(() => '?').join()})`
-  return {
-    query: `(${names.map(name => `${quoteName(rows[0]!.table)}.${quoteName(name)}`).join()}) IN (VALUES ${rows.map(() => places).join()})`,
-    params: rows.flatMap(({ key }) => names.map(name => key[name]!)),
-  }
+/** Rows of a table, as a condition. */
+export interface ChosenRows extends Sql {
+  readonly table: string
 }
 
-/** Groups rows by their table. */
-export function byTable<T extends RowPlace>(rows: readonly T[]): T[][] {
-  return [...new Set(rows.map(row => row.table))].map(table => rows.filter(row => row.table === table))
+/** Selects rows by their primary keys, with one condition for each table. */
+export function chosenByKeys(rows: readonly RowPlace[]): ChosenRows[] {
+  return [...new Set(rows.map(row => row.table))].map(table => {
+    const keys = rows.filter(row => row.table === table).map(row => row.key)
+    const names = Object.keys(keys[0]!)
+    const places = `(${names.map(() => '?').join()})`
+    return {
+      table,
+      query: `(${names.map(name => `${quoteName(table)}.${quoteName(name)}`).join()}) IN (VALUES ${keys.map(() => places).join()})`,
+      params: keys.flatMap(key => names.map(name => key[name]!)),
+    }
+  })
 }
 
 /** Describes a row by its primary key: `id = 7`. */
@@ -125,11 +129,12 @@ function stepsOf(edits: readonly RowEdit[]): Step[] {
       .filter(edit => !edit.isDeleted)
       .flatMap(edit => [{ ...updateOf(edit), subject: subjectOf(edit), isCheck: false }, check(edit, 'changes()', [])]),
     // One statement for each table, because its rows may refer to each other.
-    ...byTable(deleted).map(rows => {
-      const { query, params } = whereKeys(rows)
-      const subject = rows.length === 1 ? subjectOf(rows[0]!) : `${rows[0]!.table}, deleting ${rows.length} rows`
-      return { query: `DELETE FROM ${quoteName(rows[0]!.table)} WHERE ${query}`, params, subject, isCheck: false }
-    }),
+    ...chosenByKeys(deleted).map(({ table, query, params }) => ({
+      query: `DELETE FROM ${quoteName(table)} WHERE ${query}`,
+      params,
+      subject: `Deleting from ${table}`,
+      isCheck: false,
+    })),
   ]
 }
 

@@ -5,6 +5,7 @@ import type { RowsAnswer } from '../../api/types'
 import { ConfirmDialog } from '../../components/ConfirmDialog'
 import { rowsText } from '../../format'
 import { useConnection } from '../../state/cluster'
+import { CascadeList } from '../data/CascadeList'
 import type { Danger } from './dangers'
 import type { Target } from './run'
 
@@ -51,7 +52,7 @@ export function DangerDialog({ dangers, target, onConfirm, onClose }: DangerDial
       onClose={onClose}
     >
       <Stack gap="sm">
-        {dangers.map(({ text }, i) => (
+        {dangers.map(({ text, emptied }, i) => (
           <div key={i}>
             <Text size="sm" className="mono" lineClamp={4}>
               {text}
@@ -59,6 +60,7 @@ export function DangerDialog({ dangers, target, onConfirm, onClose }: DangerDial
             <Text size="sm" fw={600} role="status">
               {effects?.[i] ?? 'Counting the affected rows…'}
             </Text>
+            {emptied !== undefined && <CascadeList database={target.database} rows={[{ table: emptied, query: '1', params: [] }]} />}
           </div>
         ))}
         <Text size="sm" c="dimmed">

@@ -98,7 +98,7 @@ export default function SqlPage() {
       base,
       consistency,
     })
-    const dangers = (inner ?? statements).map(s => dangerOf(s.text, databases)).filter(danger => danger !== null)
+    const dangers = (inner ?? statements).map(s => dangerOf(s.text, database, databases)).filter(danger => danger !== null)
     if (dangers.length > 0) {
       if (view.current) {
         // Otherwise, suggestions that are still being computed would cover the dialog.

@@ -13,12 +13,14 @@ export interface Danger {
   readonly countQuery: string
   /** True if `countQuery` may return more rows than the statement affects. */
   readonly isUpperLimit: boolean
+  /** The table that loses all rows, so that the deletion may cascade. */
+  readonly emptied?: string | undefined
 }
 
 type Token = ReturnType<typeof tokenize>[number]
 
 /** Returns the danger of DROP, ALTER ... DROP, and of DELETE and UPDATE without WHERE. Null for all other statements. */
-export function dangerOf(text: string, databases: readonly Database[]): Danger | null {
+export function dangerOf(text: string, database: string, databases: readonly Database[]): Danger | null {
   const tokens = outerTokens(text)
   const is = (token: Token | undefined, ...words: string[]) => token?.kind === 'word' && words.includes(token.text.toUpperCase())
   // WITH can precede DELETE and UPDATE.
@@ -32,8 +34,13 @@ export function dangerOf(text: string, databases: readonly Database[]): Danger |
     countQuery: `SELECT count(*) FROM ${nameIn(rest, nameAt)}`,
     isUpperLimit,
   })
+  const empties = (nameAt: number): Danger => {
+    const name = unquoted(rest[rest[nameAt + 1]?.text === '.' ? nameAt + 2 : nameAt]?.text ?? '').toLowerCase()
+    const emptied = databases.find(d => d.name === database)?.tables.find(t => t.name.toLowerCase() === name)?.name
+    return { ...affects('will be deleted', nameAt), emptied }
+  }
   if (is(verb, 'DELETE') && !has('WHERE')) {
-    return affects('will be deleted', 1)
+    return empties(1)
   }
 
   if (is(verb, 'UPDATE') && !has('WHERE')) {
@@ -48,7 +55,7 @@ export function dangerOf(text: string, databases: readonly Database[]): Danger |
   if (is(verb, 'DROP')) {
     const nameAt = is(rest[1], 'IF') ? 3 : 1
     if (is(rest[0], 'TABLE')) {
-      return affects('will be deleted', nameAt)
+      return empties(nameAt)
     }
 
     const dropped = is(rest[0], 'DATABASE') ? databases.find(d => d.name === unquoted(rest[nameAt]?.text ?? '').toLowerCase()) : undefined
