@@ -1,5 +1,6 @@
 import type { Connection } from './connection'
 import { ApiError } from './errors'
+import type { ActivityAnswer } from './types'
 
 /**
  * Cancels the write with an idempotency key.
@@ -8,7 +9,7 @@ import { ApiError } from './errors'
  */
 export async function cancelWrite(connection: Connection, key: string): Promise<boolean> {
   try {
-    const { activity } = await connection.request<{ activity: { id: string; kind: string; key?: string | null }[] }>('/activity')
+    const { activity } = await connection.request<ActivityAnswer>('/activity')
     const write = activity.find(a => a.kind === 'write' && a.key === key)
     if (write) {
       await connection.request(`/activity/${encodeURIComponent(write.id)}`, { method: 'DELETE' }).catch((error: unknown) => {
