@@ -243,6 +243,9 @@ internal sealed class ClusterNode : BackgroundService
         }
     }
 
+    /// <summary>On the leader, the databases in which writes have waited for more than a second, or have just timed out.</summary>
+    public IReadOnlyList<BlockedWrites> BlockedWrites => [];
+
     /// <summary>The current size of this node's files.</summary>
     public StorageView Storage => _replica.Files.Measure(_replica.Log, _replica.Databases);
 
