@@ -505,13 +505,19 @@ internal static partial class NodeHost
         HealthEndpoints.AddChecks(services);
         services.AddSingleton(provider => new MachineMonitor(
             location.DataFolder,
-            settings.Backups,
+            () => provider.GetRequiredService<ClusterNode>().DatabaseBytes,
             () => provider.GetRequiredService<TlsStore>().Current.Certificate?.NotAfter.ToUniversalTime(),
             provider.GetRequiredService<MetricStore>().Instruments,
             settings.Replication.TimeProvider
         ));
         services.AddSingleton<StatusBuilder>();
         services.AddSingleton<ClusterFeed>();
+        services.AddSingleton<ClusterSamples>();
+        services.AddSingleton(provider => new StoredBackups(
+            settings.Backups,
+            settings.Replication.Log.Archive,
+            provider.GetRequiredService<ClusterNode>()
+        ));
         services.AddCors();
         services.AddSingleton<DatabaseCatalog>();
 

@@ -194,6 +194,12 @@ internal sealed class LogArchiver(
         {
             end.WriteTo(Folder, node);
             _writtenEnd = end;
+
+            // An idle cluster closes no segment that could show this.
+            if (_piece is null)
+            {
+                EndFailure();
+            }
         }
     }
 
@@ -213,6 +219,11 @@ internal sealed class LogArchiver(
     {
         ArchivedIndex = _piece!.Close();
         _piece = null;
+        EndFailure();
+    }
+
+    private void EndFailure()
+    {
         _failedAt = null;
         if (_failureLoggedAt is not null)
         {

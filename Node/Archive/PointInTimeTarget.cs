@@ -6,6 +6,9 @@ namespace DistDb.Node.Archive;
 /// <summary>A point in time in a cluster's log.</summary>
 internal readonly partial record struct PointInTimeTarget
 {
+    /// <summary>The valid forms, for errors.</summary>
+    public const string Rule = "Use a time with a zone (2026-01-31T12:00:00Z, 2026-01-31 13:00:00.25+01), an entry's number, or \"last\".";
+
     private PointInTimeTarget(long? index, long? timeMs)
     {
         Index = index;
@@ -43,7 +46,11 @@ internal readonly partial record struct PointInTimeTarget
 
     /// <summary>Parses the value of <c>--at</c>.</summary>
     /// <exception cref="SettingsException">It is invalid.</exception>
-    public static PointInTimeTarget Parse(string at)
+    public static PointInTimeTarget Parse(string at) =>
+        TryParse(at) ?? throw new SettingsException($"\"{at}\" is not a valid --at. {Rule}");
+
+    /// <summary>Like <see cref="Parse"/>, but returns null if the value is invalid.</summary>
+    public static PointInTimeTarget? TryParse(string at)
     {
         if (at == "last")
         {
@@ -63,10 +70,7 @@ internal readonly partial record struct PointInTimeTarget
             parts[0].Success
             && DateTimeOffset.TryParse($"{parts["date"]}T{parts["time"]}:{seconds}{zone}", CultureInfo.InvariantCulture, out var time)
             ? At(time)
-            : throw new SettingsException(
-                $"\"{at}\" is not a valid --at. Use a time with a zone (2026-01-31T12:00:00Z, "
-                    + $"2026-01-31 13:00:00.25+01), an entry's number, or \"last\"."
-            );
+            : null;
     }
 
     // ISO 8601, and the formats of PostgreSQL, date and git. Entries have milliseconds, so further digits are ignored.

@@ -1,5 +1,6 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Platform;
+using DistDb.Node.Replication;
 
 namespace DistDb.Node.Backups;
 
@@ -38,6 +39,8 @@ internal sealed partial class BackupSchedule(
     private readonly ILogger _logger = logger;
     private BackupName? _newest;
     private bool _followsRestore;
+    private volatile TargetFailure? _lastFailure;
+    private long _nextAtMs;
 
     /// <summary>The newest backup from before this cluster was restored. This cluster's log cannot roll it forward.</summary>
     private BackupName? _inherited;
@@ -52,6 +55,15 @@ internal sealed partial class BackupSchedule(
     /// The time of the newest backup of all nodes that share the target, as far as this node knows; null if there is none.
     /// </summary>
     public DateTimeOffset? NewestAt => Volatile.Read(ref _newest)?.MadeAt;
+
+    /// <summary>The settings.</summary>
+    public BackupScheduleOptions Options => options;
+
+    /// <summary>The last failure since the node's start, or null. Thread safe.</summary>
+    public TargetFailure? LastFailure => _lastFailure;
+
+    /// <summary>The time of the next attempt; in the past during one, and null before the first. Thread safe.</summary>
+    public DateTimeOffset? NextAt => Volatile.Read(ref _nextAtMs) is > 0 and var ms ? DateTimeOffset.FromUnixTimeMilliseconds(ms) : null;
 
     /// <summary>Delay before the next attempt after a failure.</summary>
     private TimeSpan RetryInterval => options.Interval < _retryIntervalMax ? options.Interval : _retryIntervalMax;
@@ -70,13 +82,17 @@ internal sealed partial class BackupSchedule(
             while (true)
             {
                 var due = await FindDueAsync(stoppingToken).ConfigureAwait(false);
+                Volatile.Write(ref _nextAtMs, (due ?? time.GetUtcNow()).ToUnixTimeMilliseconds());
                 while (due is { } at && time.GetUtcNow() is var now && at > now)
                 {
+                    // The target responds and has a recent backup, possibly of another node.
+                    _lastFailure = TargetFailure.Resolve(_lastFailure);
                     await Task.Delay(at - now < _waitMax ? at - now : _waitMax, time, stoppingToken).ConfigureAwait(false);
                 }
 
                 if (due is null || !await TryBackUpAsync(stoppingToken).ConfigureAwait(false))
                 {
+                    Volatile.Write(ref _nextAtMs, (time.GetUtcNow() + RetryInterval).ToUnixTimeMilliseconds());
                     await Task.Delay(RetryInterval, time, stoppingToken).ConfigureAwait(false);
                 }
             }
@@ -107,7 +123,7 @@ internal sealed partial class BackupSchedule(
         }
         catch (Exception e) when (!IsStop(e, cancellationToken))
         {
-            LogFailed(target.Name, e.Message.TrimEnd('.'), RetryInterval);
+            ReportFailure(e.Message);
             return null;
         }
     }
@@ -162,7 +178,7 @@ internal sealed partial class BackupSchedule(
             var (archive, failure) = await collect(folder, cancellationToken).ConfigureAwait(false);
             if (archive is null)
             {
-                LogFailed(target.Name, failure!.Detail.TrimEnd('.'), RetryInterval);
+                ReportFailure(failure!.Detail);
                 return false;
             }
 
@@ -175,25 +191,32 @@ internal sealed partial class BackupSchedule(
                 var reason =
                     $"{best} has later entries than this cluster, which is at entry {name.Index}. If the nodes were started "
                     + "with older copies of their folders, restore that backup, or move the backups to another place";
-                LogFailed(target.Name, reason, RetryInterval);
+                ReportFailure(reason);
                 return false;
             }
 
             var (path, bytes) = await target.WriteAsync(archive, name, cancellationToken).ConfigureAwait(false);
             Volatile.Write(ref _newest, name);
+            _lastFailure = TargetFailure.Resolve(_lastFailure);
             LogMade(archive.Databases.Count, path, bytes, archive.Index);
             await DeleteOldAsync(name.Cluster, cancellationToken).ConfigureAwait(false);
             return true;
         }
         catch (Exception e) when (!IsStop(e, cancellationToken))
         {
-            LogFailed(target.Name, e.Message.TrimEnd('.'), RetryInterval);
+            ReportFailure(e.Message);
             return false;
         }
         finally
         {
             DeleteWork(folder);
         }
+    }
+
+    private void ReportFailure(string reason)
+    {
+        _lastFailure = new(time.GetUtcNow(), reason.TrimEnd('.'));
+        LogFailed(target.Name, reason.TrimEnd('.'), RetryInterval);
     }
 
     private void DeleteWork(string folder)

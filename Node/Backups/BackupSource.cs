@@ -56,9 +56,17 @@ internal sealed record BackupSource(string Location, string? Older = null)
 
         return new(LocationOf(best), backups.TakeWhile(b => b != best).Select(LocationOf).LastOrDefault());
 
-        string LocationOf(BackupName backup) =>
-            ObjectLocation.TryParse(from)?.Describe(backup.ToString()) ?? Path.Combine(from, backup.ToString());
+        string LocationOf(BackupName backup) => LocationIn(from, backup);
     }
+
+    /// <summary>The backups in a folder, which may be in an object store, oldest first.</summary>
+    /// <exception cref="IOException">The folder cannot be read.</exception>
+    public static async Task<IReadOnlyList<BackupName>> ListBackupsAsync(string folder, CancellationToken cancellation) =>
+        BackupName.Find(await ListAsync(folder, cancellation).ConfigureAwait(false) ?? []);
+
+    /// <summary>The path or URL of a backup in a folder.</summary>
+    public static string LocationIn(string folder, BackupName backup) =>
+        ObjectLocation.TryParse(folder)?.Describe(backup.ToString()) ?? Path.Combine(folder, backup.ToString());
 
     /// <summary>Returns the local path of the backup, which is downloaded first if it is in an object store.</summary>
     /// <param name="path">The file for a download.</param>

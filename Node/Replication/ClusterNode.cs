@@ -276,6 +276,9 @@ internal sealed class ClusterNode : BackgroundService
     /// <summary>The last entry in a completed archive file; null if this node does not archive.</summary>
     public LogIndex? ArchivedIndex => _replica.Archiver?.StoredIndex;
 
+    /// <summary>The state of the log archive; null if this node does not archive.</summary>
+    public ArchiveView? Archive => _replica.Archiver?.View;
+
     /// <inheritdoc cref="TokenDirectory.Current"/>
     public TokenSet? Tokens => _tokens.Current;
 
@@ -302,6 +305,9 @@ internal sealed class ClusterNode : BackgroundService
 
     /// <summary>Size of a database file in bytes, without its write-ahead log.</summary>
     public long BytesOf(string database) => _replica.Databases.ByteCount(database);
+
+    /// <summary>Size of all database files in bytes, without their write-ahead logs.</summary>
+    public long DatabaseBytes => Databases.Sum(BytesOf);
 
     /// <inheritdoc cref="DatabaseSet.HasForeignKeys"/>
     public bool HasForeignKeys(string database) => _replica.Databases.HasForeignKeys(database);

@@ -20,6 +20,9 @@ internal sealed partial class LogArchiving : IDisposable
     private readonly TimeProvider _time;
     private readonly LogArchiver _archiver;
     private readonly ArchiveUploader? _uploader;
+    private readonly LogArchiveOptions _options;
+    private volatile TargetFailure? _writeFailure;
+    private volatile TargetFailure? _uploadFailure;
 
     public LogArchiving(
         NodeId self,
@@ -32,7 +35,7 @@ internal sealed partial class LogArchiving : IDisposable
         ILogger logger
     )
     {
-        (_storage, _time, _logger) = (storage, time, logger);
+        (_storage, _time, _logger, _options) = (storage, time, logger, options);
         _archiver = new(
             options,
             self,
@@ -46,15 +49,30 @@ internal sealed partial class LogArchiving : IDisposable
         {
             Began = first => LogArchiveBegan(options.Target, first),
             GapFound = (first, last) => LogArchiveGap(options.Target, first, last),
-            Failed = reason => LogArchiveFailed(options.Folder, reason.TrimEnd('.'), _storage.EntryBytes >> 20),
-            Recovered = () => LogArchiveRecovered(options.Folder),
+            Failed = reason =>
+            {
+                _writeFailure = new(time.GetUtcNow(), reason.TrimEnd('.'));
+                LogArchiveFailed(options.Folder, reason.TrimEnd('.'), _storage.EntryBytes >> 20);
+            },
+            Recovered = () =>
+            {
+                _writeFailure = TargetFailure.Resolve(_writeFailure);
+                LogArchiveRecovered(options.Folder);
+            },
         };
         _uploader = ArchiveUploader.Create(options, time);
         if (_uploader is not null)
         {
             _uploader.Failed = (reason, count, bytes) =>
+            {
+                _uploadFailure = new(time.GetUtcNow(), reason.TrimEnd('.'));
                 LogUploadFailed(options.Target, reason.TrimEnd('.'), count, bytes >> 20, options.Folder);
-            _uploader.Recovered = () => LogUploadRecovered(options.Target);
+            };
+            _uploader.Recovered = () =>
+            {
+                _uploadFailure = TargetFailure.Resolve(_uploadFailure);
+                LogUploadRecovered(options.Target);
+            };
         }
     }
 
@@ -66,6 +84,15 @@ internal sealed partial class LogArchiving : IDisposable
     /// disk.
     /// </summary>
     public LogIndex StoredIndex => _uploader?.UploadedIndex ?? ArchivedIndex;
+
+    /// <summary>The archive's current state. Thread safe.</summary>
+    public ArchiveView View =>
+        new(
+            _options.Target,
+            _options.Interval,
+            StoredIndex,
+            new[] { _writeFailure, _uploadFailure }.OfType<TargetFailure>().MaxBy(f => (!f.IsResolved, f.At))
+        );
 
     /// <summary>Archives what is applied, until cancelled.</summary>
     /// <param name="raft">Confirms where the log ends.</param>

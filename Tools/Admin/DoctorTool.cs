@@ -1,4 +1,6 @@
 using System.CommandLine;
+using System.Text.Json.Serialization;
+using DistDb.Node.Api.Status;
 using DistDb.Tools.Client;
 using Spectre.Console;
 
@@ -29,7 +31,7 @@ internal static class DoctorTool
                 var settings = connection.Read(parsed);
                 using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
                 var status = await cluster.SendAsync(node => cluster.Client.GetClusterAsync(node, cancellation), cancellation);
-                var checks = ClusterDiagnosis.Of(status);
+                var checks = status.Checks;
                 var output = parsed.InvocationConfiguration.Output;
                 if (settings.Json)
                 {
@@ -57,3 +59,8 @@ internal static class DoctorTool
         }
     }
 }
+
+/// <summary>The JSON output of <c>distdb doctor</c>.</summary>
+[JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.SnakeCaseLower)]
+[JsonSerializable(typeof(IReadOnlyList<Diagnosis>))]
+internal sealed partial class DiagnosisJsonContext : JsonSerializerContext;

@@ -58,7 +58,7 @@ internal static class StatusTool
         }
         else
         {
-            summary.ToTable().Write(output, settings.Csv);
+            StatusTable.Of(summary).Write(output, settings.Csv);
             if (!settings.Csv)
             {
                 ToolConsole.Create(output).Line(summary.Text, new(summary.IsGood ? Color.Green : Color.Red));
@@ -101,7 +101,10 @@ internal static class StatusTool
                         var summary = ClusterSummary.Of(status);
                         exitCode = summary.IsGood ? ExitCode.Success : ExitCode.Failure;
                         live.UpdateTarget(
-                            new Rows(summary.ToTable().ToTable(), new Text(summary.Text, new(summary.IsGood ? Color.Green : Color.Red)))
+                            new Rows(
+                                StatusTable.Of(summary).ToTable(),
+                                new Text(summary.Text, new(summary.IsGood ? Color.Green : Color.Red))
+                            )
                         );
                     },
                     e =>

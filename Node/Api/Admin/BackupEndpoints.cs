@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Text.Json.Serialization;
 using DistDb.Master;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Query;
@@ -18,8 +19,8 @@ namespace DistDb.Node.Api.Admin;
 
 /// <summary>
 /// <c>GET /backup/{database}</c> returns a database as a SQLite file, and <c>GET /backup</c> all databases as a tar archive, both as of one
-/// log entry and from any node. <c>POST /restore/{database}</c> replaces a database on all nodes with a SQLite file; only the master
-/// accepts it.
+/// log entry and from any node. <c>POST /restore/{database}</c> replaces a database on all nodes with a file. <c>GET /backups</c> lists
+/// the scheduled backups, and <c>POST /backups/restore</c> creates a database from them. Only the master restores.
 /// </summary>
 internal static class BackupEndpoints
 {
@@ -40,6 +41,8 @@ internal static class BackupEndpoints
         routes.MapGet("/backup", GetAllAsync).Needs(TokenRole.Admin, IsLocal);
         routes.MapGet("/backup/{database}", GetAsync).Needs(TokenRole.Admin, IsLocal);
         routes.MapPost("/restore/{database}", RestoreAsync).Needs(TokenRole.Admin);
+        routes.MapGet("/backups", ListAsync).Needs(TokenRole.Admin);
+        routes.MapPost("/backups/restore", RestoreStoredAsync).Needs(TokenRole.Admin);
     }
 
     private static Task<IResult> GetAsync(string database, HttpContext context, ClusterNode node, Gates gates) =>
@@ -81,104 +84,182 @@ internal static class BackupEndpoints
             return Results.Empty;
         });
 
+    private static async Task<IResult> ListAsync(HttpContext context, StoredBackups stored, ClusterNode node)
+    {
+        var (backups, failure) = await stored.ListAsync(context.RequestAborted).ConfigureAwait(false);
+        var cluster = node.ClusterId.ToString("n");
+        var answers = backups
+            .Reverse()
+            .Select(b => new BackupAnswer(b.ToString(), b.MadeAt, b.Index, !cluster.StartsWith(b.Cluster ?? "", StringComparison.Ordinal)));
+        return failure is null
+            ? Results.Json(new BackupsAnswer(node.Id.Value, [.. answers]), ApiJsonContext.Default.BackupsAnswer)
+            : Problem.ToResult(failure);
+    }
+
+    private static Task<IResult> RestoreStoredAsync(
+        HttpContext context,
+        StoredBackups stored,
+        ClusterNode node,
+        SchemaGate schema,
+        Gates gates
+    ) => TransferAsync(context, node, gates, async folder =>
+        {
+            var started = Stopwatch.GetTimestamp();
+            var request = await JsonBody
+                .ReadAsync(context, ApiJsonContext.Default.RestoreRequest, """{"database": "earlier", "source": "main", "at": "last"}""")
+                .ConfigureAwait(false);
+            var (name, source) = (ReadName(request.Database), ReadName(request.Source ?? request.Database));
+            if (RefusalToRestore(name, node, schema) is { } refusal)
+            {
+                return refusal;
+            }
+
+            // The leader checks this again, but only after the download.
+            if (node.Databases.Contains(name.Value))
+            {
+                return Problem.ToResult(
+                    new(FailureCode.Conflict, $"The database \"{name}\" already exists. Nothing was restored; choose another name.")
+                );
+            }
+
+            List<string> warnings = [];
+            var failure = await stored
+                .ExtractAsync(request.Backup, request.At, source.Value, folder, warnings, context.RequestAborted)
+                .ConfigureAwait(false);
+            var file = new RestoredFile(DatabaseFile.PathIn(folder, source.Value), name, Replaces: false, ForeignKeys: null, warnings);
+            return failure is null
+                ? await LoadAsync(file, started, context, node, schema).ConfigureAwait(false)
+                : Problem.ToResult(failure);
+        });
+
     private static Task<IResult> RestoreAsync(string database, HttpContext context, ClusterNode node, SchemaGate schema, Gates gates) =>
         TransferAsync(context, node, gates, async folder =>
         {
             var started = Stopwatch.GetTimestamp();
             var name = ReadName(database);
             var (replaces, wanted) = (ReadFlag(context.Request, "replace") ?? false, ReadFlag(context.Request, "foreign_keys"));
-            if (name.RefusalToReplace() is { } reserved)
+            var source = context.Request.Query.TryGetValue("source", out var text) ? ReadName(text.ToString()).Value : null;
+            if (RefusalToRestore(name, node, schema) is { } refusal)
             {
-                return Problem.ToResult(reserved);
+                return refusal;
             }
 
-            if (!schema.IsMaster)
-            {
-                return Problem.ToResult(schema.Refusal(), [new("master", schema.MasterAddress)]);
-            }
-
-            if (node.Transfers.RefusalToRestore() is { } notYet)
-            {
-                return Problem.ToResult(notYet);
-            }
-
-            var path = Path.Combine(folder, "file.db");
+            var path = Path.Combine(folder, "upload");
             if (await ReceiveAsync(context, path).ConfigureAwait(false) is { } unfit)
             {
                 return Problem.ToResult(unfit);
             }
 
-            List<string> warnings = DatabaseFile.IsInWalMode(path) ? [WalWarning] : [];
-            var backup = BackupFile.Describe(path);
-            var foreignKeys = wanted ?? backup?.ForeignKeys ?? true;
-            var hasForeignKeys = node.Databases.Contains(name.Value) ? node.HasForeignKeys(name.Value) : foreignKeys;
-            if (backup is not null && hasForeignKeys != foreignKeys)
-            {
-                warnings.Add(
-                    $"The database \"{name}\" still {(hasForeignKeys ? "enforces" : "ignores")} foreign keys. To get the backup's setting, "
-                        + "restore it as a new database."
-                );
-            }
-
-            if (
-                await Task.Run(
-                        () => ImportedFile.Prepare(path, hasForeignKeys, node.Extensions, warnings, context.RequestAborted),
-                        context.RequestAborted
-                    )
-                    .ConfigureAwait(false) is
-                { } refusal
-            )
-            {
-                return Problem.ToResult(refusal);
-            }
-
-            var access = ClientAccess.Of(context);
-            var bytes = new FileInfo(path).Length;
-            switch (
-                await node
-                    .Transfers.LoadAsync(
-                        path,
-                        name.Value,
-                        replaces,
-                        foreignKeys,
-                        QueryEndpoint.ClientOf(context),
-                        access.TokenName,
-                        context.RequestAborted
-                    )
-                    .ConfigureAwait(false)
-            )
-            {
-                case WriteResult.Done { Index: var index }:
-                    AnswerHeaders.Set(context.Response, index, node.Id);
-                    return Results.Json(
-                        new RestoreAnswer(
-                            name.Value,
-                            bytes,
-                            index.Value,
-                            node.Id.Value,
-                            Stopwatch.GetElapsedTime(started).TotalMilliseconds,
-                            warnings
-                        ),
-                        ApiJsonContext.Default.RestoreAnswer
-                    );
-                case WriteResult.NotDone { Failure: { Code: FailureCode.NotMaster } }:
-                    return Problem.ToResult(schema.Refusal(), [new("master", schema.MasterAddress)]);
-                case WriteResult.NotDone { Failure: { Code: FailureCode.OutcomeUnknown } failure }:
-                    return Problem.ToResult(
-                        failure with
-                        {
-                            Detail =
-                                $"The cluster did not confirm in time that the database \"{name}\" was replaced. It "
-                                + "contains either the old data or the complete file; check it, and send the file "
-                                + "again if necessary.",
-                        }
-                    );
-                case WriteResult.NotDone { Failure: var failure }:
-                    return Problem.ToResult(failure);
-                case var result:
-                    throw new UnreachableException(result.GetType().Name);
-            }
+            path = source is null ? path : await UnpackAsync(path, source, folder, context.RequestAborted).ConfigureAwait(false);
+            var file = new RestoredFile(path, name, replaces, wanted, DatabaseFile.IsInWalMode(path) ? [WalWarning] : []);
+            return await LoadAsync(file, started, context, node, schema).ConfigureAwait(false);
         });
+
+    /// <summary>Why this node cannot restore a database now, or null.</summary>
+    private static IResult? RefusalToRestore(DatabaseName name, ClusterNode node, SchemaGate schema) =>
+        name.RefusalToReplace() is { } reserved ? Problem.ToResult(reserved)
+        : !schema.IsMaster ? Problem.ToResult(schema.Refusal(), [new("master", schema.MasterAddress)])
+        : node.Transfers.RefusalToRestore() is { } notYet ? Problem.ToResult(notYet)
+        : null;
+
+    /// <summary>Replaces a backup of all databases with the file of one, and returns its path.</summary>
+    /// <exception cref="RequestRejectedException">The backup is damaged, or lacks the database.</exception>
+    private static async Task<string> UnpackAsync(string tar, string database, string folder, CancellationToken cancellation)
+    {
+        IReadOnlyList<string> listed;
+        try
+        {
+            listed = await BackupReader.ExtractAsync(tar, folder, name => name == database, cancellation).ConfigureAwait(false);
+        }
+        catch (InvalidDataException e)
+        {
+            throw new RequestRejectedException(FailureCode.BadRequest, $"{e.Message.TrimEnd('.')}. Nothing was restored.");
+        }
+
+        FileRemoval.Delete(tar);
+        return listed.Contains(database)
+            ? DatabaseFile.PathIn(folder, database)
+            : throw new RequestRejectedException(
+                FailureCode.BadRequest,
+                $"The backup does not contain the database \"{database}\". It contains: {string.Join(", ", listed)}. Nothing was restored."
+            );
+    }
+
+    /// <summary>Checks a file, and loads it on all nodes.</summary>
+    /// <param name="started">The timestamp of the request's start.</param>
+    private static async Task<IResult> LoadAsync(RestoredFile file, long started, HttpContext context, ClusterNode node, SchemaGate schema)
+    {
+        var (path, name, replaces, wanted, warnings) = file;
+        var backup = BackupFile.Describe(path);
+        var foreignKeys = wanted ?? backup?.ForeignKeys ?? true;
+        var hasForeignKeys = node.Databases.Contains(name.Value) ? node.HasForeignKeys(name.Value) : foreignKeys;
+        if (backup is not null && hasForeignKeys != foreignKeys)
+        {
+            warnings.Add(
+                $"The database \"{name}\" still {(hasForeignKeys ? "enforces" : "ignores")} foreign keys. To get the backup's setting, "
+                    + "restore it as a new database."
+            );
+        }
+
+        if (
+            await Task.Run(
+                    () => ImportedFile.Prepare(path, hasForeignKeys, node.Extensions, warnings, context.RequestAborted),
+                    context.RequestAborted
+                )
+                .ConfigureAwait(false) is
+            { } refusal
+        )
+        {
+            return Problem.ToResult(refusal);
+        }
+
+        var access = ClientAccess.Of(context);
+        var bytes = new FileInfo(path).Length;
+        switch (
+            await node
+                .Transfers.LoadAsync(
+                    path,
+                    name.Value,
+                    replaces,
+                    foreignKeys,
+                    QueryEndpoint.ClientOf(context),
+                    access.TokenName,
+                    context.RequestAborted
+                )
+                .ConfigureAwait(false)
+        )
+        {
+            case WriteResult.Done { Index: var index }:
+                AnswerHeaders.Set(context.Response, index, node.Id);
+                return Results.Json(
+                    new RestoreAnswer(
+                        name.Value,
+                        bytes,
+                        index.Value,
+                        node.Id.Value,
+                        Stopwatch.GetElapsedTime(started).TotalMilliseconds,
+                        warnings
+                    ),
+                    ApiJsonContext.Default.RestoreAnswer
+                );
+            case WriteResult.NotDone { Failure: { Code: FailureCode.NotMaster } }:
+                return Problem.ToResult(schema.Refusal(), [new("master", schema.MasterAddress)]);
+            case WriteResult.NotDone { Failure: { Code: FailureCode.OutcomeUnknown } failure }:
+                return Problem.ToResult(
+                    failure with
+                    {
+                        Detail =
+                            $"The cluster did not confirm in time that the database \"{name}\" was replaced. It "
+                            + "contains either the old data or the complete file; check it, and send the file "
+                            + "again if necessary.",
+                    }
+                );
+            case WriteResult.NotDone { Failure: var failure }:
+                return Problem.ToResult(failure);
+            case var result:
+                throw new UnreachableException(result.GetType().Name);
+        }
+    }
 
     /// <summary>Runs a handler with its own temporary folder. Only a few run at the same time.</summary>
     private static async Task<IResult> TransferAsync(HttpContext context, ClusterNode node, Gates gates, Func<string, Task<IResult>> handle)
@@ -260,8 +341,8 @@ internal static class BackupEndpoints
         return null;
     }
 
-    private static DatabaseName ReadName(string text) =>
-        DatabaseName.TryParse(text, out var name) && !name.IsInternal
+    private static DatabaseName ReadName(string? text) =>
+        DatabaseName.TryParse(text ?? "", out var name) && !name.IsInternal
             ? name
             : throw new RequestRejectedException(
                 FailureCode.BadRequest,
@@ -300,9 +381,31 @@ internal static class BackupEndpoints
         response.Headers.ContentDisposition = new ContentDispositionHeaderValue("attachment") { FileName = fileName }.ToString();
         AnswerHeaders.Set(response, new LogIndex(index), node.Id);
     }
+
+    /// <summary>A SQLite file that becomes a database.</summary>
+    /// <param name="ForeignKeys">Whether a new database enforces foreign keys; null for the backup's setting.</param>
+    private sealed record RestoredFile(string Path, DatabaseName Name, bool Replaces, bool? ForeignKeys, List<string> Warnings);
 }
 
-/// <summary>The response of <c>POST /restore/{database}</c>.</summary>
+/// <summary>The response of <c>GET /backups</c>.</summary>
+/// <param name="Node">The node that responds.</param>
+/// <param name="Backups">The backups in its <c>--backup-to</c>, newest first.</param>
+internal sealed record BackupsAnswer(int Node, IReadOnlyList<BackupAnswer> Backups);
+
+/// <summary>A scheduled backup.</summary>
+/// <param name="Index">The last log entry included.</param>
+/// <param name="IsOfOtherCluster">Whether another cluster has made it, such as the one from which this was restored.</param>
+internal sealed record BackupAnswer(string Name, DateTimeOffset MadeAt, long Index, bool IsOfOtherCluster);
+
+/// <summary>The body of <c>POST /backups/restore</c>.</summary>
+/// <param name="Database">The database to create.</param>
+/// <param name="Source">The database in the backup; null for the one with the same name.</param>
+/// <param name="Backup">The backup's name; null for the newest one, or the newest before <paramref name="At"/>.</param>
+/// <param name="At">A time, the number of a log entry, or <c>last</c>; null to restore the backup unchanged.</param>
+[JsonUnmappedMemberHandling(JsonUnmappedMemberHandling.Disallow)]
+internal sealed record RestoreRequest([property: JsonRequired] string Database, string? Source, string? Backup, string? At);
+
+/// <summary>The response of <c>POST /restore/{database}</c> and <c>POST /backups/restore</c>.</summary>
 /// <param name="Bytes">Size of its file on all nodes.</param>
 /// <param name="Index">The log index of the change.</param>
 /// <param name="Node">The node that responds.</param>

@@ -14,7 +14,15 @@ namespace DistDb.Node.Api.Pipeline;
 internal sealed partial class RequestMetrics(NodeInstruments instruments, NodeId node, ILogger<RequestMetrics> logger)
 {
     /// <summary>Routes that are polled by machines, or whose responses do not end.</summary>
-    private static readonly HashSet<string> _untraced = ["/health", "/health/live", "/health/ready", "/metrics", "/events"];
+    private static readonly HashSet<string> _untraced =
+    [
+        "/health",
+        "/health/live",
+        "/health/ready",
+        "/metrics",
+        "/events",
+        "/cluster/samples",
+    ];
 
     private static readonly string[] _codes = [.. Enumerable.Range(0, 600).Select(code => code.ToString(CultureInfo.InvariantCulture))];
 

@@ -1,4 +1,3 @@
-using DistDb.Node.Backups;
 using DistDb.Node.Platform;
 using DistDb.Node.Telemetry;
 
@@ -6,12 +5,12 @@ namespace DistDb.Node.Api.Status;
 
 /// <summary>Reads the state of this node's machine. Thread safe.</summary>
 /// <param name="folder">The folder with the node's files.</param>
-/// <param name="backups">Scheduled backups; null for none.</param>
+/// <param name="databaseBytes">Returns the total size of the databases.</param>
 /// <param name="certificateExpiresAt">Returns when the current certificate expires; null without TLS.</param>
 /// <param name="instruments">The durations of disk syncs.</param>
 internal sealed class MachineMonitor(
     string folder,
-    BackupScheduleOptions? backups,
+    Func<long> databaseBytes,
     Func<DateTimeOffset?> certificateExpiresAt,
     NodeInstruments instruments,
     TimeProvider time
@@ -54,7 +53,7 @@ internal sealed class MachineMonitor(
             OpenFiles = Try(HostSystem.Current.CountOpenFiles),
             OpenFilesMax = HostSystem.Current.FindOpenFilesMax(),
             CertificateExpiresAt = certificateExpiresAt(),
-            BackupIntervalS = backups?.Interval.TotalSeconds,
+            DatabaseBytes = databaseBytes(),
         };
 
     /// <summary>Null if the operating system does not provide the value.</summary>

@@ -1,6 +1,6 @@
 namespace DistDb.Node.Api.Status;
 
-/// <summary>A node's machine and configuration, as far as they can cause problems. <c>distdb doctor</c> checks these values.</summary>
+/// <summary>A node's machine and configuration, as far as they can cause problems. <see cref="ClusterDiagnosis"/> checks them.</summary>
 internal sealed record MachineStatus
 {
     /// <summary>The node's clock when it created this status, in UTC.</summary>
@@ -21,6 +21,6 @@ internal sealed record MachineStatus
     /// <summary>When the node's certificate expires, in UTC; null without TLS.</summary>
     public required DateTimeOffset? CertificateExpiresAt { get; init; }
 
-    /// <summary>Interval of scheduled backups in seconds; null if this node creates none.</summary>
-    public required double? BackupIntervalS { get; init; }
+    /// <summary>Total size of the node's databases.</summary>
+    public long DatabaseBytes { get; init; }
 }

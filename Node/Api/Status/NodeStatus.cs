@@ -65,6 +65,15 @@ internal sealed record NodeStatus
     /// <summary>The time of the newest scheduled backup; null if there is none, or this node does not make backups.</summary>
     public DateTimeOffset? NewestBackupAt { get; init; }
 
+    /// <summary>This node's scheduled backups; null if it makes none, and for tokens that are limited to some databases.</summary>
+    public BackupScheduleStatus? Backups { get; init; }
+
+    /// <summary>This node's log archive; null if it has none, and for tokens that are limited to some databases.</summary>
+    public ArchiveStatus? Archive { get; init; }
+
+    /// <summary>On the leader, the databases whose writes are blocked; null if there are none.</summary>
+    public IReadOnlyList<BlockedWritesStatus>? BlockedWrites { get; init; }
+
     /// <summary>Set while the node replaces its content and does not serve clients; otherwise null.</summary>
     public RepairStatus? Repair { get; init; }
 
@@ -92,7 +101,10 @@ internal sealed record NodeStatus
             : this with
             {
                 Databases = Databases?.Where(d => access.MayUse(d.Name)).ToList(),
+                BlockedWrites = BlockedWrites?.Where(b => access.MayUse(b.Database)).ToList() is [_, ..] visible ? visible : null,
                 Machine = null,
+                Backups = null,
+                Archive = null,
                 Verifying = null,
                 Peers = [.. Peers.Select(p => p.Problem is null ? p : p with { Problem = "not connected" })],
                 Verification = Verification is not { } v
@@ -114,6 +126,7 @@ internal sealed record NodeStatus
 /// <param name="LastContactMs">Milliseconds since its last message; null if there was none.</param>
 /// <param name="Lag">The number of committed entries that it had not applied at its last report; null if it never reported.</param>
 /// <param name="Problem">Why it is not connected; null if it is.</param>
+/// <param name="LagS">Seconds since the oldest of the entries in <paramref name="Lag"/> was committed; null if it never reported.</param>
 internal sealed record PeerStatus(
     int Id,
     string Address,
@@ -122,8 +135,40 @@ internal sealed record PeerStatus(
     bool Reachable,
     long? LastContactMs,
     long? Lag,
-    string? Problem
+    string? Problem,
+    double? LagS = null
 );
+
+/// <summary>The writes and transactions that wait for a database on the leader.</summary>
+/// <param name="Count">How many wait; zero if they have just timed out.</param>
+/// <param name="LongestS">The longest wait in seconds.</param>
+/// <param name="BlockedBy">The activity id of the transaction or write that blocks them; null if unknown.</param>
+internal sealed record BlockedWritesStatus(string Database, int Count, double LongestS, string? BlockedBy);
+
+/// <summary>A node's scheduled backups.</summary>
+/// <param name="Target">Their folder or bucket.</param>
+/// <param name="KeptCount">How many are kept.</param>
+/// <param name="NextAt">When the node makes its next attempt; in the past during one, and null before the first.</param>
+/// <param name="LastFailure">Null if there was none since the node's start.</param>
+internal sealed record BackupScheduleStatus(
+    string Target,
+    double IntervalS,
+    int KeptCount,
+    DateTimeOffset? NextAt,
+    FailureStatus? LastFailure
+);
+
+/// <summary>A node's log archive.</summary>
+/// <param name="Target">Its folder or bucket.</param>
+/// <param name="IntervalS">Seconds after which a file is completed.</param>
+/// <param name="LagS">Seconds since the oldest entry that is not archived was committed, or since the node's start; zero for none.</param>
+/// <param name="LastFailure">Null if there was none since the node's start.</param>
+internal sealed record ArchiveStatus(string Target, double IntervalS, double LagS, FailureStatus? LastFailure);
+
+/// <summary>A failure of a backup or of the archive.</summary>
+/// <param name="Reason">The error, without a final period.</param>
+/// <param name="IsResolved">Whether the target has worked since then.</param>
+internal sealed record FailureStatus(DateTimeOffset At, string Reason, bool IsResolved);
 
 /// <summary>The progress of a snapshot that this node is fetching.</summary>
 /// <param name="ArrivedBytes">Received bytes.</param>
@@ -164,6 +209,12 @@ internal sealed record CounterStatus(
 /// <param name="Nodes">All nodes, by id.</param>
 internal sealed record ClusterStatus(int Node, int Master, int? Leader, IReadOnlyList<ClusterMemberStatus> Nodes)
 {
+    /// <summary>The diagnosis of this status, so it contains only what the client may see.</summary>
+    public IReadOnlyList<Diagnosis> Checks => ClusterDiagnosis.Of(this);
+
+    /// <summary>The number of committed entries that a node has yet to apply.</summary>
+    internal long LagOf(NodeStatus node) => Math.Max(0, Nodes.Max(n => n.Status?.CommitIndex ?? 0) - node.AppliedIndex);
+
     /// <inheritdoc cref="NodeStatus.For"/>
     internal ClusterStatus For(ClientAccess access) =>
         access.Databases.Count == 0 ? this : this with { Nodes = [.. Nodes.Select(n => n with { Status = n.Status?.For(access) })] };

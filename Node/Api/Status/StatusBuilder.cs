@@ -10,7 +10,11 @@ namespace DistDb.Node.Api.Status;
 /// <summary>Creates the status of this node and of the cluster.</summary>
 internal sealed class StatusBuilder(ClusterNode node, MachineMonitor machine, BackupSchedule? backups = null)
 {
+    /// <summary>An error can quote a long response of a store, and the status is sent several times a second.</summary>
+    private const int ReasonLengthMax = 1000;
+
     private readonly long _started = Stopwatch.GetTimestamp();
+    private readonly CommitTimes _commits = new(node.Time);
 
     /// <param name="listsDatabases">Whether to include the databases, which takes time if there are many.</param>
     public NodeStatus Node(bool listsDatabases = true) =>
@@ -41,6 +45,15 @@ internal sealed class StatusBuilder(ClusterNode node, MachineMonitor machine, Ba
             Verifying = node.VerificationProgress,
             ArchivedIndex = node.ArchivedIndex?.Value,
             NewestBackupAt = backups?.NewestAt,
+            Backups = backups is { Options: var schedule }
+                ? new(schedule.Target, schedule.Interval.TotalSeconds, schedule.KeptCount, backups.NextAt, Failure(backups.LastFailure))
+                : null,
+            Archive = node.Archive is { } a
+                ? new(a.Target, a.Interval.TotalSeconds, _commits.SecondsBehind(a.Index.Value), Failure(a.LastFailure))
+                : null,
+            BlockedWrites = node.BlockedWrites is [_, ..] blocked
+                ? [.. blocked.Select(b => new BlockedWritesStatus(b.Database, b.Count, Math.Round(b.Longest.TotalSeconds, 1), b.BlockedBy))]
+                : null,
             Repair = node.Repair is { } r ? new(r.Reason, r.Since, r.Step, r.QuarantineFolder) : null,
             ClusterId = node.ClusterId == Guid.Empty ? null : node.ClusterId,
             Peers = [.. node.Peers.Select(Peer)],
@@ -56,9 +69,12 @@ internal sealed class StatusBuilder(ClusterNode node, MachineMonitor machine, Ba
     public byte[] WriteNode(ClientAccess reader) =>
         JsonSerializer.SerializeToUtf8Bytes(Node().For(reader), NodeStatusJsonContext.Default.NodeStatus);
 
-    /// <summary>The node's status for its peers, as JSON.</summary>
-    public byte[] WriteReport() =>
-        JsonSerializer.SerializeToUtf8Bytes(Node(listsDatabases: false), NodeStatusJsonContext.Default.NodeStatus);
+    /// <summary>The node's status for its peers, as JSON. Call it regularly, because it also notes when entries are committed.</summary>
+    public byte[] WriteReport()
+    {
+        _commits.Add(node.CommitIndex.Value);
+        return JsonSerializer.SerializeToUtf8Bytes(Node(listsDatabases: false), NodeStatusJsonContext.Default.NodeStatus);
+    }
 
     /// <param name="listsDatabases">Whether to include this node's databases.</param>
     public ClusterStatus Cluster(bool listsDatabases = true) =>
@@ -79,6 +95,9 @@ internal sealed class StatusBuilder(ClusterNode node, MachineMonitor machine, Ba
             counters.ReadP99Ms,
             counters.WriteP99Ms
         );
+
+    private static FailureStatus? Failure(TargetFailure? failure) =>
+        failure is null ? null : new(failure.At, failure.Reason[..Math.Min(failure.Reason.Length, ReasonLengthMax)], failure.IsResolved);
 
     private static long? LastContactMs(PeerView peer) =>
         peer.Link.Silence is { } silence ? Math.Max(0, (long)silence.TotalMilliseconds) : null;
@@ -119,7 +138,7 @@ internal sealed class StatusBuilder(ClusterNode node, MachineMonitor machine, Ba
     private PeerStatus Peer(NodeId id)
     {
         var peer = node.ViewOf(id);
-        long? lag = AppliedIndexOf(peer) is { } applied ? Math.Max(0, node.CommitIndex.Value - applied) : null;
+        var applied = AppliedIndexOf(peer);
         return new(
             id.Value,
             node.AddressOf(id),
@@ -127,8 +146,9 @@ internal sealed class StatusBuilder(ClusterNode node, MachineMonitor machine, Ba
             Suffrage(node.Membership.Find(id)),
             peer.Link.IsReachable,
             LastContactMs(peer),
-            lag,
-            peer.Link.IsConnected ? null : peer.Link.Problem
+            applied is null ? null : Math.Max(0, node.CommitIndex.Value - applied.Value),
+            peer.Link.IsConnected ? null : peer.Link.Problem,
+            applied is null ? null : _commits.SecondsBehind(applied.Value)
         );
     }
 

@@ -1,16 +1,30 @@
+using System.Globalization;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
+using DistDb.Node.Replication;
 using Microsoft.AspNetCore.Http.HttpResults;
 
 namespace DistDb.Node.Api.Status;
 
-/// <summary><c>GET /status</c> returns the status of this node, and <c>GET /cluster</c> that of all nodes.</summary>
+/// <summary>
+/// <c>GET /status</c> returns the status of this node, <c>GET /cluster</c> that of all nodes, and <c>GET /cluster/samples</c> their load in
+/// the last hour.
+/// </summary>
 internal static class StatusEndpoints
 {
     public static void Map(IEndpointRouteBuilder routes)
     {
         routes.MapGet("/status", Status).Needs(TokenRole.Read);
         routes.MapGet("/cluster", Cluster).Needs(TokenRole.Read);
+        routes.MapGet("/cluster/samples", Samples).Needs(TokenRole.Read);
+    }
+
+    private static JsonHttpResult<SamplesAnswer> Samples(HttpContext context, ClusterSamples samples, ClusterNode node)
+    {
+        var (text, afterMs) = (context.Request.Query["after_ms"].ToString(), 0L);
+        return text.Length == 0 || long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out afterMs)
+            ? TypedResults.Json(new SamplesAnswer(node.Id.Value, samples.After(afterMs)), ApiJsonContext.Default.SamplesAnswer)
+            : throw new RequestRejectedException(FailureCode.BadRequest, $"\"after_ms\" must be a sample's time_ms, not \"{text}\".");
     }
 
     private static FileContentHttpResult Status(HttpContext context, StatusBuilder status) =>

@@ -3,10 +3,13 @@ using DistDb.Node.Replication;
 namespace DistDb.Node.Api.Status;
 
 /// <summary>
-/// Sends this node's status to all peers every 250 ms, so that any node can show the whole cluster and detect unreachable nodes.
+/// Sends this node's status to all peers every 250 ms, so that any node can show the whole cluster and detect unreachable nodes. Also
+/// takes a sample of the cluster every second.
 /// </summary>
-internal sealed class StatusReporter(ClusterNode node, StatusBuilder status) : BackgroundService
+internal sealed class StatusReporter(ClusterNode node, StatusBuilder status, ClusterSamples samples) : BackgroundService
 {
+    private const int ReportsPerSample = 4;
+
     private static readonly TimeSpan _interval = TimeSpan.FromMilliseconds(250);
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
@@ -14,9 +17,13 @@ internal sealed class StatusReporter(ClusterNode node, StatusBuilder status) : B
         using var timer = new PeriodicTimer(_interval);
         try
         {
-            while (await timer.WaitForNextTickAsync(stoppingToken).ConfigureAwait(false))
+            for (var count = 1L; await timer.WaitForNextTickAsync(stoppingToken).ConfigureAwait(false); count++)
             {
                 node.Report(status.WriteReport());
+                if (count % ReportsPerSample == 0)
+                {
+                    samples.Add(status.Cluster(listsDatabases: false), node.Time.GetUtcNow());
+                }
             }
         }
         catch (OperationCanceledException)

@@ -2,7 +2,7 @@ import { AppShell, Burger, Center, Group, Loader, Text } from '@mantine/core'
 import { useDisclosure } from '@mantine/hooks'
 import { lazy, Suspense, useEffect, type ComponentType } from 'react'
 import { ErrorBoundary } from './components/ErrorBoundary'
-import { ClusterIcon, DataIcon, HistoryIcon, MasterIcon, OperationsIcon, SqlIcon, type IconProps } from './icons'
+import { BackupsIcon, ClusterIcon, DataIcon, HistoryIcon, MasterIcon, OperationsIcon, SqlIcon, type IconProps } from './icons'
 import { ClusterPage } from './pages/cluster/ClusterPage'
 import { SignInPage } from './pages/signin/SignInPage'
 import { BackupNotice } from './shell/BackupNotice'
@@ -28,6 +28,7 @@ const loaders = {
   data: () => import('./pages/data/DataPage'),
   operations: () => import('./pages/operations/OperationsPage'),
   master: () => import('./pages/master/MasterPage'),
+  backups: () => import('./pages/backups/BackupsPage'),
   history: () => import('./pages/history/HistoryPage'),
   sql: () => import('./pages/sql/SqlPage'),
 }
@@ -38,6 +39,7 @@ const pages: PageEntry[] = [
   { path: 'data', title: 'Data', Icon: DataIcon, Page: lazy(loaders.data) },
   { path: 'operations', title: 'Operations', Icon: OperationsIcon, Page: lazy(loaders.operations) },
   { path: 'master', title: 'Master', Icon: MasterIcon, Page: lazy(loaders.master) },
+  { path: 'backups', title: 'Backups', Icon: BackupsIcon, Page: lazy(loaders.backups) },
   { path: 'history', title: 'Query log', Icon: HistoryIcon, Page: lazy(loaders.history) },
 ]
 

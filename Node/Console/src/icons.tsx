@@ -55,6 +55,7 @@ export const HistoryIcon = icon(
     <path d="M3.5 12a8.5 8.5 0 1 0 2.6-6.1L3.5 8.4M3.5 4v4.4h4.4M12 7.5V12l3 2" />
   </>,
 )
+export const BackupsIcon = icon(<path d="M3.5 4.5h17v4h-17zM5 8.5v11h14v-11M10 12.5h4" />)
 export const SunIcon = icon(
   <>
     <circle cx="12" cy="12" r="4" />

@@ -137,6 +137,9 @@ public sealed partial class OpenApiTests
     [InlineData(typeof(SavedQueryChangeAnswer))]
     [InlineData(typeof(RevokedTokenAnswer))]
     [InlineData(typeof(RestoreAnswer))]
+    [InlineData(typeof(BackupsAnswer))]
+    [InlineData(typeof(RestoreRequest))]
+    [InlineData(typeof(SamplesAnswer))]
     [InlineData(typeof(QueuedWriteAnswer))]
     public void Documented_fields_match_the_wire_types(Type type) => CompareRecord(type, []);
 

@@ -1,7 +1,6 @@
 using DistDb.Node.Api.Status;
 using DistDb.Tests.Support;
 using DistDb.Tools;
-using DistDb.Tools.Admin;
 
 namespace DistDb.Tests.Integration.Tools;
 

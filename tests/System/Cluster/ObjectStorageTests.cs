@@ -106,6 +106,96 @@ public sealed class ObjectStorageTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Failing_store_is_a_problem_until_it_works_again()
+    {
+        _server.Fault = _ => ObjectStoreFault.Unavailable;
+        await using var cluster = ProcessCluster.Create(
+            0,
+            _ => ["--backup-to", "s3://bucket/backups", "--backup-every", "2s", "--archive", "s3://bucket/log", "--archive-every", "1s"],
+            _ => Variables
+        );
+        cluster.StartAll();
+        await cluster.WaitUntilReadyAsync();
+
+        await cluster.WaitUntilAsync("both failures are reported", async () => (await ProblemsAsync()).Length == 2);
+        (await ProblemsAsync())
+            .Should()
+            .SatisfyRespectively(
+                backups => backups.Should().StartWith("Node 0 cannot back up to s3://bucket/backups: "),
+                archive => archive.Should().StartWith("Node 0 cannot archive to s3://bucket/log: ")
+            );
+        (await cluster.Master.GetAsync("/backups")).Detail.Should().Contain("cannot be listed");
+
+        _server.Fault = _ => ObjectStoreFault.None;
+        await cluster.WaitUntilAsync("both work again", async () => (await ProblemsAsync()).Length == 0);
+        var status = (await cluster.Master.GetAsync("/status")).Json;
+        status.GetProperty("backups").GetProperty("last_failure").GetProperty("is_resolved").GetBoolean().Should().BeTrue();
+
+        async Task<string[]> ProblemsAsync() =>
+            [
+                .. (await cluster.Master.GetAsync("/cluster"))
+                    .Json.GetProperty("checks")
+                    .EnumerateArray()
+                    .Where(c => c.GetProperty("name").GetString() is "backups" or "archive" && !c.GetProperty("ok").GetBoolean())
+                    .Select(c => c.GetProperty("detail").GetString()!),
+            ];
+    }
+
+    [Fact]
+    public async Task Master_restores_encrypted_backups_and_points_in_time_into_new_databases()
+    {
+        var key = Path.GetTempFileName();
+        await File.WriteAllTextAsync(key, new string('a', 64), TestContext.Current.CancellationToken);
+        await using var cluster = ProcessCluster.Create(
+            1,
+            _ => ["--backup-to", "s3://bucket/backups", "--archive", "s3://bucket/log", "--archive-every", "1s", "--backup-key-file", key],
+            _ => Variables
+        );
+        cluster.StartAll();
+        await cluster.WaitUntilReadyAsync();
+        File.Delete(key);
+        await cluster.WaitUntilAsync("there is a backup", () => HasBackup);
+        (await cluster.Master.ExecAsync("CREATE TABLE t(a)")).IsOk.Should().BeTrue();
+        var index = (await cluster.Master.ExecAsync("INSERT INTO t VALUES (7)")).Index;
+        await cluster.WaitUntilArchivedAsync((await cluster.Master.ExecAsync("UPDATE t SET a = 8")).Index);
+        var backup = (await cluster[1].GetAsync("/backups")).Json.GetProperty("backups")[0];
+        backup.GetProperty("is_of_other_cluster").GetBoolean().Should().BeFalse();
+
+        await ShouldRestoreAsync("seven", $""" "at":"{index}" """, "SELECT a FROM t", 7);
+        await ShouldRestoreAsync("eight", """ "at":"last" """, "SELECT a FROM t", 8);
+        var name = $""" "backup":"{backup.GetProperty("name")}" """;
+        await ShouldRestoreAsync("empty", name, "SELECT count(*) FROM sqlite_schema WHERE name = 't'", 0);
+
+        (await cluster[1].PostAsync("/backups/restore", """{"database":"x"}""")).Code.Should().Be("not_master");
+        (string Body, string Code, string Detail)[] refused =
+        [
+            ("""{"database":"main"}""", "conflict", "already exists"),
+            ("""{"database":null}""", "bad_request", "not a valid database name"),
+            ("""{"database":"x"}""", "no_such_database", "It contains: main"),
+            ("""{"database":"x","at":"last"}""", "no_such_database", "nor was it created"),
+            ("""{"database":"x","backup":"../log/other.tar"}""", "bad_request", "not the name of a backup"),
+            ("""{"database":"x","backup":"distdb-20200101T000000Z-1.tar"}""", "conflict", "cannot be used"),
+            ("""{"database":"x","source":"main","at":"noon"}""", "bad_request", "not a valid point"),
+            ("""{"database":"x","source":"main","at":"2020-01-01T00:00:00Z"}""", "conflict", "Use an older backup"),
+            ("""{"database":"x","source":"main","at":"2999-01-01T00:00:00Z"}""", "conflict", "The archive ends"),
+        ];
+        foreach (var (body, code, detail) in refused)
+        {
+            var answer = await cluster.Master.PostAsync("/backups/restore", body);
+            answer.Code.Should().Be(code, answer.Text);
+            answer.Detail.Should().Contain(detail);
+        }
+
+        async Task ShouldRestoreAsync(string database, string what, string query, long value)
+        {
+            var answer = await cluster.Master.PostAsync("/backups/restore", $$"""{"database":"{{database}}","source":"main",{{what}}}""");
+            answer.IsOk.Should().BeTrue(answer.Text);
+            var read = $$"""{"command":"query","database":"{{database}}","query":"{{query}}","min_index":{{answer.Index}}}""";
+            (await cluster[1].PostAsync(read)).Scalar.GetInt64().Should().Be(value);
+        }
+    }
+
+    [Fact]
     public async Task New_cluster_starts_from_a_pruned_bucket_after_a_kill_during_the_download()
     {
         string[] options = ["--backup-to", "s3://bucket/b", "--backup-keep", "1", "--archive", "s3://bucket/b", "--archive-every", "1s"];

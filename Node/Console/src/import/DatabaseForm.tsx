@@ -14,11 +14,12 @@ const validName = /^[A-Za-z0-9_-]{1,64}$/
 
 /**
  * Creates a database from a SQLite file or an SQL script. A file can also replace an existing database, and a script can run in it.
+ * If the file is a backup of all databases, `source` is the one to restore.
  */
-export function DatabaseForm({ kind, ...props }: ImportFormProps & { kind: 'sqlite' | 'sql' }) {
+export function DatabaseForm({ kind, source, ...props }: ImportFormProps & { kind: 'sqlite' | 'sql'; source?: string }) {
   const { file, master, databases, onDone } = props
   const connection = useConnection()
-  const [name, setName] = useState(() => nameFrom(file).replace(/[^a-z0-9_]/g, '_'))
+  const [name, setName] = useState(() => source ?? nameFrom(file).replace(/[^a-z0-9_]/g, '_'))
   const [confirmed, setConfirmed] = useState('')
   const [isWal, setWal] = useState(false)
   useEffect(() => {
@@ -26,6 +27,7 @@ export function DatabaseForm({ kind, ...props }: ImportFormProps & { kind: 'sqli
   }, [file])
   const existing = databases.find(d => d.name.toLowerCase() === name.toLowerCase())
   const isReplacing = existing !== undefined && kind === 'sqlite'
+  const query = new URLSearchParams({ replace: String(isReplacing), ...(source !== undefined && { source }) })
   const isAdding = existing !== undefined && kind === 'sql'
   const problem = validName.test(name) ? null : 'Use 1 to 64 letters, digits, _ and -.'
   const run = async (onProgress: (bytes: number) => void, signal: AbortSignal) => {
@@ -33,7 +35,7 @@ export function DatabaseForm({ kind, ...props }: ImportFormProps & { kind: 'sqli
       ? await addSql(connection, master, file, existing.name, signal)
       : kind === 'sql'
         ? await importSql(connection, master, file, name, onProgress, signal)
-        : await restore(`/restore/${encodeURIComponent(name)}${isReplacing ? '?replace' : ''}`, onProgress, signal)
+        : await restore(`/restore/${encodeURIComponent(name)}?${query}`, onProgress, signal)
     const message = isAdding ? `File imported into ${existing.name}` : `Database "${name}" imported`
     await onDone(message, name, index, hrefOf('data', name))
   }

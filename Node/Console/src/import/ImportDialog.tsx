@@ -6,12 +6,19 @@ import { useConnection, useMasterOrigin } from '../state/cluster'
 import { useDatabases } from '../state/request'
 import { follow } from '../state/route'
 import { showSchemaChange } from '../state/schema'
+import { BackupForm, EncryptedNotice } from './BackupForm'
 import { CsvForm } from './CsvForm'
 import { DatabaseForm } from './DatabaseForm'
 import type { ImportFormProps } from './ImportForm'
 import { kindOf, type FileKind } from './kind'
 
-const titles: Record<FileKind, string> = { sqlite: 'Import SQLite database', sql: 'Import SQL file', csv: 'Import CSV file' }
+const titles: Record<FileKind, string> = {
+  sqlite: 'Import SQLite database',
+  sql: 'Import SQL file',
+  csv: 'Import CSV file',
+  backup: 'Restore backup',
+  encrypted: 'Restore backup',
+}
 
 /** Imports a file: a SQLite or SQL file as a database, and a CSV file into a table. */
 export default function ImportDialog({ file, onClose }: { file: File; onClose: () => void }) {
@@ -60,6 +67,10 @@ export default function ImportDialog({ file, onClose }: { file: File; onClose: (
         <Center h={120}>
           <Loader size="sm" aria-label="Loading" />
         </Center>
+      ) : kind === 'encrypted' ? (
+        <EncryptedNotice />
+      ) : kind === 'backup' ? (
+        <BackupForm {...form} />
       ) : kind === 'csv' ? (
         <CsvForm {...form} />
       ) : (

@@ -1,11 +1,22 @@
 /** What a file can be imported as. */
-export type FileKind = 'sqlite' | 'sql' | 'csv'
+export type FileKind = 'sqlite' | 'sql' | 'csv' | 'backup' | 'encrypted'
 
 const sqliteHeader = 'SQLite format 3\0'
+const encryptedHeader = 'DistDb encrypted'
+const tarMagic = 'ustar\0'
+const tarMagicAt = 257
 
 /** Recognizes a file by its first bytes, or else by its name. */
 export async function kindOf(file: File): Promise<FileKind> {
   const begin = await file.slice(0, sqliteHeader.length).text()
+  if (begin === encryptedHeader) {
+    return 'encrypted'
+  }
+
+  if (begin !== sqliteHeader && (await file.slice(tarMagicAt, tarMagicAt + tarMagic.length).text()) === tarMagic) {
+    return 'backup'
+  }
+
   return begin === sqliteHeader ? 'sqlite' : /\.sql$/i.test(file.name) ? 'sql' : 'csv'
 }
 

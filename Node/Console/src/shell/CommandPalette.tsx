@@ -11,7 +11,15 @@ import { useDatabases, useGet } from '../state/request'
 import { follow, hrefOf, lastHrefOf, withParams } from '../state/route'
 import { useSession } from '../state/session'
 
-const pages = { cluster: 'Cluster', sql: 'SQL', data: 'Data', operations: 'Operations', master: 'Master', history: 'Query log' }
+const pages = {
+  cluster: 'Cluster',
+  sql: 'SQL',
+  data: 'Data',
+  operations: 'Operations',
+  master: 'Master',
+  backups: 'Backups',
+  history: 'Query log',
+}
 
 interface CommandPaletteProps {
   onClose: () => void

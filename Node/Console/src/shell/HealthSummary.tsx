@@ -1,23 +1,36 @@
-import { Group, Text } from '@mantine/core'
+import { Text } from '@mantine/core'
 import { NodeDot } from '../components/NodeDot'
 import { useClusterValue } from '../state/cluster'
-import { healthOf } from '../state/health'
+import { healthOf, problemsOf, problemTitleOf } from '../state/health'
+import { hrefOf } from '../state/route'
 
-/** The number of nodes that are up, shown on every page. */
+/** The number of nodes that are up and the cluster's first problem, shown on every page. */
 export function HealthSummary() {
   const nodes = useClusterValue(cluster => cluster?.nodes.map(m => healthOf(m).health) ?? null)
+  const problems = useClusterValue(cluster => problemsOf(cluster).map(p => p.name))
   if (nodes === null) {
     return null
   }
 
   const up = nodes.filter(h => h === 'good').length
-  const health = up === nodes.length ? 'good' : nodes.includes('bad') ? 'bad' : 'warn'
+  // The number already shows that a node is not up.
+  const [first, ...others] = problems.filter(name => name !== 'nodes' || up === nodes.length)
+  const health = first !== undefined || nodes.includes('bad') ? 'bad' : up === nodes.length ? 'good' : 'warn'
   return (
-    <Group gap={6} wrap="nowrap" role="status">
-      <NodeDot health={health} />
-      <Text size="sm" className="tabular health-text" truncate>
-        {up} of {nodes.length} {nodes.length === 1 ? 'node' : 'nodes'} up
-      </Text>
-    </Group>
+    <div role="status" className="health-summary">
+      <a href={hrefOf('cluster')}>
+        <NodeDot health={health} />
+        <Text size="sm" className="tabular health-text" truncate>
+          {up} of {nodes.length} {nodes.length === 1 ? 'node' : 'nodes'} up
+          {first !== undefined && (
+            <b className="bad-text">
+              {' · '}
+              {problemTitleOf(first)}
+              {others.length > 0 && `, and ${others.length} more`}
+            </b>
+          )}
+        </Text>
+      </a>
+    </div>
   )
 }

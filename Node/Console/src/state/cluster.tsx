@@ -1,38 +1,18 @@
-import { createContext, useEffect, useState, useSyncExternalStore, type ReactNode } from 'react'
+import { createContext, useSyncExternalStore, type ReactNode } from 'react'
 import { Connection, originOf, type ConnectionState } from '../api/connection'
 import type { ClusterStatus, Member } from '../api/types'
 import { useRequired } from './required'
-import { Samples, type Sample } from './samples'
 
-interface Cluster {
-  readonly connection: Connection
-  readonly samples: Samples
-}
-
-const Context = createContext<Cluster | null>(null)
+const Context = createContext<Connection | null>(null)
 
 /** Provides the state of the cluster to the hooks below. */
 export function ClusterProvider({ connection, children }: { connection: Connection; children: ReactNode }) {
-  const [samples] = useState(() => new Samples())
-  useEffect(
-    () =>
-      connection.subscribe(() => {
-        if (connection.state.phase === 'live' && connection.state.cluster) {
-          samples.add(connection.state.cluster, Date.now() / 1000)
-        }
-      }),
-    [connection, samples],
-  )
-  return <Context value={{ connection, samples }}>{children}</Context>
-}
-
-function useContext(): Cluster {
-  return useRequired(Context, 'ClusterProvider')
+  return <Context value={connection}>{children}</Context>
 }
 
 /** The connection for sending requests. */
 export function useConnection(): Connection {
-  return useContext().connection
+  return useRequired(Context, 'ClusterProvider')
 }
 
 /** The live status of the cluster, or null until a node has sent it. Renders the component twice a second. */
@@ -42,13 +22,13 @@ export function useCluster(): ClusterStatus | null {
 
 /** A property of the connection state. Renders the component only if it changes. */
 export function useConnectionState<K extends keyof ConnectionState>(key: K): ConnectionState[K] {
-  const { connection } = useContext()
+  const connection = useConnection()
   return useSyncExternalStore(connection.subscribe, () => connection.state[key])
 }
 
 /** A value derived from the cluster status. Renders the component only if the value's JSON changes. */
 export function useClusterValue<T>(select: (cluster: ClusterStatus | null) => T): T {
-  const { connection } = useContext()
+  const connection = useConnection()
   const json = useSyncExternalStore(connection.subscribe, () => JSON.stringify(select(connection.state.cluster)))
   return JSON.parse(json) as T
 }
@@ -78,10 +58,4 @@ export function useMasterOrigin(): string | null {
   const base = useConnectionState('base')
   // The connected node may have several addresses, and the current one certainly works.
   return master?.reachable && master.id !== node ? master.origin : base
-}
-
-/** The samples of the last 15 minutes. */
-export function useSamples(): readonly Sample[] {
-  const { samples } = useContext()
-  return useSyncExternalStore(samples.subscribe, () => samples.all)
 }

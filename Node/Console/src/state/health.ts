@@ -1,4 +1,4 @@
-import type { Member } from '../api/types'
+import type { ClusterStatus, Diagnosis, Member } from '../api/types'
 
 export type Health = 'good' | 'warn' | 'bad'
 
@@ -21,4 +21,39 @@ export function healthOf({ reachable, status }: Pick<Member, 'reachable' | 'stat
   }
 
   return { health: 'good', text: 'up' }
+}
+
+/** The highest known committed log index. */
+export function commitIndexOf(cluster: ClusterStatus): number {
+  return Math.max(0, ...cluster.nodes.map(m => m.status?.commit_index ?? 0))
+}
+
+/** The number of committed entries that a node has yet to apply, or null if it has never reported its status. */
+export function lagOf(member: Member, cluster: ClusterStatus): number | null {
+  return member.status === null ? null : Math.max(0, commitIndexOf(cluster) - member.status.applied_index)
+}
+
+/** The checks that have found a problem. The node runs them; `distdb doctor` shows the same. */
+export function problemsOf(cluster: ClusterStatus | null): Diagnosis[] {
+  return cluster?.checks.filter(check => !check.ok) ?? []
+}
+
+const problemTitles: Record<string, string> = {
+  nodes: 'Not all nodes are available',
+  writes: 'Writes are blocked',
+  lag: 'A node is behind',
+  versions: 'Versions differ',
+  data: 'Replicas differ',
+  clocks: 'Clocks differ',
+  'disk space': 'Disk space is low',
+  'disk speed': 'A disk is slow',
+  'open files': 'Too many open files',
+  certificates: 'A certificate expires',
+  backups: 'Backups are failing',
+  archive: 'The log archive is behind',
+}
+
+/** A headline for the problem that a check has found. */
+export function problemTitleOf(check: string): string {
+  return problemTitles[check] ?? `Problem with ${check}`
 }

@@ -13,7 +13,7 @@ export function importFile(file: File | null): void {
 export function chooseImportedFile(): void {
   const input = document.createElement('input')
   input.type = 'file'
-  input.accept = '.csv,.tsv,.txt,.sql,.db,.sqlite,.sqlite3'
+  input.accept = '.csv,.tsv,.txt,.sql,.db,.sqlite,.sqlite3,.tar'
   input.onchange = () => importFile(input.files![0] ?? null)
   input.click()
 }

@@ -14,8 +14,9 @@ interface Fetched<T> {
 /**
  * The response to a GET request, sent when the component appears, the path changes, or the page switches to another node.
  * @param version A new value sends the request again.
+ * @param base The origin of the node, if it must be a certain one.
  */
-export function useGet<T>(path: string, version = 0): Fetched<T> {
+export function useGet<T>(path: string, version = 0, base?: string): Fetched<T> {
   const connection = useConnection()
   const node = useConnectionState('node')
   const [round, setRound] = useState(0)
@@ -23,12 +24,12 @@ export function useGet<T>(path: string, version = 0): Fetched<T> {
   useEffect(() => {
     const abort = new AbortController()
     setState(before => ({ ...before, isLoading: true }))
-    connection.request<T>(path, { signal: abort.signal }).then(
+    connection.request<T>(path, { signal: abort.signal, ...(base !== undefined && { base }) }).then(
       data => setState({ data, error: null, isLoading: false }),
       (error: unknown) => abort.signal.aborted || setState(before => ({ ...before, error, isLoading: false })),
     )
     return () => abort.abort()
-  }, [connection, path, node, round, version])
+  }, [connection, path, node, round, version, base])
   const reload = useCallback(() => setRound(r => r + 1), [])
   return { ...state, reload }
 }

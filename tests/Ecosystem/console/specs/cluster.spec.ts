@@ -20,6 +20,18 @@ test('shows the live status of every node, with charts and a replication diagram
   await expect(index).not.toHaveText(before ?? '')
 })
 
+test('the charts begin before the page was opened, and all checks are listed', async ({ page, cluster }) => {
+  const samplesOf = (text: string) => (JSON.parse(text) as { samples: { time_ms: number }[] }).samples
+  await expect.poll(async () => samplesOf((await cluster.get(1, '/cluster/samples')).text).length).toBeGreaterThan(2)
+  const first = page.waitForResponse(r => r.url().endsWith('/cluster/samples?after_ms=0'))
+  await open(page, cluster.url(1), 'cluster')
+  const samples = samplesOf(await (await first).text())
+  expect(samples.length).toBeGreaterThan(2)
+  await page.waitForRequest(r => Number(new URL(r.url()).searchParams.get('after_ms')) >= samples.at(-1)!.time_ms)
+  await expect(page.getByRole('region', { name: 'Writes per second' })).not.toContainText('No data yet')
+  await expect(page.getByRole('region', { name: 'All checks' })).toContainText('No backups are scheduled')
+})
+
 test('a failed node turns red within two seconds, and green again after its restart', async ({ page, cluster }) => {
   await open(page, cluster.url(0), 'cluster')
   const node = page.locator('tr[data-node="2"]')
@@ -28,7 +40,8 @@ test('a failed node turns red within two seconds, and green again after its rest
   // Two seconds are required; the rest is for busy machines.
   await expect(node).toHaveAttribute('data-health', 'bad', { timeout: 5000 })
   await expect(page.getByText('2 of 3 nodes up')).toBeVisible()
-  await expect(page.getByRole('img', { name: /unreachable: node 2/ }).or(page.getByText('no leader'))).toBeVisible()
+  await expect(page.getByRole('group', { name: 'Not all nodes are available' })).toContainText('Node 2 is DOWN')
+  await expect(page.getByRole('img', { name: /unreachable: node 2/ }).or(page.getByText('no leader', { exact: true }))).toBeVisible()
   cluster.startNode(2)
   await expect(node).toHaveAttribute('data-health', 'good', { timeout: 30_000 })
   await cluster.whenReady(2)

@@ -10,6 +10,7 @@ const pages = [
   'master/nodes',
   'master/verification',
   'master/tokens',
+  'backups',
   'history',
 ]
 

@@ -1,7 +1,10 @@
 import { Skeleton } from '@mantine/core'
+import { ErrorAlert } from '../../components/ErrorAlert'
 import { Page } from '../../components/Page'
 import { Panel } from '../../components/Panel'
 import { useCluster } from '../../state/cluster'
+import { useSamples } from '../../state/samples'
+import { Checks, Problems } from './Checks'
 import { ClusterCharts } from './ClusterCharts'
 import { ClusterTiles } from './ClusterTiles'
 import { NodeTable } from './NodeTable'
@@ -10,20 +13,24 @@ import { ReplicationPicture } from './ReplicationPicture'
 /** The live status of all nodes. */
 export function ClusterPage() {
   const cluster = useCluster()
+  const { samples, error } = useSamples()
   return (
     <Page title="Cluster" description={cluster ? `Live status from node ${cluster.node}` : 'Connecting…'}>
       {cluster ? (
         <>
-          <ClusterTiles cluster={cluster} />
+          <Problems cluster={cluster} />
+          <ClusterTiles cluster={cluster} now={samples.at(-1)} />
           <Panel title="Nodes" flush>
             <NodeTable cluster={cluster} />
           </Panel>
+          <ErrorAlert error={error} what="Charts" />
           <div className="charts">
             <Panel title="Replication" className="tall">
               <ReplicationPicture cluster={cluster} />
             </Panel>
-            <ClusterCharts cluster={cluster} />
+            <ClusterCharts cluster={cluster} samples={samples} />
           </div>
+          <Checks cluster={cluster} />
         </>
       ) : (
         <Skeleton height={420} aria-label="Loading" />

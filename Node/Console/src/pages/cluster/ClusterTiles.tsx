@@ -1,14 +1,12 @@
 import type { ReactNode } from 'react'
-import type { ClusterStatus } from '../../api/types'
+import type { ClusterStatus, Sample } from '../../api/types'
 import { formatCompact, formatInteger, formatMs } from '../../format'
-import { useSamples } from '../../state/cluster'
-import { commitIndexOf } from '../../state/samples'
+import { commitIndexOf } from '../../state/health'
 
 /** The most important numbers. */
-export function ClusterTiles({ cluster }: { cluster: ClusterStatus }) {
-  const now = useSamples().at(-1)
+export function ClusterTiles({ cluster, now }: { cluster: ClusterStatus; now: Sample | undefined }) {
   const rate = (value: number | null | undefined) => (value === null || value === undefined ? '–' : formatCompact(value))
-  const latency = now?.writeP99Ms ?? null
+  const latency = now?.write_p99_ms ?? null
   return (
     <dl className="tiles">
       <Tile name="Leader" hint="orders writes">
@@ -19,10 +17,10 @@ export function ClusterTiles({ cluster }: { cluster: ClusterStatus }) {
         {formatInteger(commitIndexOf(cluster))}
       </Tile>
       <Tile name="Writes" hint="per second">
-        {rate(now?.writesPerS)}
+        {rate(now?.writes_per_s)}
       </Tile>
       <Tile name="Reads" hint="per second">
-        {rate(now?.readsPerS)}
+        {rate(now?.reads_per_s)}
       </Tile>
       <Tile name="Write p99" hint="last second">
         {latency === null ? '–' : formatMs(latency)}

@@ -6,8 +6,7 @@ import { NodeDot } from '../../components/NodeDot'
 import { NodeLink } from '../../components/NodeLink'
 import { right, ScrollTable } from '../../components/ScrollTable'
 import { formatBytes, formatDuration, formatInteger, formatMs } from '../../format'
-import { healthOf } from '../../state/health'
-import { lagOf } from '../../state/samples'
+import { healthOf, lagOf } from '../../state/health'
 
 /** The minimum lag to show a node as catching up. In a busy cluster, a smaller lag is normal. */
 const catchUpEntries = 100

@@ -1,7 +1,6 @@
 import type { ClusterStatus, Member } from '../../api/types'
 import { formatCompact } from '../../format'
-import { healthOf } from '../../state/health'
-import { lagOf } from '../../state/samples'
+import { healthOf, lagOf } from '../../state/health'
 
 const width = 360
 const height = 300

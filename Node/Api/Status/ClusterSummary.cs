@@ -1,8 +1,6 @@
 using System.Globalization;
-using DistDb.Node.Api.Status;
-using Spectre.Console;
 
-namespace DistDb.Tools.Admin;
+namespace DistDb.Node.Api.Status;
 
 /// <summary>A readable summary of the cluster's state.</summary>
 /// <param name="Status">The status reported by one node.</param>
@@ -16,9 +14,8 @@ internal sealed record ClusterSummary(
     bool IsGood
 )
 {
-    private const string Up = "up";
-
-    private long CommitIndex => Status.Nodes.Max(node => node.Status?.CommitIndex ?? 0);
+    /// <summary>The health of a node without problems.</summary>
+    public const string Up = "up";
 
     public static ClusterSummary Of(ClusterStatus status)
     {
@@ -45,44 +42,6 @@ internal sealed record ClusterSummary(
         return new(status, nodes, text, hasMajority && bad.Length == 0);
     }
 
-    public ToolTable ToTable()
-    {
-        var table = new ToolTable(
-            "id",
-            "address",
-            "role",
-            "raft",
-            "health",
-            "applied",
-            "lag",
-            "last contact ms",
-            "writes",
-            "reads",
-            "version"
-        );
-        foreach (var (node, health) in Nodes)
-        {
-            var told = node.Status;
-            table.Add(
-                Number(node.Id),
-                node.Address,
-                node.Suffrage == "voter" ? node.Role : $"{node.Role} ({node.Suffrage.Replace('_', ' ')})",
-                node.Id == Status.Leader ? "leader"
-                    : told is { RaftRole: not "leader" } && node.Reachable ? told.RaftRole
-                    : "",
-                new(health, health == Up ? Color.Green : Color.Red),
-                Number(told?.AppliedIndex),
-                Number(told is null ? null : Math.Max(0, CommitIndex - told.AppliedIndex)),
-                node.LastContactMs is { } ms ? Number(ms) : "never",
-                Number(told?.Counters.Writes),
-                Number(told?.Counters.Reads),
-                told?.Versions.Distdb ?? ""
-            );
-        }
-
-        return table;
-    }
-
     private static string HealthOf(ClusterMemberStatus node) =>
         node switch
         {
@@ -96,6 +55,4 @@ internal sealed record ClusterSummary(
             { Status.Ready: false } => "not ready",
             _ => Up,
         };
-
-    private static string Number(long? value) => value?.ToString(CultureInfo.InvariantCulture) ?? "";
 }

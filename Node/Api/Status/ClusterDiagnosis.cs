@@ -1,0 +1,235 @@
+using System.Globalization;
+
+namespace DistDb.Node.Api.Status;
+
+/// <summary>The result of a check.</summary>
+/// <param name="Ok">Whether there is no problem.</param>
+/// <param name="Advice">What to do; null if there is no problem.</param>
+internal sealed record Diagnosis(string Name, bool Ok, string Detail, string? Advice);
+
+/// <summary>
+/// Checks the status of a cluster, for <c>distdb doctor</c> and the console. The limits are so wide that a healthy cluster on a laptop has
+/// no problems.
+/// </summary>
+internal static class ClusterDiagnosis
+{
+    private const long LagMax = 1000;
+
+    /// <summary>Several times the age of a node's last report.</summary>
+    private const double LagSecondsMax = 3;
+
+    /// <summary>In addition to the archive's interval, a file may take this long to be written and uploaded.</summary>
+    private const double ArchiveDelaySecondsMax = 60;
+
+    /// <summary>More databases would make the text unreadable.</summary>
+    private const int NamedDatabasesMax = 5;
+
+    private const long DiskReserveBytes = 1L << 30;
+    private const double LogSyncMsMax = 100;
+    private const double OpenFilesShareMax = 0.8;
+
+    /// <summary>More than the age of a node's last report.</summary>
+    private static readonly TimeSpan _clockSkewMax = TimeSpan.FromSeconds(5);
+
+    private static readonly TimeSpan _certificateRestMin = TimeSpan.FromDays(7);
+
+    /// <summary>A scheduled backup may take this long, or wait for a node that has just started.</summary>
+    private static readonly TimeSpan _backupDelayMax = TimeSpan.FromMinutes(15);
+
+    public static IReadOnlyList<Diagnosis> Of(ClusterStatus status)
+    {
+        var summary = ClusterSummary.Of(status);
+        NodeStatus[] nodes = [.. status.Nodes.Where(n => n.Reachable).Select(n => n.Status).OfType<NodeStatus>().OrderBy(n => n.Id)];
+        Diagnosis[] common =
+        [
+            new(
+                "nodes",
+                summary.IsGood,
+                summary.Text,
+                summary.IsGood ? null : "Start nodes that are down; the logs of the others have the reason."
+            ),
+            Writes(nodes),
+            Check(
+                "lag",
+                nodes,
+                n => DescribeLag(status, nodes, n),
+                "All nodes are up to date.",
+                "Its local reads return old data. Wait if it has just started or executes a long write; otherwise, its processor, "
+                    + "disk or network is too slow."
+            ),
+            Versions(nodes),
+            Check(
+                "data",
+                nodes,
+                n => n.Verification is { Outcome: "differs" or "no_majority" } ? "found differences between the replicas" : null,
+                "No differences between the replicas are known.",
+                "Run distdb verify --repair."
+            ),
+        ];
+
+        // Tokens for some databases do not see the machines and backups, so nothing is known about them.
+        if (nodes.All(n => n.Machine is null))
+        {
+            return common;
+        }
+
+        return
+        [
+            .. common,
+            // The reports of a node that is behind may be late, which would look like a slow clock.
+            Clocks([.. nodes.Where(n => DescribeLag(status, nodes, n) is null)]),
+            Check(
+                "disk space",
+                nodes,
+                n =>
+                    n.Machine?.DiskFreeBytes is { } free && free < DiskReserveBytes + nodes.Max(any => any.Machine?.DatabaseBytes ?? 0)
+                        ? $"has only {free >> 20} MiB free"
+                        : null,
+                "All nodes have enough free space.",
+                "Free disk space: a node needs 1 GiB, and room for a copy of all databases."
+            ),
+            Check(
+                "disk speed",
+                nodes,
+                n => n.Machine?.LogSyncMs is { } ms && ms > LogSyncMsMax ? Text($"needs {ms:0} ms to sync its log") : null,
+                "All disks are fast enough.",
+                "Writes wait for this. Use a local SSD, and no other programs that write much."
+            ),
+            Check(
+                "open files",
+                nodes,
+                n =>
+                    n.Machine is { OpenFiles: { } open, OpenFilesMax: { } max } && open > OpenFilesShareMax * max
+                        ? $"has {open} open files of at most {max}"
+                        : null,
+                "No node is near its limit.",
+                "Raise the limit with ulimit -n, or LimitNOFILE= in the service."
+            ),
+            Check(
+                "certificates",
+                nodes,
+                n =>
+                    n.Machine is { CertificateExpiresAt: { } end, Time: var now } && end - now < _certificateRestMin
+                        ? Text($"has a certificate that expires at {end.UtcDateTime:u}")
+                        : null,
+                "No certificate expires within a week.",
+                "Replace the certificate and its key; no restart is required."
+            ),
+            Backups(nodes),
+            Archive(nodes),
+        ];
+    }
+
+    private static Diagnosis Writes(NodeStatus[] nodes)
+    {
+        var blocked = nodes.SelectMany(n => n.BlockedWrites ?? []).OrderByDescending(b => b.LongestS).ToList();
+        if (blocked.Count == 0)
+        {
+            return new("writes", Ok: true, "No writes are blocked.", null);
+        }
+
+        var others = blocked.Count > NamedDatabasesMax ? $" In total, {blocked.Count} databases are blocked." : "";
+        return new(
+            "writes",
+            Ok: false,
+            string.Join(' ', blocked.Take(NamedDatabasesMax).Select(Describe)) + others,
+            "Find the open transaction or long write on the Activity page or with distdb activity, and finish or cancel it."
+        );
+
+        static string Describe(BlockedWritesStatus b) =>
+            $"Writes to \"{b.Database}\" are blocked{(b.BlockedBy is null ? "" : $" by activity {b.BlockedBy}")}"
+            + (b.Count == 0 ? ", and have timed out." : Text($": {b.Count} waiting, for up to {b.LongestS:0} s."));
+    }
+
+    /// <summary>Null if the node is nearly up to date. Its peers measure the time, because it may not know the latest entries.</summary>
+    private static string? DescribeLag(ClusterStatus status, NodeStatus[] nodes, NodeStatus node)
+    {
+        var entries = status.LagOf(node);
+        var seconds = nodes.SelectMany(n => n.Peers).Where(p => p.Id == node.Id && p.Reachable).Max(p => p.LagS);
+        return seconds > LagSecondsMax && entries > 0 ? Text($"is {seconds:0} s behind, with {entries} log entries to apply")
+            : entries > LagMax ? $"is {entries} log entries behind"
+            : null;
+    }
+
+    private static Diagnosis Versions(NodeStatus[] nodes)
+    {
+        string[] versions = [.. nodes.Select(n => n.Versions.Distdb).Distinct().Order(StringComparer.Ordinal)];
+        return versions.Length <= 1
+            ? new("versions", Ok: true, $"All nodes have version {versions.FirstOrDefault()}.", null)
+            : new(
+                "versions",
+                Ok: false,
+                $"The nodes have the versions {string.Join(" and ", versions)}.",
+                "Install the newest on all nodes."
+            );
+    }
+
+    private static Diagnosis Clocks(NodeStatus[] nodes)
+    {
+        var clocks = nodes.Where(n => n.Machine is not null).OrderBy(n => n.Machine!.Time).ToList();
+        return clocks is [var slow, .., var fast] && fast.Machine!.Time - slow.Machine!.Time is var skew && skew > _clockSkewMax
+            ? new(
+                "clocks",
+                Ok: false,
+                Text($"The clocks of nodes {slow.Id} and {fast.Id} differ by {skew.TotalSeconds:0} s."),
+                "Synchronize them with NTP."
+            )
+            : new("clocks", Ok: true, "The clocks agree.", null);
+    }
+
+    private static Diagnosis Backups(NodeStatus[] nodes) =>
+        Check(
+            "backups",
+            nodes,
+            n =>
+                n.Backups switch
+                {
+                    null => null,
+                    { LastFailure: { IsResolved: false } failure } backups => $"cannot back up to {backups.Target}: {failure.Reason}",
+                    _ when n.NewestBackupAt is null => n.UptimeS > _backupDelayMax.TotalSeconds ? "has no backup" : null,
+                    var backups when n.Machine?.Time - n.NewestBackupAt > TimeSpan.FromSeconds(backups.IntervalS) + _backupDelayMax => Text(
+                        $"has its newest backup from {n.NewestBackupAt.Value.UtcDateTime:u}"
+                    ),
+                    _ => null,
+                },
+            nodes.All(n => n.Backups is null) ? "No backups are scheduled (--backup-to)."
+                : nodes.Max(n => n.NewestBackupAt) is { } newest ? Text($"The newest backup is from {newest.UtcDateTime:u}.")
+                : "The first backup is not complete yet.",
+            "Check the target, its credentials and its free space. Nodes try again within five minutes."
+        );
+
+    private static Diagnosis Archive(NodeStatus[] nodes) =>
+        Check(
+            "archive",
+            nodes,
+            n =>
+                n.Archive switch
+                {
+                    { LastFailure: { IsResolved: false } failure } archive => $"cannot archive to {archive.Target}: {failure.Reason}",
+                    { } archive when archive.LagS > archive.IntervalS + ArchiveDelaySecondsMax => Text(
+                        $"has not archived the last {archive.LagS:0} s of its log to {archive.Target}"
+                    ),
+                    _ => null,
+                },
+            nodes.All(n => n.Archive is null) ? "The log is not archived (--archive)." : "No archive is failing or late.",
+            "Check the target, its credentials and its free space. Until then, nodes keep the entries on their own disks."
+        );
+
+    /// <summary>Reports all nodes with a problem in one result. The same problem of several nodes is described once.</summary>
+    private static Diagnosis Check(string name, NodeStatus[] nodes, Func<NodeStatus, string?> problemOf, string good, string advice)
+    {
+        var problems = nodes.GroupBy(problemOf, n => n.Id).Where(ids => ids.Key is not null).Select(Describe).ToList();
+        return problems.Count == 0 ? new(name, Ok: true, good, null) : new(name, Ok: false, string.Join(' ', problems), advice);
+
+        static string Describe(IGrouping<string?, int> ids) =>
+            $"Node {ids.First()} {ids.Key}."
+            + ids.Count() switch
+            {
+                1 => "",
+                2 => $" The same applies to node {ids.Last()}.",
+                _ => $" The same applies to nodes {string.Join(", ", ids.Skip(1))}.",
+            };
+    }
+
+    private static string Text(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);
+}

@@ -1,0 +1,177 @@
+using DistDb.Node.Archive;
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Database.Files;
+using DistDb.Node.Encryption;
+using DistDb.Node.Replication;
+
+namespace DistDb.Node.Backups;
+
+/// <summary>Reads this node's scheduled backups and log archive for clients, which cannot choose other locations. Thread safe.</summary>
+/// <param name="schedule">The node's scheduled backups; null for none.</param>
+/// <param name="archive">The node's log archive; null for none.</param>
+internal sealed class StoredBackups(BackupScheduleOptions? schedule, LogArchiveOptions? archive, ClusterNode node)
+{
+    /// <summary>The backups, oldest first; or why they cannot be listed.</summary>
+    public async Task<(IReadOnlyList<BackupName> Backups, Failure? Failure)> ListAsync(CancellationToken cancellation)
+    {
+        try
+        {
+            return (schedule is null ? [] : await BackupSource.ListBackupsAsync(schedule.Target, cancellation).ConfigureAwait(false), null);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return ([], new(FailureCode.Conflict, $"The backups in {schedule!.Target} cannot be listed: {e.Message.TrimEnd('.')}."));
+        }
+    }
+
+    /// <summary>Saves one database of a backup in a folder, as <c>&lt;database&gt;.db</c>.</summary>
+    /// <param name="backup">The backup's name; null for the newest one, or the newest before <paramref name="at"/>.</param>
+    /// <param name="at">The point to roll it forward to, like <c>--at</c>; null for none.</param>
+    /// <param name="folder">An empty folder.</param>
+    /// <param name="warnings">Receives what the client should know about the result.</param>
+    /// <returns>The reason for a failure, or null.</returns>
+    public async Task<Failure?> ExtractAsync(
+        string? backup,
+        string? at,
+        string database,
+        string folder,
+        List<string> warnings,
+        CancellationToken cancellation
+    )
+    {
+        var name = backup is null ? null : BackupName.TryParse(backup);
+        var target = at is null ? null : PointInTimeTarget.TryParse(at);
+        if (backup is not null && name is null)
+        {
+            return Refuse(FailureCode.BadRequest, $"\"{backup}\" is not the name of a backup; GET /backups lists them");
+        }
+
+        if (at is not null && target is null)
+        {
+            return Refuse(FailureCode.BadRequest, $"\"{at}\" is not a valid point. {PointInTimeTarget.Rule}");
+        }
+
+        if (schedule is null || (target is not null && archive is null))
+        {
+            var option = schedule is null ? "--backup-to" : "--archive";
+            return Refuse(FailureCode.Conflict, $"The master, node {node.Id}, was started without {option}. Add it, or use distdb restore");
+        }
+
+        try
+        {
+            var source = name is null
+                ? await BackupSource
+                    .FindAsync(schedule.Target, target ?? PointInTimeTarget.Last, folder, cancellation)
+                    .ConfigureAwait(false)
+                : new(BackupSource.LocationIn(schedule.Target, name));
+            var listed = await FetchAsync(source, database, folder, cancellation).ConfigureAwait(false);
+            if (
+                target is { } point
+                && await RollForwardAsync(point, database, folder, warnings, cancellation).ConfigureAwait(false) is { } failure
+            )
+            {
+                return failure;
+            }
+
+            return File.Exists(DatabaseFile.PathIn(folder, database))
+                ? null
+                : Refuse(
+                    FailureCode.NoSuchDatabase,
+                    $"{source.Location} does not contain the database \"{database}\""
+                        + (target is null ? "" : $", nor was it created until {target}")
+                        + $". It contains: {string.Join(", ", listed)}"
+                );
+        }
+        catch (Exception e)
+            when (e is IOException or UnauthorizedAccessException or InvalidDataException or PointInTimeException or StorageFailedException)
+        {
+            return Refuse(FailureCode.Conflict, e.Message);
+        }
+    }
+
+    private static Failure Refuse(FailureCode code, string reason) => new(code, $"{reason.TrimEnd('.')}. Nothing was restored.");
+
+    /// <summary>Saves the database and <c>main</c>, from whose entry a later database is rolled forward. Returns all names.</summary>
+    private async Task<IReadOnlyList<string>> FetchAsync(
+        BackupSource source,
+        string database,
+        string folder,
+        CancellationToken cancellation
+    )
+    {
+        var (download, decrypted) = (Path.Combine(folder, "backup.tar"), Path.Combine(folder, "decrypted.tar"));
+        try
+        {
+            var tar = await source
+                .FetchAsync(download, (arrived, total) => RequireSpace(total ?? arrived, arrived), cancellation)
+                .ConfigureAwait(false);
+            RequireSpace(new FileInfo(tar).Length, tar == download ? new FileInfo(tar).Length : 0);
+            tar = await Task.Run(() => EncryptedFile.Decrypt(tar, decrypted, schedule!.Keys, cancellation), cancellation)
+                .ConfigureAwait(false);
+            if (tar != download)
+            {
+                File.Delete(download);
+            }
+
+            return await BackupReader
+                .ExtractAsync(tar, folder, name => name == database || name == DatabaseName.Main.Value, cancellation)
+                .ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is InvalidDataException or IOException)
+        {
+            throw new InvalidDataException(source.DescribeFailure(e.Message), e);
+        }
+        finally
+        {
+            File.Delete(download);
+            File.Delete(decrypted);
+        }
+
+        // A full disk would stop the node.
+        void RequireSpace(long bytes, long arrived)
+        {
+            if (DiskProbe.DescribeMissingSpace(folder, bytes, arrived) is { } lacking)
+            {
+                throw new InvalidDataException($"This node's disk {lacking}");
+            }
+        }
+    }
+
+    private async Task<Failure?> RollForwardAsync(
+        PointInTimeTarget target,
+        string database,
+        string folder,
+        List<string> warnings,
+        CancellationToken cancellation
+    )
+    {
+        // A majority confirms where the log ends, so that a time after the last write can be restored at once.
+        var nowMs = node.Time.GetUtcNow().ToUnixTimeMilliseconds();
+        var deadline = node.Time.DeadlineAfter(node.RequestTimeout);
+        if (await node.Barrier.WaitAsync(null, new(true), deadline, cancellation).ConfigureAwait(false) is { } failure)
+        {
+            return failure;
+        }
+
+        var end = new LogEnd(node.ClusterId, node.CommitIndex.Value, nowMs);
+        var point = target.TimeMs is null ? target : target with { CurrentEnd = end };
+        var results = await Task.Run(
+                () =>
+                    PointInTime.RollForward(folder, database, [archive!.Target], point, node.Extensions, archive.Keys, null, cancellation),
+                cancellation
+            )
+            .ConfigureAwait(false);
+        if (target == PointInTimeTarget.Last && results.Find(r => r.ClusterId == end.ClusterId && r.Index < end.Index) is { } last)
+        {
+            warnings.Add($"The archive ends at {last.Point}. Later writes are not archived yet, and were not restored.");
+        }
+
+        if (results.Exists(r => r.IsOtherSqlite))
+        {
+            warnings.Add("Some entries were originally executed by another version of SQLite. All recorded effects match.");
+        }
+
+        return null;
+    }
+}

@@ -1,0 +1,10 @@
+namespace DistDb.Node.Replication;
+
+/// <summary>A failure to store a backup or the archived log.</summary>
+/// <param name="Reason">The error, without a final period.</param>
+/// <param name="IsResolved">Whether the target has worked since then.</param>
+internal sealed record TargetFailure(DateTimeOffset At, string Reason, bool IsResolved = false)
+{
+    /// <summary>Returns the failure as resolved, or null for null.</summary>
+    public static TargetFailure? Resolve(TargetFailure? failure) => failure is null ? null : failure with { IsResolved = true };
+}

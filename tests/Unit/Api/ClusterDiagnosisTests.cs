@@ -1,0 +1,155 @@
+using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Api.Status;
+using DistDb.Node.Commands;
+using DistDb.Node.Database.Writes;
+
+namespace DistDb.Tests.Unit.Api;
+
+public sealed class ClusterDiagnosisTests
+{
+    private static readonly DateTimeOffset _now = new(2026, 5, 1, 12, 0, 0, TimeSpan.Zero);
+
+    private static readonly MachineStatus _good = new()
+    {
+        Time = _now,
+        DiskFreeBytes = 10L << 30,
+        LogSyncMs = 5,
+        OpenFiles = 200,
+        OpenFilesMax = 1024,
+        CertificateExpiresAt = _now.AddDays(60),
+        DatabaseBytes = 4096,
+    };
+
+    [Fact]
+    public void Healthy_cluster_has_no_problems() => Problems(_good).Should().BeEmpty();
+
+    [Fact]
+    public void Each_problem_is_reported_with_its_node_and_advice()
+    {
+        ShouldReport(_good with { Time = _now.AddSeconds(-9) }, "clocks", "nodes 1 and 0 differ by 9 s");
+        ShouldReport(_good with { DiskFreeBytes = 500 << 20 }, "disk space", "Node 1 has only 500 MiB free");
+        ShouldReport(_good with { LogSyncMs = 250 }, "disk speed", "Node 1 needs 250 ms");
+        ShouldReport(_good with { OpenFiles = 1000 }, "open files", "Node 1 has 1000 open files of at most 1024");
+        ShouldReport(_good with { CertificateExpiresAt = _now.AddDays(2) }, "certificates", "expires at 2026-05-03 12:00:00Z");
+        ShouldReport(_good, "backups", "newest backup from 2026-05-01 10:00:00Z", n => n with { NewestBackupAt = _now.AddHours(-2) });
+        ShouldReport(_good, "backups", "Node 1 has no backup", n => n with { NewestBackupAt = null });
+        ShouldReport(_good, "lag", "Node 1 is 5000 log entries behind", n => n with { AppliedIndex = 5000 });
+        ShouldReport(_good, "versions", "1.0 and 2.0", n => n with { Versions = n.Versions with { Distdb = "2.0" } });
+    }
+
+    [Fact]
+    public void Free_space_must_hold_a_copy_of_the_databases() =>
+        ShouldReport(_good with { DatabaseBytes = 20L << 30 }, "disk space", "Node 0 has only 10240 MiB free. The same applies to node 1.");
+
+    [Fact]
+    public void Failures_of_backups_and_the_archive_are_reported_at_once_until_they_are_resolved()
+    {
+        var failure = new FailureStatus(_now, "Access denied", IsResolved: false);
+        ShouldReport(_good, "backups", "Node 1 cannot back up to s3://bucket: Access denied.", n => WithBackups(n, failure));
+        ShouldReport(_good, "archive", "Node 1 cannot archive to s3://log: Access denied.", n => WithArchive(n, failure));
+
+        var resolved = failure with { IsResolved = true };
+        Problems(_good, n => WithArchive(WithBackups(n, resolved), resolved)).Should().BeEmpty();
+
+        static NodeStatus WithBackups(NodeStatus n, FailureStatus f) => n with { Backups = n.Backups! with { LastFailure = f } };
+        static NodeStatus WithArchive(NodeStatus n, FailureStatus f) => n with { Archive = n.Archive! with { LastFailure = f } };
+    }
+
+    [Fact]
+    public void Late_archive_is_reported() =>
+        ShouldReport(_good, "archive", "has not archived the last 300 s", n => n with { Archive = n.Archive! with { LagS = 300 } });
+
+    [Fact]
+    public void Missing_first_backup_is_not_called_recent() =>
+        Cluster(Node(0, _good) with { NewestBackupAt = null, UptimeS = 5 })
+            .Checks.Should()
+            .Contain(new Diagnosis("backups", true, "The first backup is not complete yet.", null));
+
+    [Fact]
+    public void Follower_that_is_seconds_behind_is_reported_instead_of_its_clock()
+    {
+        var leader = Node(0, _good) with { Peers = [new(1, "http://n1", "node", "voter", true, 0, 20, null, LagS: 9)] };
+        var follower = Node(1, _good with { Time = _now.AddSeconds(-9) }) with { AppliedIndex = 9980, CommitIndex = 9980 };
+
+        var problem = Cluster(leader, follower).Checks.Should().ContainSingle(c => !c.Ok).Subject;
+
+        problem.Detail.Should().Be("Node 1 is 9 s behind, with 20 log entries to apply.");
+    }
+
+    [Fact]
+    public void Blocked_writes_name_their_database_and_what_blocks_them()
+    {
+        var blocked = Node(0, _good) with { BlockedWrites = [new("shop", 0, 0, null), new("main", 3, 8.2, "t7")] };
+
+        var problem = Cluster(blocked).Checks.Should().ContainSingle(c => !c.Ok).Subject;
+
+        problem.Name.Should().Be("writes");
+        problem.Detail.Should().StartWith("Writes to \"main\" are blocked by activity t7: 3 waiting, for up to 8 s. ");
+        problem.Detail.Should().EndWith("Writes to \"shop\" are blocked, and have timed out.");
+    }
+
+    [Fact]
+    public void Token_for_some_databases_gets_only_their_problems()
+    {
+        var node = Node(0, _good with { DiskFreeBytes = 1 }) with { BlockedWrites = [new("shop", 1, 2, "t1"), new("other", 1, 2, "t2")] };
+
+        var checks = Cluster(node).For(AccessTo("shop")).Checks;
+
+        checks.Select(c => c.Name).Should().Equal("nodes", "writes", "lag", "versions", "data");
+        checks.Should().ContainSingle(c => !c.Ok).Which.Detail.Should().Contain("shop").And.NotContain("other").And.NotContain("t2");
+        Cluster(node).For(AccessTo("main")).Checks.Should().OnlyContain(c => c.Ok);
+        node.For(AccessTo("main")).Should().Match<NodeStatus>(n => n.Backups == null && n.Archive == null && n.BlockedWrites == null);
+    }
+
+    private static ClientAccess AccessTo(string database) => new(new StoredToken("tenant", TokenRole.Read, [database], 0, null, default));
+
+    private static void ShouldReport(MachineStatus machine, string check, string detail, Func<NodeStatus, NodeStatus>? change = null)
+    {
+        var problem = Problems(machine, change).Should().ContainSingle().Subject;
+        problem.Name.Should().Be(check);
+        problem.Detail.Should().Contain(detail);
+        problem.Advice.Should().NotBeNullOrEmpty();
+    }
+
+    /// <summary>The problems of a cluster in which node 1 has this state, and node 0 a good one.</summary>
+    private static IEnumerable<Diagnosis> Problems(MachineStatus machine, Func<NodeStatus, NodeStatus>? change = null)
+    {
+        var one = Node(1, machine);
+        return Cluster(Node(0, _good), change is null ? one : change(one)).Checks.Where(check => !check.Ok);
+    }
+
+    /// <summary>The status of a cluster in which these nodes are reachable.</summary>
+    internal static ClusterStatus Cluster(params NodeStatus[] nodes) =>
+        new(0, 0, 0, [.. nodes.Select(n => new ClusterMemberStatus(n.Id, n.Address, n.Role, n.Suffrage, true, 0, n))]);
+
+    /// <summary>The status of a healthy node.</summary>
+    internal static NodeStatus Node(int id, MachineStatus? machine = null) =>
+        new()
+        {
+            Id = id,
+            Role = id == 0 ? "master" : "node",
+            Suffrage = "voter",
+            RaftRole = id == 0 ? "leader" : "follower",
+            Address = $"http://n{id}",
+            Master = 0,
+            Leader = 0,
+            Term = 1,
+            CommitIndex = 10_000,
+            AppliedIndex = 10_000,
+            FirstLogIndex = 1,
+            LastLogIndex = 10_000,
+            StalenessMs = 0,
+            Snapshot = null,
+            Ready = true,
+            ClusterId = Guid.Empty,
+            Peers = [],
+            Databases = [new("main", 4096)],
+            Versions = new("1.0", "3.53.4", "10.0"),
+            Counters = new(0, 0, 0, 0),
+            UptimeS = 7200,
+            NewestBackupAt = _now.AddMinutes(-50),
+            Backups = new("s3://bucket", 3600, 7, _now.AddMinutes(10), null),
+            Archive = new("s3://log", 60, 59, null),
+            Machine = machine,
+        };
+}
