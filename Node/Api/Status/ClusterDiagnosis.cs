@@ -16,7 +16,7 @@ internal static class ClusterDiagnosis
     private const long LagMax = 1000;
 
     /// <summary>Several times the age of a node's last report.</summary>
-    private const double LagSecondsMax = 3;
+    private const double LagSecondsMax = 2;
 
     /// <summary>In addition to the archive's interval, a file may take this long to be written and uploaded.</summary>
     private const double ArchiveDelaySecondsMax = 60;

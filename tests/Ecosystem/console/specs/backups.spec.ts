@@ -8,6 +8,7 @@ let folder: string
 let cluster: Cluster
 
 test.beforeAll(async () => {
+  test.setTimeout(120_000)
   folder = mkdtempSync(join(tmpdir(), 'distdb-backups-'))
   cluster = await Cluster.start(2, {
     DISTDB_BACKUP_TO: join(folder, 'backups'),
@@ -38,6 +39,7 @@ test('a failing target is shown in the header, on the Cluster page and on the Ba
     await expectAccessible(page)
     await problem.getByRole('link', { name: 'Open Backups' }).click()
     await expect(page.getByRole('region', { name: 'Backup schedule' })).toContainText('failing')
+    await expect(page.getByLabel('Loading')).toHaveCount(0)
     await expectAccessible(page)
     await page.setViewportSize({ width: 390, height: 800 })
     await expectToFit(page)

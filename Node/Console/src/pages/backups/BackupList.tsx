@@ -7,17 +7,19 @@ import { ErrorAlert } from '../../components/ErrorAlert'
 import { Panel } from '../../components/Panel'
 import { right, ScrollTable } from '../../components/ScrollTable'
 import { formatInteger, formatTime } from '../../format'
-import { useConnectionState } from '../../state/cluster'
+import { useClusterValue, useConnectionState } from '../../state/cluster'
 import { useGet } from '../../state/request'
 import { RestoreDialog } from './RestoreDialog'
 
 /** The backups in the target of a node, with buttons to restore them. */
 export function BackupList({ node }: { node: Member }) {
-  const { newest_backup_at: newest, archive } = node.status!
+  const { archive } = node.status!
+  // Nodes learn late of the backups of others.
+  const newest = useClusterValue(c => Math.max(0, ...(c?.nodes ?? []).map(m => Date.parse(m.status?.newest_backup_at ?? '') || 0)))
   // The connected node may have several addresses, and the current one certainly works.
   const base = useConnectionState('base')
   const origin = useConnectionState('node') === node.id ? base! : originOf(node.address)
-  const { data, error, isLoading, reload } = useGet<BackupsAnswer>('/backups', newest ? Date.parse(newest) : 0, origin)
+  const { data, error, isLoading, reload } = useGet<BackupsAnswer>('/backups', newest, origin)
   const [restored, setRestored] = useState<Backup | 'point' | null>(null)
   return (
     <>
@@ -39,9 +41,9 @@ export function BackupList({ node }: { node: Member }) {
         }
       >
         {data === null ? (
-          error === null && <Skeleton height={80} aria-label="Loading" />
+          error === null && <Skeleton height={80} role="progressbar" aria-label="Loading" />
         ) : data.backups.length === 0 ? (
-          <EmptyState title="No backups yet" />
+          <EmptyState title="No backups found" />
         ) : (
           <ScrollTable label="All backups" columns={['Time', right('Log index'), 'File', '']}>
             {data.backups.map(backup => (

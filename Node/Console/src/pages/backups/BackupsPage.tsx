@@ -46,7 +46,7 @@ export default function BackupsPage() {
       }
     >
       {cluster === null ? (
-        <Skeleton height={420} aria-label="Loading" />
+        <Skeleton height={420} role="progressbar" aria-label="Loading" />
       ) : nodes.every(m => !m.status?.machine) ? (
         <EmptyState title="This token cannot see backups">Sign in with a token for all databases.</EmptyState>
       ) : (

@@ -33,7 +33,7 @@ export function ClusterPage() {
           <Checks cluster={cluster} />
         </>
       ) : (
-        <Skeleton height={420} aria-label="Loading" />
+        <Skeleton height={420} role="progressbar" aria-label="Loading" />
       )}
     </Page>
   )
