@@ -2,7 +2,18 @@ import { AppShell, Burger, Center, Group, Loader, Text } from '@mantine/core'
 import { useDisclosure } from '@mantine/hooks'
 import { lazy, Suspense, useEffect, type ComponentType } from 'react'
 import { ErrorBoundary } from './components/ErrorBoundary'
-import { ActivityIcon, ClusterIcon, DataIcon, HistoryIcon, MasterIcon, OperationsIcon, SqlIcon, StatementsIcon, type IconProps } from './icons'
+import {
+  ActivityIcon,
+  BackupsIcon,
+  ClusterIcon,
+  DataIcon,
+  HistoryIcon,
+  MasterIcon,
+  OperationsIcon,
+  SqlIcon,
+  StatementsIcon,
+  type IconProps,
+} from './icons'
 import { ClusterPage } from './pages/cluster/ClusterPage'
 import { SignInPage } from './pages/signin/SignInPage'
 import { BackupNotice } from './shell/BackupNotice'
@@ -29,6 +40,7 @@ const loaders = {
   data: () => import('./pages/data/DataPage'),
   operations: () => import('./pages/operations/OperationsPage'),
   master: () => import('./pages/master/MasterPage'),
+  backups: () => import('./pages/backups/BackupsPage'),
   history: () => import('./pages/history/HistoryPage'),
   activity: () => import('./pages/activity/ActivityPage'),
   statements: () => import('./pages/activity/StatementsPage'),
@@ -43,6 +55,7 @@ const pages: PageEntry[] = [
   { path: 'statements', title: 'Statements', Icon: StatementsIcon, Page: lazy(loaders.statements) },
   { path: 'operations', title: 'Operations', Icon: OperationsIcon, Page: lazy(loaders.operations) },
   { path: 'master', title: 'Master', Icon: MasterIcon, Page: lazy(loaders.master) },
+  { path: 'backups', title: 'Backups', Icon: BackupsIcon, Page: lazy(loaders.backups) },
   { path: 'history', title: 'Query log', Icon: HistoryIcon, Page: lazy(loaders.history) },
 ]
 

@@ -19,6 +19,7 @@ const pages = {
   statements: 'Statements',
   operations: 'Operations',
   master: 'Master',
+  backups: 'Backups',
   history: 'Query log',
 }
 

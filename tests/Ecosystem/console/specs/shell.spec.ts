@@ -12,6 +12,7 @@ const pages = [
   'master/nodes',
   'master/verification',
   'master/tokens',
+  'backups',
   'history',
 ]
 
