@@ -96,7 +96,9 @@ internal sealed record BoundStatement(string Sql, IReadOnlyList<SqlValue> Values
 
     /// <summary>Returns a query for the origin of this statement's columns; null for a statement whose columns have none.</summary>
     public BoundStatement? DescribeColumns() =>
-        Pragma is null && FirstWord(Sql) != "EXPLAIN" ? new($"PRAGMA {Pragma.ResultInfo}('{(Described ?? Sql).Replace("'", "''")}')", []) : null;
+        Pragma is null && FirstWord(Sql) != "EXPLAIN"
+            ? new($"PRAGMA {Pragma.ResultInfo}('{(Described ?? Sql).Replace("'", "''")}')", [])
+            : null;
 
     private static BoundStatement Bind(string sql, ParameterLookup parameters)
     {

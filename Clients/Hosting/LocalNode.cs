@@ -35,11 +35,7 @@ internal sealed class LocalNode(DistDbNode owner) : ILocalNode
         var time = node.TimeoutOf(timeout == Timeout.InfiniteTimeSpan ? TimeSpan.MaxValue : timeout, token: null);
         var query = new Statement(statement.Sql, StatementParameters.FromPositional(statement.Values)) { Counters = counters };
         var limits = new ReadLimits(time) { Caller = new(ClientAddress.Application, Token: null), IsTrial = true };
-        switch (
-            await node
-                .Reads.QueryAsync(database, query, new(isStrong, new(minIndex)), limits, cancellation)
-                .ConfigureAwait(false)
-        )
+        switch (await node.Reads.QueryAsync(database, query, new(isStrong, new(minIndex)), limits, cancellation).ConfigureAwait(false))
         {
             case QueryResult.Done { Index: var index, Rows: var rows }:
                 var result = new StatementResult { Columns = rows.Columns, Types = rows.Types };

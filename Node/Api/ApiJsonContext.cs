@@ -1,8 +1,8 @@
-using DistDb.Node.Api.Monitoring;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using DistDb.Data.Core;
 using DistDb.Node.Api.Admin;
+using DistDb.Node.Api.Monitoring;
 using DistDb.Node.Api.Query;
 using DistDb.Node.Api.Status;
 using Microsoft.AspNetCore.Mvc;

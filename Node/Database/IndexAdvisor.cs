@@ -36,7 +36,9 @@ internal sealed class IndexAdvisor
         (step.StartsWith("SCAN ", StringComparison.Ordinal) && step != "SCAN CONSTANT ROW")
         || step.Contains(" USING AUTOMATIC ", StringComparison.Ordinal);
 
-    /// <summary>Returns a <c>CREATE INDEX</c> with which the planner replaces a scan by a search; null if none was found in a few seconds.</summary>
+    /// <summary>
+    /// Returns a <c>CREATE INDEX</c> with which the planner replaces a scan by a search; null if none was found in a few seconds.
+    /// </summary>
     /// <param name="sql">A statement whose parameters are all <c>?</c>.</param>
     /// <param name="schema">The objects of its database, in the order of their creation.</param>
     /// <param name="folder">Where to put the copy for a moment.</param>
@@ -125,7 +127,9 @@ internal sealed class IndexAdvisor
     {
         var plan = ReadColumn(3, new Statement(Create(Candidate, table, columns), StatementParameters.None), _explain);
         var search = plan.Find(step => step.StartsWith("SEARCH ", StringComparison.Ordinal) && step.Contains($" INDEX {Candidate} ("));
-        return search is null || plan.Count(IsScan) >= scanCount ? 0 : (3 * search.AsSpan().Count("=?")) + search.Count(c => c is '<' or '>');
+        return search is null || plan.Count(IsScan) >= scanCount
+            ? 0
+            : (3 * search.AsSpan().Count("=?")) + search.Count(c => c is '<' or '>');
     }
 
     /// <summary>A column of the last statement's rows; empty if a statement fails.</summary>

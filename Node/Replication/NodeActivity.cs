@@ -15,7 +15,9 @@ internal sealed class NodeActivity(
 {
     public StatementStatistics Statistics => statistics;
 
-    /// <summary>The activity of this node's clients and, on the leader, the writes and transactions of others that wait or run here.</summary>
+    /// <summary>
+    /// The activity of this node's clients and, on the leader, the writes and transactions of others that wait or run here.
+    /// </summary>
     public List<ActivityItem> List() => ActivityItem.Merge([.. reads.List(), .. pending.List(), .. transactions.List()], writes.List());
 
     /// <summary>Cancels a read or transaction of this node's clients or, on the leader, a write.</summary>

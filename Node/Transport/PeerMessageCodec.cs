@@ -328,7 +328,10 @@ internal static class PeerMessageCodec
         if ((has & 1) != 0)
         {
             result = StatementResultCodec.Read(ref reader) is [var only]
-                ? only with { ScannedRows = reader.ReadSigned() }
+                ? only with
+                {
+                    ScannedRows = reader.ReadSigned(),
+                }
                 : throw new InvalidDataException("A response has several results.");
             if (result.Rows is { } rows)
             {

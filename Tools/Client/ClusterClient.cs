@@ -1,4 +1,3 @@
-using DistDb.Node.Api.Monitoring;
 using System.Globalization;
 using System.Net;
 using System.Net.Http.Headers;
@@ -7,6 +6,7 @@ using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using DistDb.Node.Api;
 using DistDb.Node.Api.Admin;
+using DistDb.Node.Api.Monitoring;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Status;
 using DistDb.Node.Tls;

@@ -504,7 +504,12 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
     /// <summary>Executes a statement outside of a transaction.</summary>
     private async Task<(StatementResult? Result, Failure? Failure)> RunAloneAsync(Statement statement, HranaRequest request)
     {
-        var limits = new ReadLimits(node.RequestTimeout) { RowsMax = long.MaxValue, Memory = request.Memory, Caller = new(request.Client, request.Access.TokenName) };
+        var limits = new ReadLimits(node.RequestTimeout)
+        {
+            RowsMax = long.MaxValue,
+            Memory = request.Memory,
+            Caller = new(request.Client, request.Access.TokenName),
+        };
         switch (await node.Reads.QueryAsync(Database.Value, statement, default, limits, request.Cancellation).ConfigureAwait(false))
         {
             case QueryResult.Done { Rows: var rows }:

@@ -31,7 +31,8 @@ internal static class ActivityEndpoints
 
         var (answers, missing) = await poll.GetAsync(context, "/activity", ApiJsonContext.Default.ActivityAnswer).ConfigureAwait(false);
         answers.Add((node.Id.Value, new(ListOwn(context, node), [])));
-        var isOwn = answers.SelectMany(answer => answer.Answer.Activity, (answer, item) => (answer.Node, Item: item))
+        var isOwn = answers
+            .SelectMany(answer => answer.Answer.Activity, (answer, item) => (answer.Node, Item: item))
             .ToLookup(entry => entry.Item.Node == entry.Node, entry => entry.Item);
         return new(ActivityItem.Merge(isOwn[true], isOwn[false]), missing);
     }

@@ -29,7 +29,11 @@ internal sealed class ClusterPoll(ClusterNode node, TlsStore tls) : IDisposable
     public static void MakeLocal(HttpContext context) => context.Request.QueryString = new($"?{Local}");
 
     /// <summary>Sends a GET request to all other members at once.</summary>
-    public async Task<(List<(int Node, T Answer)> Answers, List<MissingNode> Missing)> GetAsync<T>(HttpContext context, string path, JsonTypeInfo<T> type)
+    public async Task<(List<(int Node, T Answer)> Answers, List<MissingNode> Missing)> GetAsync<T>(
+        HttpContext context,
+        string path,
+        JsonTypeInfo<T> type
+    )
         where T : class
     {
         var all = await Task.WhenAll(node.Peers.Select(peer => GetAsync(context, peer, path, type))).ConfigureAwait(false);
@@ -41,7 +45,12 @@ internal sealed class ClusterPoll(ClusterNode node, TlsStore tls) : IDisposable
 
     public void Dispose() => _http.Dispose();
 
-    private async Task<(int Node, T? Answer, string Problem)> GetAsync<T>(HttpContext context, NodeId peer, string path, JsonTypeInfo<T> type)
+    private async Task<(int Node, T? Answer, string Problem)> GetAsync<T>(
+        HttpContext context,
+        NodeId peer,
+        string path,
+        JsonTypeInfo<T> type
+    )
         where T : class
     {
         if (!node.ViewOf(peer).Link.IsConnected || !Uri.TryCreate($"{node.AddressOf(peer)}{path}?{Local}", UriKind.Absolute, out var url))

@@ -29,10 +29,14 @@ internal static class StatementEndpoints
     {
         using var slot = gates.Requests.Enter(context);
         var (access, databases) = (ClientAccess.Of(context), node.Databases.ToHashSet());
-        StatementsAnswer answer = new([.. node.Activity.Statistics.List().Where(s => access.MayUse(s.Database) && databases.Contains(s.Database))], []);
+        StatementsAnswer answer = new(
+            [.. node.Activity.Statistics.List().Where(s => access.MayUse(s.Database) && databases.Contains(s.Database))],
+            []
+        );
         if (!ClusterPoll.IsLocal(context))
         {
-            var (others, missing) = await poll.GetAsync(context, "/statements", ApiJsonContext.Default.StatementsAnswer).ConfigureAwait(false);
+            var (others, missing) = await poll.GetAsync(context, "/statements", ApiJsonContext.Default.StatementsAnswer)
+                .ConfigureAwait(false);
             var all = StatementTotals.Merge(others.SelectMany(other => other.Answer.Statements).Concat(answer.Statements));
             answer = new([.. all.Take(StatementStatistics.CountMax)], missing);
         }
@@ -47,7 +51,11 @@ internal static class StatementEndpoints
         using var slot = gates.Requests.Enter(context);
         using var memory = budget.Open(ClientAccess.Of(context).Share);
         var request = await JsonBody
-            .ReadAsync(context, ApiJsonContext.Default.PlanRequest, """{"sql": "SELECT * FROM users WHERE username = ?", "database": "main"}""")
+            .ReadAsync(
+                context,
+                ApiJsonContext.Default.PlanRequest,
+                """{"sql": "SELECT * FROM users WHERE username = ?", "database": "main"}"""
+            )
             .ConfigureAwait(false);
         if (request.Database is null || !DatabaseName.TryParse(request.Database, out var database))
         {
@@ -68,7 +76,9 @@ internal static class StatementEndpoints
         {
             var depths = new Dictionary<long, int> { [0] = -1 };
             var steps = await QueryAsync(IndexAdvisor.Explain(statement.Text)).ConfigureAwait(false);
-            plan.AddRange(steps.Select(s => new string(' ', 2 * (depths[s[0].Integer] = depths.GetValueOrDefault(s[1].Integer) + 1)) + s[3].Text));
+            plan.AddRange(
+                steps.Select(s => new string(' ', 2 * (depths[s[0].Integer] = depths.GetValueOrDefault(s[1].Integer) + 1)) + s[3].Text)
+            );
             if (index is null && !deadline.HasPassed && steps.Any(step => IndexAdvisor.IsScan(step[3].Text)))
             {
                 var schema = await QueryAsync(new(ReadSchema, StatementParameters.None)).ConfigureAwait(false);

@@ -11,7 +11,16 @@ namespace DistDb.Node.Replication.Monitoring;
 /// <param name="Client">Its client's address; null for the node itself.</param>
 /// <param name="Node">The node that has received it.</param>
 /// <param name="AgeMs">Milliseconds since then.</param>
-internal sealed record ActivityItem(string Id, string Kind, string Database, string Sql, string? Token, string? Client, int Node, long AgeMs)
+internal sealed record ActivityItem(
+    string Id,
+    string Kind,
+    string Database,
+    string Sql,
+    string? Token,
+    string? Client,
+    int Node,
+    long AgeMs
+)
 {
     public const string Running = "running";
     public const string Waiting = "waiting";
@@ -56,7 +65,9 @@ internal sealed record ActivityItem(string Id, string Kind, string Database, str
     public static string Shorten(string sql) =>
         sql.Length <= SqlLengthMax ? sql : $"{sql[..(char.IsHighSurrogate(sql[SqlLengthMax - 1]) ? SqlLengthMax - 1 : SqlLengthMax)]}...";
 
-    /// <summary>Combines two views. Only the leader knows what a write or transaction waits for, and only its own node knows the rest.</summary>
+    /// <summary>
+    /// Combines two views. Only the leader knows what a write or transaction waits for, and only its own node knows the rest.
+    /// </summary>
     /// <param name="own">The items as their own nodes see them.</param>
     /// <param name="atLeader">The items that wait or run on the leader.</param>
     public static List<ActivityItem> Merge(IEnumerable<ActivityItem> own, IEnumerable<ActivityItem> atLeader)
@@ -66,7 +77,12 @@ internal sealed record ActivityItem(string Id, string Kind, string Database, str
         [
             .. own.Select(item =>
                 states.Remove(item.Id, out var known)
-                    ? item with { State = known.State, WaitsFor = known.WaitsFor, BlockedBy = known.BlockedBy }
+                    ? item with
+                    {
+                        State = known.State,
+                        WaitsFor = known.WaitsFor,
+                        BlockedBy = known.BlockedBy,
+                    }
                     : item
             ),
         ];

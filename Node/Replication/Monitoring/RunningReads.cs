@@ -21,8 +21,7 @@ internal sealed class RunningReads(NodeId self, StatementStatistics statistics, 
         return read;
     }
 
-    public IEnumerable<ActivityItem> List() =>
-        _reads.Select(entry => entry.Value.Describe(self, time.GetElapsedTime(entry.Value.Started)));
+    public IEnumerable<ActivityItem> List() => _reads.Select(entry => entry.Value.Describe(self, time.GetElapsedTime(entry.Value.Started)));
 
     /// <summary>Cancels a query. False if it has ended.</summary>
     public bool Cancel(string id) => _reads.FirstOrDefault(entry => ActivityId.OfRead(self.Value, entry.Key) == id).Value?.Cancel() == true;

@@ -33,7 +33,11 @@ internal static partial class SqlNormalizer
             }
 
             text.Append(isApart && text.Length > 0 ? " " : "")
-                .Append(isParameter || token.Kind is not (SqlTokenKind.Word or SqlTokenKind.Name or SqlTokenKind.Symbol) ? "?" : read.AsSpan(range));
+                .Append(
+                    isParameter || token.Kind is not (SqlTokenKind.Word or SqlTokenKind.Name or SqlTokenKind.Symbol)
+                        ? "?"
+                        : read.AsSpan(range)
+                );
         }
 
         var result = Lists().Replace(text.ToString().TrimEnd(';', ' '), "${first}");

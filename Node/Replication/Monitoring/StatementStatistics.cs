@@ -59,7 +59,11 @@ internal sealed partial class StatementStatistics(TimeProvider time, ILogger log
 
         // An import has thousands of statements that differ only in their values.
         var sql = string.Join("; ", write.Statements.Take(5 * StatementsMax).Select(s => Normalize(s.Sql)).Distinct().Take(StatementsMax));
-        AddNormalized(write.Database, sql.Length > SqlNormalizer.LengthMax ? sql[..SqlNormalizer.LengthMax] + SqlNormalizer.Cut : sql, call);
+        AddNormalized(
+            write.Database,
+            sql.Length > SqlNormalizer.LengthMax ? sql[..SqlNormalizer.LengthMax] + SqlNormalizer.Cut : sql,
+            call
+        );
     }
 
     /// <summary>The current totals.</summary>

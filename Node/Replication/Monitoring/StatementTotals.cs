@@ -52,22 +52,20 @@ internal sealed record StatementTotals(
     public static IEnumerable<StatementTotals> Merge(IEnumerable<StatementTotals> totals) =>
         totals
             .GroupBy(one => (one.Database, one.Sql))
-            .Select(same =>
-                new StatementTotals(
-                    same.Key.Database,
-                    same.Key.Sql,
-                    same.Sum(one => one.Calls),
-                    Math.Round(same.Sum(one => one.TotalMs), 3),
-                    same.Sum(one => one.Rows),
-                    same.Sum(one => one.ScannedRows),
-                    same.Sum(one => one.Errors),
-                    same.Sum(one => one.Conflicts)
-                )
-                {
-                    P99Ms = P99MsOf([
-                        .. Enumerable.Range(0, BucketCount).Select(i => same.Sum(one => one.Histogram?.ElementAtOrDefault(i) ?? 0)),
-                    ]),
-                }
+            .Select(same => new StatementTotals(
+                same.Key.Database,
+                same.Key.Sql,
+                same.Sum(one => one.Calls),
+                Math.Round(same.Sum(one => one.TotalMs), 3),
+                same.Sum(one => one.Rows),
+                same.Sum(one => one.ScannedRows),
+                same.Sum(one => one.Errors),
+                same.Sum(one => one.Conflicts)
             )
+            {
+                P99Ms = P99MsOf([
+                    .. Enumerable.Range(0, BucketCount).Select(i => same.Sum(one => one.Histogram?.ElementAtOrDefault(i) ?? 0)),
+                ]),
+            })
             .OrderByDescending(one => one.TotalMs);
 }

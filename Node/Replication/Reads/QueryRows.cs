@@ -1,7 +1,7 @@
-using DistDb.Node.Replication.Monitoring;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Reads;
+using DistDb.Node.Replication.Monitoring;
 
 namespace DistDb.Node.Replication.Reads;
 
@@ -23,7 +23,13 @@ internal sealed class QueryRows : IDisposable
     /// <param name="read">Reads a batch; returns null if the content was found to be bad.</param>
     /// <param name="closed">The error for clients in that case.</param>
     /// <param name="activity">Ends with these rows; null for a query of the node itself.</param>
-    internal QueryRows(RowCursor rows, DatabaseLease lease, Func<DatabaseLease, Func<RowBatch>, RowBatch?> read, Func<Failure> closed, RunningReads.Read? activity)
+    internal QueryRows(
+        RowCursor rows,
+        DatabaseLease lease,
+        Func<DatabaseLease, Func<RowBatch>, RowBatch?> read,
+        Func<Failure> closed,
+        RunningReads.Read? activity
+    )
     {
         _activity = activity;
         _activity?.WaitsFor = Client;

@@ -1,4 +1,3 @@
-using DistDb.Node.Replication.Monitoring;
 using System.Diagnostics;
 using System.Globalization;
 using DistDb.Node.Commands;
@@ -9,6 +8,7 @@ using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
+using DistDb.Node.Replication.Monitoring;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Telemetry;
 

@@ -1,4 +1,3 @@
-using DistDb.Node.Replication.Monitoring;
 using System.Diagnostics;
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
@@ -7,6 +6,7 @@ using DistDb.Node.Database.Reads;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Raft;
+using DistDb.Node.Replication.Monitoring;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Transport;
 
@@ -175,7 +175,8 @@ internal sealed class Transaction : IDisposable
     {
         lock (_commitLock)
         {
-            return _progress.State != ActivityItem.Committing && Lose(ActivityItem.Cancellation("transaction")).Code == FailureCode.Cancelled;
+            return _progress.State != ActivityItem.Committing
+                && Lose(ActivityItem.Cancellation("transaction")).Code == FailureCode.Cancelled;
         }
     }
 

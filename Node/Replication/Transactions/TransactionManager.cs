@@ -1,4 +1,3 @@
-using DistDb.Node.Replication.Monitoring;
 using System.Security.Cryptography;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
@@ -6,6 +5,7 @@ using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Integrity;
+using DistDb.Node.Replication.Monitoring;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Telemetry;
 using DistDb.Node.Transport;

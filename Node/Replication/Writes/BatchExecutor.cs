@@ -1,4 +1,3 @@
-using DistDb.Node.Replication.Monitoring;
 using System.Diagnostics;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
@@ -7,6 +6,7 @@ using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Members;
+using DistDb.Node.Replication.Monitoring;
 using DistDb.Node.Replication.Transactions;
 using DistDb.Node.Telemetry;
 

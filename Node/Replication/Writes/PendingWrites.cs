@@ -1,8 +1,8 @@
-using DistDb.Node.Replication.Monitoring;
 using System.Diagnostics;
 using DistDb.Node.Commands;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
+using DistDb.Node.Replication.Monitoring;
 using DistDb.Node.Telemetry;
 using DistDb.Node.Transport;
 

@@ -1,5 +1,5 @@
-using System.Runtime.CompilerServices;
 using System.Diagnostics;
+using System.Runtime.CompilerServices;
 using DistDb.Node.Commands;
 using DistDb.Node.Replication.Transactions;
 

@@ -1,4 +1,3 @@
-using DistDb.Node.Replication.Monitoring;
 using System.Diagnostics;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
@@ -8,6 +7,7 @@ using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Members;
+using DistDb.Node.Replication.Monitoring;
 using DistDb.Node.Replication.Transactions;
 using DistDb.Node.Storage;
 using DistDb.Node.Telemetry;

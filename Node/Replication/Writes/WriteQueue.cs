@@ -1,6 +1,6 @@
-using DistDb.Node.Replication.Monitoring;
 using DistDb.Node.Commands;
 using DistDb.Node.Raft;
+using DistDb.Node.Replication.Monitoring;
 using DistDb.Node.Replication.Transactions;
 using DistDb.Node.Transport;
 
@@ -175,7 +175,13 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
             }
 
             LaneOf(transaction.Start.Database)
-                .Add(new QueuedWrite(new WriteCommand { Database = transaction.Start.Database }, 0, default, 0) { Turn = transaction, ArrivedAt = time.GetTimestamp() });
+                .Add(
+                    new QueuedWrite(new WriteCommand { Database = transaction.Start.Database }, 0, default, 0)
+                    {
+                        Turn = transaction,
+                        ArrivedAt = time.GetTimestamp(),
+                    }
+                );
         }
     }
 
@@ -348,7 +354,9 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
         }
     }
 
-    /// <summary>Rejects the writes that have timed out or were cancelled. This depends on no data, so it needs no confirmation of the leader.</summary>
+    /// <summary>
+    /// Rejects the writes that have timed out or were cancelled. This depends on no data, so it needs no confirmation of the leader.
+    /// </summary>
     /// <param name="explain">Returns the error for a write; also gets the result of <see cref="BlockerOf"/>.</param>
     /// <returns>The answers to send.</returns>
     public List<WriteRefused> RefuseExpired(Func<WriteCommand, string?, Failure> explain)

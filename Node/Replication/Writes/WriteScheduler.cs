@@ -1,8 +1,8 @@
-using DistDb.Node.Replication.Monitoring;
 using DistDb.Node.Commands;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
+using DistDb.Node.Replication.Monitoring;
 using DistDb.Node.Replication.Snapshots;
 using DistDb.Node.Transport;
 

@@ -1,4 +1,3 @@
-using DistDb.Node.Api.Monitoring;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
@@ -6,6 +5,7 @@ using System.Text.RegularExpressions;
 using DistDb.Node;
 using DistDb.Node.Api;
 using DistDb.Node.Api.Admin;
+using DistDb.Node.Api.Monitoring;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Query;
 using DistDb.Node.Api.Status;

@@ -46,7 +46,10 @@ public sealed class ActivityTests(ActivityTests.PatientCluster shared) : IClassF
         await using var connection = await OpenAsync("writes");
         var running = SendAsync(1, "writes", "exec", $"INSERT INTO t {Endless} SELECT i FROM n WHERE i < 100 OR i < 0");
         var first = await FindAsync(item => item is { Database: "writes", State: "running" });
-        var (unwanted, wanted) = (SendAsync(2, "writes", "exec", "INSERT INTO t VALUES (-1)"), SendAsync(2, "writes", "exec", "INSERT INTO t VALUES (7)"));
+        var (unwanted, wanted) = (
+            SendAsync(2, "writes", "exec", "INSERT INTO t VALUES (-1)"),
+            SendAsync(2, "writes", "exec", "INSERT INTO t VALUES (7)")
+        );
         var second = await FindAsync(item => item.BlockedBy == first.Id && item.Sql.Contains("-1", StringComparison.Ordinal));
 
         await CancelAsync(1, second, unwanted);
@@ -66,9 +69,14 @@ public sealed class ActivityTests(ActivityTests.PatientCluster shared) : IClassF
 
         foreach (var mode in (string[])["immediate", "read_only"])
         {
-            var body = $$"""{"database":"stopped","mode":"{{mode}}","timeout_ms":120000,"statements":[{"query":"{{Endless}} SELECT max(i) FROM n"}]}""";
+            var body =
+                $$"""{"database":"stopped","mode":"{{mode}}","timeout_ms":120000,"statements":[{"query":"{{Endless}} SELECT max(i) FROM n"}]}""";
             var statement = Cluster[2].PostAsync("/transactions", body);
-            await CancelAsync(1, await FindAsync(item => item is { Database: "stopped", Kind: "transaction", State: "running" }), statement);
+            await CancelAsync(
+                1,
+                await FindAsync(item => item is { Database: "stopped", Kind: "transaction", State: "running" }),
+                statement
+            );
         }
 
         (await connection.ExecuteAsync("INSERT INTO t VALUES (1)")).Should().Be(1);
@@ -119,22 +127,21 @@ public sealed class ActivityTests(ActivityTests.PatientCluster shared) : IClassF
 
     private async Task CancelAsync(int node, ActivityItem item, Task<Support.Answer> request)
     {
-        await Cluster.WaitUntilAsync($"{item.Id} is cancelled", async () => (await Cluster[node].DeleteAsync($"/activity/{item.Id}")).Status == 204);
+        await Cluster.WaitUntilAsync($"{item.Id} is cancelled", async () =>
+            (await Cluster[node].DeleteAsync($"/activity/{item.Id}")).Status == 204
+        );
         (await request).Code.Should().Be("cancelled");
     }
 
     private async Task<ActivityItem> FindAsync(Func<ActivityItem, bool> isIt)
     {
         ActivityItem? found = null;
-        await Cluster.WaitUntilAsync(
-            "the activity is listed",
-            async () =>
-            {
-                var answer = await Cluster[0].GetAsync("/activity");
-                found = JsonSerializer.Deserialize(answer.Text, ApiJsonContext.Default.ActivityAnswer)!.Activity.FirstOrDefault(isIt);
-                return found is not null;
-            }
-        );
+        await Cluster.WaitUntilAsync("the activity is listed", async () =>
+        {
+            var answer = await Cluster[0].GetAsync("/activity");
+            found = JsonSerializer.Deserialize(answer.Text, ApiJsonContext.Default.ActivityAnswer)!.Activity.FirstOrDefault(isIt);
+            return found is not null;
+        });
         return found!;
     }
 
@@ -150,7 +157,10 @@ public sealed class ActivityTests(ActivityTests.PatientCluster shared) : IClassF
     }
 
     private async Task<string> ReadAsync(string database) =>
-        (await Cluster[0].PostAsync($$"""{"command":"query","query":"SELECT a FROM t","database":"{{database}}","consistency":"strong"}""")).Rows;
+        (
+            await Cluster[0]
+                .PostAsync($$"""{"command":"query","query":"SELECT a FROM t","database":"{{database}}","consistency":"strong"}""")
+        ).Rows;
 
     private Task<Support.Answer> SendAsync(int node, string database, string command, string sql, int timeoutMs = 120_000) =>
         Cluster[node].PostAsync($$"""{"command":"{{command}}","query":"{{sql}}","database":"{{database}}","timeout_ms":{{timeoutMs}}}""");

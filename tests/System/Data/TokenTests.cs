@@ -19,7 +19,9 @@ public sealed class TokenTests(GuardedCluster guarded) : IClassFixture<GuardedCl
         await admin.ExecuteAsync("SELECT 1 AS hidden");
         var query = admin.ExecuteScalarAsync(endless, commandTimeout: 120);
         var listed = "";
-        await guarded.Cluster.WaitUntilAsync("the query runs", async () => (listed = await SendAsync("GET", "/activity")).Contains("hidden"));
+        await guarded.Cluster.WaitUntilAsync("the query runs", async () =>
+            (listed = await SendAsync("GET", "/activity")).Contains("hidden")
+        );
         var path = $"/activity/{JsonElement.Parse(listed).GetProperty("activity")[0].GetProperty("id")}";
 
         (await SendAsync("GET", "/activity", guarded.Limited)).Should().NotContain("hidden");
@@ -31,7 +33,10 @@ public sealed class TokenTests(GuardedCluster guarded) : IClassFixture<GuardedCl
 
         async Task<string> SendAsync(string method, string url, string? token = null)
         {
-            using var request = new HttpRequestMessage(new(method), url) { Headers = { Authorization = new("Bearer", token ?? GuardedCluster.Admin) } };
+            using var request = new HttpRequestMessage(new(method), url)
+            {
+                Headers = { Authorization = new("Bearer", token ?? GuardedCluster.Admin) },
+            };
             request.Content = method == "POST" ? new StringContent("""{"sql":"SELECT 1","database":"other"}""") : null;
             using var response = await http.SendAsync(request);
             return await response.Content.ReadAsStringAsync();
