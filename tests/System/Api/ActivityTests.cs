@@ -2,7 +2,6 @@ using System.Text.Json;
 using Dapper;
 using DistDb.Data;
 using DistDb.Node.Api;
-using DistDb.Node.Api.Monitoring;
 using DistDb.Node.Replication.Monitoring;
 using DistDb.Tests.Support;
 
