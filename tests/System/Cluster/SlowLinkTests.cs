@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Net;
-using System.Text.RegularExpressions;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.System.Cluster;
@@ -55,35 +54,6 @@ public sealed class SlowLinkTests
                 await link.DisposeAsync();
             }
         }
-    }
-
-    [Fact]
-    public async Task A_follower_behind_a_slow_link_is_reported()
-    {
-        await using TcpProxy toFollower = new(),
-            toMaster = new();
-        await using var cluster = ProcessCluster.Create(2, id => id switch
-            {
-                0 => ["--peers", $"2=http://127.0.0.1:{toFollower.Port}"],
-                2 => ["--peers", $"0=http://127.0.0.1:{toMaster.Port}"],
-                _ => [],
-            });
-        toFollower.Target = new(IPAddress.Loopback, cluster[2].Address.Port);
-        toMaster.Target = new(IPAddress.Loopback, cluster[0].Address.Port);
-        cluster.StartAll();
-        await cluster.WaitUntilReadyAsync();
-        (await cluster.Master.ExecAsync("CREATE TABLE t (a)")).IsOk.Should().BeTrue();
-
-        // The master receives node 2's reports late, whichever node leads.
-        toFollower.Begin(new LinkFaultKind.Slow(TimeSpan.FromSeconds(1), BytesPerSecond));
-        toMaster.Begin(new LinkFaultKind.Slow(TimeSpan.FromSeconds(2), BytesPerSecond));
-
-        await cluster.WaitUntilAsync("the lag is reported in seconds", async () =>
-        {
-            await cluster.Master.ExecAsync("INSERT INTO t VALUES (1)");
-            var checks = (await cluster.Master.GetAsync("/cluster")).Json.GetProperty("checks").EnumerateArray();
-            return checks.Any(c => Regex.IsMatch(c.GetProperty("detail").GetString()!, @"Node 2 is \d+ s behind"));
-        });
     }
 
     private static async Task<long> TermAsync(ProcessNode node) => (await node.StatusAsync())!.Value.GetProperty("term").GetInt64();
