@@ -100,6 +100,8 @@ public sealed class OptionTests : IDisposable
         await ShouldPrintAsync("status --csv", ",");
         await ShouldPrintAsync("health", "ready");
         await ShouldPrintAsync("doctor", "All 3 nodes are up.");
+        await ShouldPrintAsync("activity --csv", "id,database");
+        (await RunAsync("activity --cancel r0-0")).Error.Should().Contain("it may have ended");
         await ShouldFollowAsync("status --watch --interval 1", "\"nodes\"");
         await ShouldPrintAsync("show-all --rows 1 --database main --table items", "lamp");
         await ShouldFollowAsync("changes --database main --table items --from 1", "\"lamp\"");
