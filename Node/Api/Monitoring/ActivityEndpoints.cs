@@ -79,7 +79,8 @@ internal static class ActivityEndpoints
                 FailureCode.Conflict,
                 item.State == ActivityItem.Waiting && item.BlockedBy is null
                     ? $"{id} was not cancelled, because it waits for {item.WaitsFor}. It ends at its time limit; or try again."
-                    : $"{id} was not cancelled, because it is being committed or has ended. Its client gets the result."
+                    : $"{id} was not cancelled: it is on its way to the leader, is being committed, or has ended. "
+                        + "Try again while GET /activity lists it."
             );
     }
 }

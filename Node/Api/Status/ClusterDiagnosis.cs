@@ -141,12 +141,12 @@ internal static class ClusterDiagnosis
             + (b.Count == 0 ? ", and have timed out." : Text($": {b.Count} waiting, for up to {b.LongestS:0} s."));
     }
 
-    /// <summary>Null if the node is nearly up to date. Its peers measure the time, because it may not know the latest entries.</summary>
+    /// <summary>Null if the node is nearly up to date. Its peers measure its lag, because it may not know the latest entries.</summary>
     private static string? DescribeLag(ClusterStatus status, NodeStatus[] nodes, NodeStatus node)
     {
         var entries = status.LagOf(node);
-        var seconds = nodes.SelectMany(n => n.Peers).Where(p => p.Id == node.Id && p.Reachable).Max(p => p.LagS);
-        return seconds > LagSecondsMax && entries > 0 ? Text($"is {seconds:0} s behind, with {entries} log entries to apply")
+        var seen = nodes.SelectMany(n => n.Peers).Where(p => p.Id == node.Id && p.Reachable).MaxBy(p => p.LagS);
+        return seen is { LagS: > LagSecondsMax, Lag: > 0 } ? Text($"is {seen.LagS:0} s behind, with {seen.Lag} log entries to apply")
             : entries > LagMax ? $"is {entries} log entries behind"
             : null;
     }
@@ -185,7 +185,8 @@ internal static class ClusterDiagnosis
                 n.Backups switch
                 {
                     null => null,
-                    { LastFailure: { IsResolved: false } failure } backups => $"cannot back up to {backups.Target}: {failure.Reason}",
+                    { LastFailure: { IsResolved: false } failure } backups =>
+                        $"cannot back up to {Explain(backups.Target, failure.Reason)}",
                     _ when n.NewestBackupAt is null => n.UptimeS > _backupDelayMax.TotalSeconds ? "has no backup" : null,
                     var backups when n.Machine?.Time - n.NewestBackupAt > TimeSpan.FromSeconds(backups.IntervalS) + _backupDelayMax => Text(
                         $"has its newest backup from {n.NewestBackupAt.Value.UtcDateTime:u}"
@@ -198,6 +199,10 @@ internal static class ClusterDiagnosis
             "Check the target, its credentials and its free space. Nodes try again within five minutes."
         );
 
+    /// <summary>The errors of an object store already begin with its address.</summary>
+    private static string Explain(string target, string reason) =>
+        reason.StartsWith($"{target}: ", StringComparison.Ordinal) ? reason : $"{target}: {reason}";
+
     private static Diagnosis Archive(NodeStatus[] nodes) =>
         Check(
             "archive",
@@ -205,7 +210,8 @@ internal static class ClusterDiagnosis
             n =>
                 n.Archive switch
                 {
-                    { LastFailure: { IsResolved: false } failure } archive => $"cannot archive to {archive.Target}: {failure.Reason}",
+                    { LastFailure: { IsResolved: false } failure } archive =>
+                        $"cannot archive to {Explain(archive.Target, failure.Reason)}",
                     { } archive when archive.LagS > archive.IntervalS + ArchiveDelaySecondsMax => Text(
                         $"has not archived the last {archive.LagS:0} s of its log to {archive.Target}"
                     ),

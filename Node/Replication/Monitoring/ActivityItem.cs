@@ -43,7 +43,7 @@ internal sealed record ActivityItem(
 
     /// <summary>The error for the client of what was cancelled.</summary>
     public static Failure Cancellation(string what) =>
-        new(FailureCode.Cancelled, $"The {what} was cancelled with DELETE /activity, and has changed nothing.");
+        new(FailureCode.Cancelled, $"The {what} was cancelled by a user, and has changed nothing.");
 
     /// <summary>Describes a write, or the commit of a transaction.</summary>
     public static ActivityItem Of(WriteCommand write, TimeSpan age) =>

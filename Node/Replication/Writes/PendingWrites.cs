@@ -170,7 +170,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
                 ActivityItem.Of(write.Command, TimeSpan.FromMilliseconds(time.GetTickMs() - write.AddedAtMs)) with
                 {
                     State = write.Obstacle is null ? ActivityItem.Committing : ActivityItem.Waiting,
-                    WaitsFor = write.Obstacle ?? "a majority, and then its own node",
+                    WaitsFor = write.Obstacle ?? "the leader, a majority, and then its own node",
                 }
             ),
         ];

@@ -281,7 +281,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
         }
     }
 
-    /// <summary>The databases in which something has waited for at least this long.</summary>
+    /// <summary>The databases in which something has waited this long. A transaction remains the cause after that has timed out.</summary>
     public List<BlockedWrites> FindBlocked(TimeSpan wait)
     {
         lock (_lock)
@@ -289,9 +289,8 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
             return
             [
                 .. from lane in _lanes
-                where lane.Key != DatabaseName.Cluster && lane.Value.Writes.Count > 0
-                let longest = time.GetElapsedTime(lane.Value.Writes.Min(write => write.ArrivedAt))
-                where longest >= wait
+                let longest = lane.Value.Writes.Select(write => time.GetElapsedTime(write.ArrivedAt)).DefaultIfEmpty().Max()
+                where lane.Key != DatabaseName.Cluster && (longest >= wait || lane.Value.ExpiredWait >= wait)
                 select new BlockedWrites(lane.Key, lane.Value.Writes.Count, longest, FindBlocker(lane.Key)),
             ];
         }
@@ -371,6 +370,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
                     if (node.Value is ({ Deadline.HasPassed: true } or { IsCancelled.Value: true }) and { Command: var command } write)
                     {
                         Remove(lane, node);
+                        lane.NoteExpired(time.GetElapsedTime(write.ArrivedAt));
                         var failure = write.IsCancelled.Value ? ActivityItem.Cancellation("write") : explain(command, FindBlocker(name));
                         refused.Add(new(command.Id, _term!.Value, failure));
                         _duplicates.Refuse(command.Id, refused[^1].Failure);
@@ -467,12 +467,21 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
         public LinkedList<QueuedWrite> Writes { get; } = new();
 
         /// <summary>The transaction that has the turn, or null.</summary>
-        public LeaderTransaction? Turn { get; set; }
+        public LeaderTransaction? Turn
+        {
+            get;
+            set => (field, ExpiredWait) = (value, default);
+        }
+
+        /// <summary>The longest time that a write has waited in vain during the current turn.</summary>
+        public TimeSpan ExpiredWait { get; private set; }
 
         public bool HasTransactions => Turn is not null || _transactionCount > 0;
 
         /// <summary>The first write or turn, unless it must wait for the end of a turn.</summary>
         public QueuedWrite? Next => Writes.First?.Value is { } first && (Turn is null || EndsTurn(first)) ? first : null;
+
+        public void NoteExpired(TimeSpan wait) => ExpiredWait = Turn is not null && wait > ExpiredWait ? wait : ExpiredWait;
 
         public void Add(QueuedWrite write)
         {

@@ -40,6 +40,26 @@ public sealed class ActivityTests(ActivityTests.PatientCluster shared) : IClassF
     }
 
     [Fact]
+    public async Task A_blocking_transaction_is_reported_until_it_ends()
+    {
+        await using var connection = await OpenAsync("reported");
+        await using var transaction = connection.BeginTransaction();
+        await connection.ExecuteAsync("INSERT INTO t VALUES (1)");
+
+        await Cluster.WaitUntilAsync("it is reported although no write waits any more", async () =>
+            (await FindingsAsync()).Contains("and have timed out", StringComparison.Ordinal)
+            || (await SendAsync(0, "reported", "exec", "INSERT INTO t VALUES (2)", timeoutMs: 2000)).IsOk
+        );
+        (await ReadAsync("reported")).Should().Be("[]");
+        await transaction.CommitAsync();
+
+        await Cluster.WaitUntilAsync("it is no longer reported", async () => !(await FindingsAsync()).Contains("reported"));
+
+        async Task<string> FindingsAsync() =>
+            (await (await Cluster.FindLeaderAsync()).GetAsync("/cluster")).Json.GetProperty("checks").ToString();
+    }
+
+    [Fact]
     public async Task Cancelled_writes_change_nothing_and_the_others_continue()
     {
         await using var connection = await OpenAsync("writes");

@@ -46,6 +46,8 @@ public sealed class ClusterDiagnosisTests
     {
         var failure = new FailureStatus(_now, "Access denied", IsResolved: false);
         ShouldReport(_good, "backups", "Node 1 cannot back up to s3://bucket: Access denied.", n => WithBackups(n, failure));
+        var named = failure with { Reason = "s3://bucket: Access denied." };
+        ShouldReport(_good, "backups", "Node 1 cannot back up to s3://bucket: Access denied.", n => WithBackups(n, named));
         ShouldReport(_good, "archive", "Node 1 cannot archive to s3://log: Access denied.", n => WithArchive(n, failure));
 
         var resolved = failure with { IsResolved = true };
@@ -65,11 +67,13 @@ public sealed class ClusterDiagnosisTests
             .Checks.Should()
             .Contain(new Diagnosis("backups", true, "The first backup is not complete yet.", null));
 
-    [Fact]
-    public void Follower_that_is_seconds_behind_is_reported_instead_of_its_clock()
+    [Theory]
+    [InlineData(9980)]
+    [InlineData(10_000)] // The follower's own view: the leader's status reaches it as late as the entries.
+    public void Follower_that_is_seconds_behind_is_reported_instead_of_its_clock(long index)
     {
         var leader = Node(0, _good) with { Peers = [new(1, "http://n1", "node", "voter", true, 0, 20, null, LagS: 9)] };
-        var follower = Node(1, _good with { Time = _now.AddSeconds(-9) }) with { AppliedIndex = 9980, CommitIndex = 9980 };
+        var follower = Node(1, _good with { Time = _now.AddSeconds(-9) }) with { AppliedIndex = index, CommitIndex = index };
 
         var problem = Cluster(leader, follower).Checks.Should().ContainSingle(c => !c.Ok).Subject;
 

@@ -41,10 +41,16 @@ test('if it is too late to cancel a write, Stop shows its result and skips the r
       await route.continue()
     }
   })
-  await page.route('**/activity', route => route.fulfill({ json: { activity: [{ id: 'w0-1', kind: 'write', key }], missing: [] } }))
+  let attemptCount = 0
+  const listed = () => (attemptCount < 2 ? [{ id: 'w0-1', kind: 'write', key }] : [])
+  await page.route('**/activity', route => route.fulfill({ json: { activity: listed(), missing: [] } }))
   await page.route('**/activity/w0-1', async route => {
+    // The first attempt may only be too early, so the page must try again.
+    const isLast = ++attemptCount === 2
     await route.fulfill({ status: 409, json: { code: 'conflict', detail: 'The write is being committed.' } })
-    await release!()
+    if (isLast) {
+      await release!()
+    }
   })
   await open(page, cluster.url(0), 'sql')
   await page.getByRole('textbox', { name: 'SQL' }).fill('INSERT INTO stopped_late VALUES (1);\nINSERT INTO stopped_late VALUES (2)')

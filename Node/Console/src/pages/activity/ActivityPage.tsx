@@ -67,7 +67,7 @@ export default function ActivityPage() {
       )}
       {doomed && (
         <ConfirmDialog
-          title={`Cancel this ${doomed.kind}?`}
+          title={doomed.kind === 'transaction' ? 'Roll back this transaction?' : `Stop this ${doomed.kind}?`}
           action={doomed.kind === 'transaction' ? 'Roll back' : 'Stop'}
           isDangerous
           onConfirm={() => cancel(doomed)}

@@ -8,7 +8,7 @@ import { Page } from '../../components/Page'
 import { Panel } from '../../components/Panel'
 import { right, ScrollTable } from '../../components/ScrollTable'
 import { sqlHrefOf } from '../../components/sqlLink'
-import { formatCompact, formatInteger, formatMs } from '../../format'
+import { formatInteger, formatMs } from '../../format'
 import { useConnection } from '../../state/cluster'
 import { usePoll } from '../../state/request'
 import { MissingNodes } from './MissingNodes'
@@ -23,8 +23,8 @@ const figures = [
   { key: 'total_ms', name: 'Total time', format: formatMs },
   { key: 'calls', name: 'Calls', format: formatInteger },
   { key: 'p99_ms', name: 'p99', format: formatMs },
-  { key: 'rows', name: 'Rows', format: formatCompact },
-  { key: 'scanned_rows', name: 'Scanned', format: formatCompact },
+  { key: 'rows', name: 'Rows', format: formatInteger },
+  { key: 'scanned_rows', name: 'Scanned', format: formatInteger },
   { key: 'errors', name: 'Errors', format: formatInteger },
   { key: 'conflicts', name: 'Conflicts', format: formatInteger },
 ] as const
@@ -108,17 +108,27 @@ function PlanDialog({ totals, onClose }: { totals: StatementTotals; onClose: () 
       .then(setAnswer, (e: unknown) => !abort.signal.aborted && setError(e))
     return () => abort.abort()
   }, [connection, sql, database])
-  const scanned = `Each call scans about ${formatInteger(Math.round(totals.scanned_rows / totals.calls))} rows.`
+  const scanned = `So far, a call has scanned ${formatInteger(Math.round(totals.scanned_rows / totals.calls))} rows on average.`
+  const advice = answer?.index
+    ? 'With this index, SQLite would search instead.'
+    : answer?.plan.some(step => /\bSCAN (?!CONSTANT ROW)| USING AUTOMATIC /.test(step))
+      ? 'No index was found that avoids it.'
+      : 'The current plan has no scan.'
   return (
     <Modal opened onClose={onClose} title="Query plan" size="lg" closeButtonProps={{ 'aria-label': 'Close' }}>
       <Stack gap="sm">
         <CodeBlock text={sql} label="Statement" maxHeight={200} />
         <ErrorAlert error={error} />
         {answer === null && error === null && <Loader size="sm" aria-label="Loading" />}
+        {answer && (
+          <Text size="sm" fw={600}>
+            Plan
+          </Text>
+        )}
         {answer && <CodeBlock text={answer.plan.join('\n') || 'This statement has no plan.'} label="Plan" maxHeight={240} />}
         {answer && isCostly(totals) && (
           <Alert color="yellow" p="xs">
-            {answer.index ? `${scanned} With this index, SQLite would search instead.` : `${scanned} No index was found that avoids it.`}
+            {scanned} {advice}
           </Alert>
         )}
         {answer?.index && isCostly(totals) && (

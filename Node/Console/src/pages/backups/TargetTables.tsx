@@ -60,7 +60,7 @@ function TargetCells({ member, target, failure }: { member: Member; target: stri
     <>
       <Table.Td data-label="Node">
         <span className="with-dot">
-          <NodeDot health={problem ? 'bad' : 'good'} /> <b>{member.id}</b> {problem}
+          <NodeDot health={problem ? 'bad' : 'good'} /> <b>{member.id}</b> {problem && `(${problem})`}
         </span>
       </Table.Td>
       <Table.Td data-label="Target" className="mono prose">
