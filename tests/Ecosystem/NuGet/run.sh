@@ -48,7 +48,7 @@ export -f use_cluster
 
 # The commands of dotnet ef use the node of the running application.
 node=http://127.0.0.1:$(free_port)
-dotnet run --no-launch-profile -- --node "$node" --then "dotnet ef migrations list --no-build -- --node $node >list.txt"
+dotnet run --no-launch-profile -- --node "$node" --then "dotnet ef migrations list --context Accounts --no-build -- --node $node >list.txt"
 grep -q '_Initial$' list.txt
 if grep -iE 'error|unable|pending' list.txt; then exit 1; fi
 
