@@ -132,6 +132,12 @@ internal sealed partial class BackupSchedule(
     {
         var backups = await target.ListAsync(cancellationToken).ConfigureAwait(false);
         Volatile.Write(ref _newest, backups.MaxBy(b => b.MadeAt));
+        if (NewestAt > _lastFailure?.At && NewestAt <= time.GetUtcNow())
+        {
+            // Another node has made a backup since. This one may never get the turn.
+            _lastFailure = TargetFailure.Resolve(_lastFailure);
+        }
+
         if (_followsRestore)
         {
             (_inherited, _followsRestore) = (_newest, false);
