@@ -41,6 +41,19 @@ const other = createClient({ url });
 const stored = async () => (await other.execute('SELECT a FROM t ORDER BY rowid')).rows.map(row => row.a);
 const insert = value => `INSERT INTO t(a) VALUES ('${value}')`;
 
+// libsql sometimes opens a spare connection, and learns only on its first use that the node at its end was killed.
+async function skipDeadConnections(send) {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await send();
+    } catch (error) {
+      if (attempt === 5 || !/^Hrana\(Http\(.*Connection reset by peer/.test(error.message)) {
+        throw error;
+      }
+    }
+  }
+}
+
 const clients = {
   libsql: () => new Database(url, {}),
   '@tursodatabase/serverless': () => connect({ url }),
@@ -50,9 +63,9 @@ await start();
 await other.execute('CREATE TABLE t(a)');
 for (const [name, open] of Object.entries(clients)) {
   const db = open();
-  const exec = async sql => db.exec(sql);
-  const get = async sql => (await db.prepare(sql)).get();
-  const run = async sql => (await db.prepare(sql)).run();
+  const exec = sql => skipDeadConnections(async () => db.exec(sql));
+  const get = sql => skipDeadConnections(async () => (await db.prepare(sql)).get());
+  const run = sql => skipDeadConnections(async () => (await db.prepare(sql)).run());
   const check = async (what, expected, test) => {
     await other.execute('DELETE FROM t');
     await test();
