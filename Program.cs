@@ -65,6 +65,7 @@ internal static class Program
         root.Add(HealthTool.Create());
         root.Add(DoctorTool.Create());
         root.Add(ActivityTool.Create());
+        root.Add(OutboxTool.Create());
         root.Add(ShowAllTool.Create());
         root.Add(ChangesTool.Create());
         root.Add(SendDummyTool.Create());

@@ -341,6 +341,7 @@ internal static partial class NodeHost
             });
         ConsoleEndpoints.Map(app);
         QueryEndpoint.Map(app);
+        OutboxEndpoints.Map(app);
         TransactionEndpoints.Map(app);
         HranaEndpoints.Map(app);
         StatusEndpoints.Map(app);

@@ -87,6 +87,8 @@ internal sealed record NodeSettings
         yield return $"requests    {Http.RequestsMax} concurrent, {Http.RequestMemoryBytes} bytes of memory";
         yield return $"connections {Http.ConnectionsMax}, at most {Http.ConnectionsPerAddressMax} from one address";
         yield return $"writes      {Replication.Writes.PendingWritesMax} pending, {Replication.Writes.PendingBytesMax} bytes";
+        yield return $"outbox      {Replication.Offline.OutboxBytesMax} bytes; "
+            + $"later writes {(Replication.Offline.ContinuesAfterConflict ? "pass" : "wait behind")} a conflict";
         yield return $"reads       {Database.ReaderCount} concurrent; rows up to {Database.ResultBytesMax} bytes; "
             + $"at most {Database.OpenDatabasesMax} open databases, compacted above {Database.FreePercentMax} % of free pages";
         if (Database.DatabaseBytesMax > 0)

@@ -48,6 +48,9 @@ internal sealed class AnswerReader(HttpResponseMessage response, Stream stream) 
     /// <summary>The log index that the response reflects. Known only at the end.</summary>
     public long Index { get; private set; }
 
+    /// <summary>Whether it is the result of an offline write that is not committed. Known only at the end.</summary>
+    public bool IsTentative { get; private set; }
+
     /// <summary>The connection's new counters; null if they are unchanged. Known only at the end.</summary>
     public SessionCounters? Counters { get; private set; }
 
@@ -104,7 +107,7 @@ internal sealed class AnswerReader(HttpResponseMessage response, Stream stream) 
                     results.Add(_result!);
                     break;
                 case Piece.End:
-                    return new(results, Index, Counters);
+                    return new(results, Index, Counters, IsTentative);
             }
         }
     }
@@ -249,6 +252,9 @@ internal sealed class AnswerReader(HttpResponseMessage response, Stream stream) 
             case JsonTokenType.EndArray when _field == "rows" && json.CurrentDepth == _depth + 1:
                 _finished = _row;
                 return Piece.Row;
+            case JsonTokenType.True when _field == "tentative":
+                IsTentative = true;
+                return Piece.None;
             case JsonTokenType.Null or JsonTokenType.Number or JsonTokenType.String:
                 TakeValue(ref json);
                 return Piece.None;

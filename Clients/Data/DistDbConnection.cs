@@ -49,7 +49,9 @@ public sealed class DistDbConnection : DbConnection
                 throw new InvalidOperationException("The connection string can be set only while the connection is closed.");
             }
 
-            _settings = new(value);
+            var settings = new DistDbConnectionStringBuilder(value);
+            settings.Validate();
+            (_settings, IsOffline) = (settings, settings.Offline);
             _connectionString = value ?? "";
             _database = _settings.Database;
             _cluster = null;
@@ -106,6 +108,9 @@ public sealed class DistDbConnection : DbConnection
     /// libraries open it for each command.
     /// </summary>
     internal Session Session { get; private set; }
+
+    /// <inheritdoc cref="DistDbConnectionStringBuilder.Offline"/>
+    internal bool IsOffline { get; private set; }
 
     /// <summary>The object from <see cref="BeginTransaction()"/>, or null. A transaction that SQL has begun has none.</summary>
     internal DistDbTransaction? Transaction { get; set; }

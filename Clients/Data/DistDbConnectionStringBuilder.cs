@@ -20,6 +20,7 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
     private const string TimeoutKey = "Command Timeout";
     private const string ModeKey = "Transaction Mode";
     private const string ForeignKeysKey = "Foreign Keys";
+    private const string OfflineKey = "Offline";
 
     private const int TimeoutDefault = 30;
 
@@ -33,6 +34,7 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
         TimeoutKey,
         ModeKey,
         ForeignKeysKey,
+        OfflineKey,
     ];
 
     private static readonly Dictionary<string, string> _names = new(StringComparer.OrdinalIgnoreCase)
@@ -52,6 +54,7 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
         [ModeKey] = ModeKey,
         ["TransactionMode"] = ModeKey,
         [ForeignKeysKey] = ForeignKeysKey,
+        [OfflineKey] = OfflineKey,
     };
 
     /// <summary>Creates a connection string with default values.</summary>
@@ -123,6 +126,16 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
         set => this[ForeignKeysKey] = value;
     }
 
+    /// <summary>
+    /// Whether commands outside of transactions, including <c>SaveChanges</c>, work without a majority: writes then wait in the node's
+    /// outbox (<see cref="DistDbOutbox"/>), and reads see them unless they are strong. Requires a single server. Default: false.
+    /// </summary>
+    public bool Offline
+    {
+        get => Text(OfflineKey) is { } text && bool.Parse(text);
+        set => this[OfflineKey] = value;
+    }
+
     /// <inheritdoc/>
     public override ICollection Keys => _keys;
 
@@ -146,6 +159,7 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
                 CaKey => Ca!,
                 ModeKey => TransactionMode,
                 ForeignKeysKey => ForeignKeys,
+                OfflineKey => Offline,
                 _ => CommandTimeout,
             };
         set
@@ -182,6 +196,18 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
     /// <summary>The parsed addresses, each with a scheme and a host.</summary>
     internal Uri[] ServerAddresses => ReadServers(Servers);
 
+    /// <summary>Checks the combination of the keywords. Another node would neither see the outbox nor know the ids of its writes.</summary>
+    /// <exception cref="ArgumentException">It is invalid.</exception>
+    internal void Validate()
+    {
+        if (Offline && ServerAddresses.Length > 1)
+        {
+            throw new ArgumentException(
+                $"The connection string's \"{OfflineKey}\" needs a single address in \"{ServersKey}\", because each node has its own outbox."
+            );
+        }
+    }
+
     private string? Text(string key) => base.TryGetValue(key, out var value) ? (string)value : null;
 
     private static string Name(string keyword) =>
@@ -203,8 +229,8 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
                 throw new ArgumentException($"The connection string's \"{ConsistencyKey}\" is \"{text}\"; use local or strong.");
             case ModeKey when text.ToUpperInvariant() is not ("IMMEDIATE" or "CONCURRENT"):
                 throw new ArgumentException($"The connection string's \"{ModeKey}\" is \"{text}\"; use immediate or concurrent.");
-            case ForeignKeysKey when !bool.TryParse(text, out _):
-                throw new ArgumentException($"The connection string's \"{ForeignKeysKey}\" is \"{text}\"; use true or false.");
+            case ForeignKeysKey or OfflineKey when !bool.TryParse(text, out _):
+                throw new ArgumentException($"The connection string's \"{name}\" is \"{text}\"; use true or false.");
             case TimeoutKey when !int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out _):
                 throw new ArgumentException(
                     $"The connection string's \"{TimeoutKey}\" is \"{text}\"; use a number of seconds, or 0 for no limit."

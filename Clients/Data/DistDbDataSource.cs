@@ -6,6 +6,8 @@ namespace DistDb.Data;
 public sealed class DistDbDataSource : DbDataSource
 {
     private readonly Cluster? _cluster;
+    private readonly DistDbOutbox _outbox;
+    private readonly bool _isOffline;
 
     /// <summary>Creates a data source.</summary>
     /// <param name="connectionString">See <see cref="DistDbConnectionStringBuilder"/>.</param>
@@ -22,12 +24,24 @@ public sealed class DistDbDataSource : DbDataSource
 
     internal DistDbDataSource(DistDbConnectionStringBuilder settings, HttpMessageHandler? handler, ILocalNode? local)
     {
+        settings.Validate();
         ConnectionString = settings.ConnectionString;
         _cluster = handler is null ? null : Cluster.Of(settings, handler, local);
+        _outbox = new(this);
+        _isOffline = settings.Offline;
     }
 
     /// <inheritdoc/>
     public override string ConnectionString { get; }
+
+    /// <summary>The offline writes to this database that wait on the node, and their conflicts.</summary>
+    /// <exception cref="InvalidOperationException">The connection string lacks <c>Offline=true</c>.</exception>
+    public DistDbOutbox Outbox =>
+        _isOffline
+            ? _outbox
+            : throw new InvalidOperationException(
+                "This data source has no outbox. Add Offline=true to the connection string, or set Offline in AddDistDb."
+            );
 
     /// <inheritdoc cref="DbDataSource.CreateConnection"/>
     public new DistDbConnection CreateConnection() => new(ConnectionString, _cluster);
@@ -41,4 +55,18 @@ public sealed class DistDbDataSource : DbDataSource
 
     /// <inheritdoc/>
     protected override DbConnection CreateDbConnection() => CreateConnection();
+
+    /// <inheritdoc/>
+    protected override void Dispose(bool disposing)
+    {
+        _outbox.StopWatching();
+        base.Dispose(disposing);
+    }
+
+    /// <inheritdoc/>
+    protected override ValueTask DisposeAsyncCore()
+    {
+        _outbox.StopWatching();
+        return base.DisposeAsyncCore();
+    }
 }

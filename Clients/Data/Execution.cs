@@ -56,7 +56,7 @@ internal sealed class Execution
     /// <exception cref="DistDbException">The statement failed, or no node responded.</exception>
     public async ValueTask<StatementResult?> NextAsync(CancellationToken cancellation)
     {
-        if (Conditions is { IsRejected: false } && _results is null)
+        if (Conditions is { Rejection: null } && _results is null)
         {
             try
             {
@@ -64,11 +64,11 @@ internal sealed class Execution
             }
             catch (DistDbException e) when (e is { Code: "unexpected_rows" or "too_large", Outcome: DistDbOutcome.NotDone })
             {
-                Conditions.IsRejected = true;
+                Conditions.Rejection = e;
             }
         }
 
-        if (_next == _statements.Count || Conditions is { IsRejected: true })
+        if (_next == _statements.Count || Conditions is { Rejection: not null })
         {
             return null;
         }
@@ -238,11 +238,12 @@ internal sealed class Execution
         var id = statement.IsKnownRead ? null : NewId();
         var seen = Cluster.Index;
         var (database, consistency, counters) = (_connection.Database, _connection.Consistency, _session.Counters);
+        var isOffline = _connection.IsOffline;
         if (
             id is null
             && Cluster.Local is { } local
             && await local
-                .TryQueryAsync(database, statement, counters, consistency == DistDbConsistency.Strong, seen, _timeout, cancellation)
+                .TryQueryAsync(database, statement, counters, consistency == DistDbConsistency.Strong, isOffline, seen, _timeout, cancellation)
                 .ConfigureAwait(false)
                 is var (result, index)
         )
@@ -253,7 +254,7 @@ internal sealed class Execution
 
         var request = new ServerRequest("/query")
         {
-            Body = timeoutMs => RequestJson.Query(statement, counters, database, id, consistency, seen, timeoutMs),
+            Body = timeoutMs => RequestJson.Query(statement, counters, database, id, consistency, seen, timeoutMs, isOffline),
             MayWrite = id is not null,
             MayRead = statement.MayRead,
             Id = id,
@@ -281,8 +282,7 @@ internal sealed class Execution
             isHandedOn = result.Rest is not null;
             if (result.RowsAffected is not null)
             {
-                Cluster.RecordLogEnd(reader.Index, seen);
-                _session.Record(reader.Counters);
+                RecordWrite(new([], reader.Index, reader.Counters, reader.IsTentative), seen);
             }
 
             return result;
@@ -305,7 +305,7 @@ internal sealed class Execution
         _session.Settings.Used();
         var request = new ServerRequest("/query")
         {
-            Body = timeoutMs => RequestJson.Transaction(statements, counters, database, id, timeoutMs, withoutForeignKeys),
+            Body = timeoutMs => RequestJson.Transaction(statements, counters, database, id, timeoutMs, withoutForeignKeys, _connection.IsOffline),
             MayWrite = true,
             Id = id,
             Timeout = _timeout,
@@ -313,8 +313,7 @@ internal sealed class Execution
         try
         {
             var answer = await SendAsync(request, AnswerReader.ReadAllAsync, cancellation).ConfigureAwait(false);
-            Cluster.RecordLogEnd(answer.Index, seen);
-            _session.Record(answer.Counters);
+            RecordWrite(answer, seen);
             return [.. answer.Results.Skip(preamble.Count)];
         }
         catch (DistDbException e)
@@ -322,6 +321,16 @@ internal sealed class Execution
             e.Statement = e.Statement >= preamble.Count ? e.Statement - preamble.Count : null;
             throw;
         }
+    }
+
+    private void RecordWrite(Answer answer, long seen)
+    {
+        if (!answer.IsTentative)
+        {
+            Cluster.RecordLogEnd(answer.Index, seen);
+        }
+
+        _session.Record(answer.Counters);
     }
 
     /// <summary>Sends a request, and updates the connection's counters if it fails.</summary>

@@ -14,6 +14,7 @@ internal interface ILocalNode
     /// <param name="statement">The query.</param>
     /// <param name="counters">The counters of its connection.</param>
     /// <param name="isStrong">Whether it must see every write that was acknowledged before it.</param>
+    /// <param name="isTentative">Whether it also sees the outbox, unless it is strong.</param>
     /// <param name="minIndex">The log entry that the node must have applied.</param>
     /// <param name="timeout">The time limit.</param>
     /// <param name="cancellation">Cancels the query.</param>
@@ -24,6 +25,7 @@ internal interface ILocalNode
         BoundStatement statement,
         SessionCounters counters,
         bool isStrong,
+        bool isTentative,
         long minIndex,
         TimeSpan timeout,
         CancellationToken cancellation

@@ -22,7 +22,8 @@ internal static class RequestJson
         string? id,
         DistDbConsistency consistency,
         long minIndex,
-        int timeoutMs
+        int timeoutMs,
+        bool isOffline = false
     ) =>
         Write(json =>
         {
@@ -40,11 +41,12 @@ internal static class RequestJson
                 json.WriteString("id", id);
             }
 
-            if (consistency == DistDbConsistency.Strong)
+            if (consistency == DistDbConsistency.Strong || isOffline)
             {
-                json.WriteString("consistency", "strong");
+                json.WriteString("consistency", consistency == DistDbConsistency.Strong ? "strong" : "tentative");
             }
 
+            WriteOffline(json, isOffline && id is not null);
             WriteMinIndex(json, minIndex);
             WriteTimeout(json, timeoutMs);
         });
@@ -56,7 +58,8 @@ internal static class RequestJson
         string database,
         string id,
         int timeoutMs,
-        bool withoutForeignKeys = false
+        bool withoutForeignKeys = false,
+        bool isOffline = false
     ) =>
         Write(json =>
         {
@@ -66,6 +69,7 @@ internal static class RequestJson
             SessionCountersJson.Write(json, counters);
             json.WriteString("database", database);
             json.WriteString("id", id);
+            WriteOffline(json, isOffline);
             WriteTimeout(json, timeoutMs);
         });
 
@@ -185,6 +189,14 @@ internal static class RequestJson
         if (!areEnforced)
         {
             json.WriteBoolean("foreign_keys", false);
+        }
+    }
+
+    private static void WriteOffline(Utf8JsonWriter json, bool isOffline)
+    {
+        if (isOffline)
+        {
+            json.WriteBoolean("offline", true);
         }
     }
 

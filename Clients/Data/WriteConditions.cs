@@ -12,8 +12,8 @@ internal sealed class WriteConditions
     /// <summary>Queries with expected rows that follow the command's statements. Their results are not returned.</summary>
     public List<BoundStatement> Checks { get; } = [];
 
-    /// <summary>Whether the node has rejected the command for one of these reasons.</summary>
-    public bool IsRejected { get; set; }
+    /// <summary>The error if the node has rejected the command for one of these reasons; otherwise null.</summary>
+    public DistDbException? Rejection { get; set; }
 
     /// <summary>Returns the statements to send.</summary>
     /// <exception cref="InvalidOperationException">The conditions belong to other statements.</exception>

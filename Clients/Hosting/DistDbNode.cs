@@ -130,8 +130,21 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable, IDisposable
 
     /// <summary>Creates a source of connections to one of the node's databases. They use no network.</summary>
     /// <param name="database">The name of the database.</param>
-    public DistDbDataSource CreateDataSource(string database) =>
-        new(new() { Servers = Sender.Address, Database = database }, new Sender(this), new LocalNode(this));
+    public DistDbDataSource CreateDataSource(string database) => CreateDataSource(database, _options.Value.Offline);
+
+    /// <inheritdoc cref="CreateDataSource(string)"/>
+    /// <param name="database">The name of the database.</param>
+    /// <param name="offline">Replaces <see cref="DistDbOptions.Offline"/> for these connections.</param>
+    public DistDbDataSource CreateDataSource(string database, bool offline)
+    {
+        var settings = new DistDbConnectionStringBuilder { Servers = Sender.Address, Database = database };
+        if (offline)
+        {
+            settings.Offline = true;
+        }
+
+        return new(settings, new Sender(this), new LocalNode(this));
+    }
 
     /// <summary>
     /// Writes a backup of a database while it is in use: a plain SQLite file with all writes that were acknowledged before the call. The

@@ -1,3 +1,5 @@
+using DistDb.Node.Replication.Offline;
+
 namespace DistDb.Hosting;
 
 /// <summary>The settings of the node in an application.</summary>
@@ -56,6 +58,18 @@ public sealed class DistDbOptions
     /// <see cref="Join"/> at the first start. Default: false.
     /// </summary>
     public bool ReadReplica { get; set; }
+
+    /// <summary>
+    /// Whether the application's connections keep working without a majority; see
+    /// <see cref="Data.DistDbConnectionStringBuilder.Offline"/>. Default: false.
+    /// </summary>
+    public bool Offline { get; set; }
+
+    /// <summary>Maximum size of the offline writes that wait on this node, in bytes. Default: 128 MiB.</summary>
+    public long MaxOutboxBytes { get; set; } = new OfflineOptions().OutboxBytesMax;
+
+    /// <summary>Whether later offline writes to a database are submitted although an earlier one is a conflict. Default: false.</summary>
+    public bool ContinueAfterConflict { get; set; }
 
     /// <summary>
     /// How long a request waits for a majority, and the time limit of statements without their own. The application's commands have their

@@ -22,6 +22,7 @@ internal sealed class LocalNode(DistDbNode owner) : ILocalNode
         BoundStatement statement,
         SessionCounters counters,
         bool isStrong,
+        bool isTentative,
         long minIndex,
         TimeSpan timeout,
         CancellationToken cancellation
@@ -35,7 +36,8 @@ internal sealed class LocalNode(DistDbNode owner) : ILocalNode
         var time = node.TimeoutOf(timeout == Timeout.InfiniteTimeSpan ? TimeSpan.MaxValue : timeout, token: null);
         var query = new Statement(statement.Sql, StatementParameters.FromPositional(statement.Values)) { Counters = counters };
         var limits = new ReadLimits(time) { Caller = new(ClientAddress.Application, Token: null), IsTrial = true };
-        switch (await node.Reads.QueryAsync(database, query, new(isStrong, new(minIndex)), limits, cancellation).ConfigureAwait(false))
+        var consistency = new ReadConsistency(isStrong, new(minIndex)) { IsTentative = isTentative && !isStrong };
+        switch (await node.Reads.QueryAsync(database, query, consistency, limits, cancellation).ConfigureAwait(false))
         {
             case QueryResult.Done { Index: var index, Rows: var rows }:
                 var result = new StatementResult { Columns = rows.Columns, Types = rows.Types };

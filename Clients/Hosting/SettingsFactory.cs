@@ -52,6 +52,11 @@ internal static class SettingsFactory
         RequireTimeout(options.RequestTimeout, nameof(options.RequestTimeout));
         RequireTimeout(options.TransactionTimeout, nameof(options.TransactionTimeout));
         RequireTimeout(options.TransactionIdle, nameof(options.TransactionIdle));
+        if (options.MaxOutboxBytes < 1)
+        {
+            throw new ArgumentException($"{nameof(options.MaxOutboxBytes)} is {options.MaxOutboxBytes}; it must be at least 1.");
+        }
+
         IList<string> nodes = OpensPort(options) ? options.Nodes : [DefaultAddress];
         if (nodes.Count > NodeLocation.NodeCountMax + 1)
         {
@@ -128,6 +133,7 @@ internal static class SettingsFactory
                 SchemaPolicy = SchemaPolicy.Forward,
                 RequestTimeout = options.RequestTimeout,
                 Transactions = new() { Timeout = options.TransactionTimeout, Idle = options.TransactionIdle },
+                Offline = new() { OutboxBytesMax = options.MaxOutboxBytes, ContinuesAfterConflict = options.ContinueAfterConflict },
                 Log = new() { Archive = ReadArchive(options, keys, location) },
                 StartsFromBackup = restore is not null,
             },

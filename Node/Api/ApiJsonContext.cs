@@ -41,6 +41,7 @@ namespace DistDb.Node.Api;
 [JsonSerializable(typeof(RestoreRequest))]
 [JsonSerializable(typeof(SamplesAnswer))]
 [JsonSerializable(typeof(QueuedWriteAnswer))]
+[JsonSerializable(typeof(OutboxAnswer))]
 [JsonSerializable(typeof(ProblemDetails))]
 [JsonSerializable(typeof(SessionCounters))]
 [JsonSerializable(typeof(JsonElement))]

@@ -93,6 +93,9 @@ internal enum FailureCode : byte
 
     /// <summary>No running statement or open transaction has that id.</summary>
     NoSuchActivity = 29,
+
+    /// <summary>A write from an outbox generated other keys than its client was told; nothing was changed.</summary>
+    UnexpectedKeys = 30,
 }
 
 /// <summary>A failed request, with the information for the client.</summary>

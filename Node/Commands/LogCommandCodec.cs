@@ -17,9 +17,10 @@ namespace DistDb.Node.Commands;
 /// summary    operation: text (empty for no summary), table: optional text
 /// write      command, rows affected: signed, last insert id: signed
 /// command    origin: signed, incarnation: 8 bytes, sequence: signed, database: text,
-///            flags: byte (1 transaction, 2 key, 4 operation, 8 client, 16 token, 32 interactive, 64 role, 128 without foreign keys),
-///            [role: byte (TokenRole), default admin], [key: text], [client: text], [token: text],
-///            [interactive: id: 16 bytes, time: signed, seed: 8 bytes], operation | count, count x statement
+///            flags: byte (1 transaction, 2 key, 4 operation, 8 client, 16 token, 32 interactive, 64 more, 128 without foreign keys),
+///            [more: byte (TokenRole, default admin; plus 16 offline)], [key: text], [client: text], [token: text],
+///            [interactive: id: 16 bytes, time: signed, seed: 8 bytes], [offline], operation | count, count x statement
+/// offline    outbox: 16 bytes, number: signed, epoch: signed, settled: signed, after: signed, time: signed (-1 for none), seed: 8 bytes
 /// operation  kind: byte, then
 ///             1 promote: node: signed
 ///             2 compare: databases: count, count x text, checks indexes: bool
@@ -35,8 +36,9 @@ namespace DistDb.Node.Commands;
 ///            11 save query: database: text, name: text, sql: text
 ///            12 delete saved query: database: text, name: text
 /// optional   has value: bool, [text]
-/// statement  sql: text, flags: byte (1 named parameters, 2 counters, 4 expected rows, 8 references), [counters],
-///            [expected rows: signed], [count, count x reference], count, count x ([name: text] value)
+/// statement  sql: text, flags: byte (1 named parameters, 2 counters, 4 expected rows, 8 references, 16 expected keys),
+///            [counters], [expected rows: signed], [keys], [count, count x reference], count, count x ([name: text] value)
+/// keys       rowid: value, count, count x value
 /// reference  parameter: signed, statement: signed, column: signed, column name: optional text
 /// counters   flags: byte (1 rowid, 2 changes), [rowid: signed], [changes: signed]
 /// value      kind: byte (SqlValueKind), then signed | 8 bytes | text | bytes
@@ -52,8 +54,9 @@ internal static class LogCommandCodec
     private const byte FlagClient = 8;
     private const byte FlagToken = 16;
     private const byte FlagInteractive = 32;
-    private const byte FlagRole = 64;
+    private const byte FlagMore = 64;
     private const byte FlagWithoutForeignKeys = 128;
+    private const byte MoreOffline = 16;
     private const byte OperationPromote = 1;
     private const byte OperationCompare = 2;
     private const byte OperationCreateDatabase = 3;
@@ -71,6 +74,7 @@ internal static class LogCommandCodec
     private const byte FormCounters = 2;
     private const byte FormExpectedRows = 4;
     private const byte FormReferences = 8;
+    private const byte FormExpectedKeys = 16;
 
     public static byte[] Encode(LogCommand command)
     {
@@ -134,6 +138,7 @@ internal static class LogCommandCodec
     /// <summary>Writes a single command, to be sent from its origin to the leader.</summary>
     public static void WriteCommand(WireWriter writer, WriteCommand command)
     {
+        var hasMore = command.Role != TokenRole.Admin || command.Offline is not null;
         writer.WriteSigned(command.Id.Node);
         writer.WriteFixed64(command.Id.Incarnation);
         writer.WriteSigned(command.Id.Sequence);
@@ -147,12 +152,12 @@ internal static class LogCommandCodec
                 | (command.Operation is null ? 0 : FlagOperation)
                 | (command.Interactive is null ? 0 : FlagInteractive)
                 | (command.WithoutForeignKeys ? FlagWithoutForeignKeys : 0)
-                | (command.Role == TokenRole.Admin ? 0 : FlagRole)
+                | (hasMore ? FlagMore : 0)
             )
         );
-        if (command.Role != TokenRole.Admin)
+        if (hasMore)
         {
-            writer.WriteByte((byte)command.Role);
+            writer.WriteByte((byte)((int)command.Role | (command.Offline is null ? 0 : MoreOffline)));
         }
 
         if (command.IdempotencyKey is { } key)
@@ -177,6 +182,11 @@ internal static class LogCommandCodec
             writer.WriteFixed64(interactive.Seed);
         }
 
+        if (command.Offline is { } offline)
+        {
+            WriteOffline(writer, offline);
+        }
+
         if (command.Operation is { } operation)
         {
             WriteOperation(writer, operation);
@@ -196,7 +206,8 @@ internal static class LogCommandCodec
         var id = new WriteId(reader.ReadInt32(), reader.ReadFixed64(), reader.ReadSigned());
         var database = reader.ReadText();
         var flags = reader.ReadByte();
-        var role = (flags & FlagRole) != 0 ? ReadRole(ref reader) : TokenRole.Admin;
+        var more = (flags & FlagMore) != 0 ? reader.ReadByte() : (byte)TokenRole.Admin;
+        var role = ToRole(more & ~MoreOffline);
         var key = (flags & FlagKey) != 0 ? reader.ReadText() : null;
         var client = (flags & FlagClient) != 0 ? reader.ReadText() : null;
         var token = (flags & FlagToken) != 0 ? reader.ReadText() : null;
@@ -204,6 +215,7 @@ internal static class LogCommandCodec
             (flags & FlagInteractive) != 0
                 ? new TransactionContext(new(reader.ReadRaw(16)), reader.ReadSigned(), reader.ReadFixed64())
                 : null;
+        var offline = (more & MoreOffline) != 0 ? ReadOffline(ref reader) : null;
         var operation = (flags & FlagOperation) != 0 ? ReadOperation(ref reader) : null;
         var statements = operation is null ? new Statement[reader.ReadCount()] : [];
         for (var i = 0; i < statements.Length; i++)
@@ -222,6 +234,7 @@ internal static class LogCommandCodec
             IsTransaction = (flags & FlagTransaction) != 0,
             Operation = operation,
             Interactive = interactive,
+            Offline = offline,
             WithoutForeignKeys = (flags & FlagWithoutForeignKeys) != 0,
             Role = role,
         };
@@ -236,6 +249,7 @@ internal static class LogCommandCodec
                 | (statement.Counters is null ? 0 : FormCounters)
                 | (statement.ExpectedRows is null ? 0 : FormExpectedRows)
                 | (statement.References.Count == 0 ? 0 : FormReferences)
+                | (statement.ExpectedKeys is null ? 0 : FormExpectedKeys)
             )
         );
         if (statement.Counters is { } counters)
@@ -246,6 +260,11 @@ internal static class LogCommandCodec
         if (statement.ExpectedRows is { } rows)
         {
             writer.WriteSigned(rows);
+        }
+
+        if (statement.ExpectedKeys is { } keys)
+        {
+            WriteKeys(writer, keys);
         }
 
         if (statement.References.Count > 0)
@@ -476,10 +495,53 @@ internal static class LogCommandCodec
     }
 
     /// <exception cref="InvalidDataException">The role is unknown.</exception>
-    public static TokenRole ReadRole(ref WireReader reader) =>
-        (TokenRole)reader.ReadByte() is var role && Enum.IsDefined(role)
-            ? role
-            : throw new InvalidDataException($"Unknown role {(byte)role}; it may have been written by a newer version.");
+    public static TokenRole ReadRole(ref WireReader reader) => ToRole(reader.ReadByte());
+
+    private static TokenRole ToRole(int value) =>
+        Enum.IsDefined((TokenRole)value)
+            ? (TokenRole)value
+            : throw new InvalidDataException($"Unknown role {value}; it may have been written by a newer version.");
+
+    private static void WriteOffline(WireWriter writer, OfflineContext offline)
+    {
+        writer.WriteRaw(offline.Outbox.ToByteArray());
+        writer.WriteSigned(offline.Number);
+        writer.WriteSigned(offline.Epoch);
+        writer.WriteSigned(offline.Settled);
+        writer.WriteSigned(offline.After);
+        writer.WriteSigned(offline.TimeMs ?? -1);
+        writer.WriteFixed64(offline.Seed);
+    }
+
+    private static OfflineContext ReadOffline(ref WireReader reader) =>
+        new(new(reader.ReadRaw(16)), reader.ReadSigned(), reader.ReadSigned(), reader.ReadSigned())
+        {
+            After = reader.ReadSigned(),
+            TimeMs = reader.ReadSigned() is >= 0 and var timeMs ? timeMs : null,
+            Seed = reader.ReadFixed64(),
+        };
+
+    private static void WriteKeys(WireWriter writer, GeneratedKeys keys)
+    {
+        WriteValue(writer, keys.Rowid is { } rowid ? SqlValue.From(rowid) : SqlValue.Null);
+        writer.WriteUnsigned((ulong)keys.Returned.Count);
+        foreach (var value in keys.Returned)
+        {
+            WriteValue(writer, value);
+        }
+    }
+
+    private static GeneratedKeys ReadKeys(ref WireReader reader)
+    {
+        long? rowid = ReadValue(ref reader) is { Kind: SqlValueKind.Integer } key ? key.Integer : null;
+        var returned = new SqlValue[reader.ReadCount()];
+        for (var i = 0; i < returned.Length; i++)
+        {
+            returned[i] = ReadValue(ref reader);
+        }
+
+        return new(rowid, returned);
+    }
 
     private static void WriteBatch(WireWriter writer, WriteBatch batch)
     {
@@ -578,16 +640,18 @@ internal static class LogCommandCodec
         var form = reader.ReadByte();
         var counters = (form & FormCounters) != 0 ? ReadCounters(ref reader) : null;
         long? expectedRows = (form & FormExpectedRows) != 0 ? reader.ReadSigned() : null;
+        var expectedKeys = (form & FormExpectedKeys) != 0 ? ReadKeys(ref reader) : null;
         var references = (form & FormReferences) != 0 ? new ParameterReference[reader.ReadCount()] : [];
         for (var i = 0; i < references.Length; i++)
         {
             references[i] = new(reader.ReadInt32(), reader.ReadInt32(), reader.ReadInt32(), reader.ReadOptionalText());
         }
 
-        return new(sql, ReadParameters(ref reader, form & ~(FormCounters | FormExpectedRows | FormReferences)))
+        return new(sql, ReadParameters(ref reader, form & ~(FormCounters | FormExpectedRows | FormReferences | FormExpectedKeys)))
         {
             Counters = counters,
             ExpectedRows = expectedRows,
+            ExpectedKeys = expectedKeys,
             References = references,
         };
     }

@@ -7,7 +7,7 @@ namespace DistDb.Node.Commands;
 internal static class ProtocolVersion
 {
     /// <summary>The version of release 0.3. Lower numbers belong to builds that were never released.</summary>
-    public const int First = 15;
+    public const int First = 16;
 
     /// <summary>The oldest version that this node can work with.</summary>
     public const int Oldest = First;

@@ -18,6 +18,9 @@ internal sealed record Statement(string Sql, StatementParameters Parameters)
     /// </summary>
     public long? ExpectedRows { get; init; }
 
+    /// <summary>For a write from an outbox, the keys that its client was told; null for any. Otherwise the leader rejects it.</summary>
+    public GeneratedKeys? ExpectedKeys { get; init; }
+
     /// <summary>The parameters whose values come from earlier results. In <see cref="Parameters"/>, they are NULL.</summary>
     public IReadOnlyList<ParameterReference> References { get; init; } = [];
 }

@@ -14,6 +14,9 @@ internal sealed record StatementResult(long RowsAffected, long LastInsertId, Row
     /// <summary>The rows that it has scanned without an index, for statistics. Not stored with an idempotency key.</summary>
     public long ScannedRows { get; init; }
 
+    /// <summary>The keys of an INSERT in a tentative write; otherwise null. Not stored with an idempotency key.</summary>
+    public GeneratedKeys? Keys { get; init; }
+
     /// <summary>The counters after the last of some statements; null if none can change them.</summary>
     public static SessionCounters? CountersAfter(IEnumerable<StatementResult> results) =>
         results.LastOrDefault(result => result.Counters is not null)?.Counters;

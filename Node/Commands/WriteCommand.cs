@@ -22,7 +22,7 @@ internal sealed record WriteCommand
     /// <summary>The client's idempotency key, or null. At most <see cref="IdempotencyKeyLengthMax"/> characters.</summary>
     public string? IdempotencyKey { get; init; }
 
-    /// <summary>At least one; exactly one if <see cref="IsTransaction"/> is false. Empty if there is an <see cref="Operation"/>.</summary>
+    /// <summary>At least one; exactly one if <see cref="IsTransaction"/> is false. Empty for an operation or a fence.</summary>
     public IReadOnlyList<Statement> Statements { get; init; } = [];
 
     /// <summary>
@@ -34,6 +34,9 @@ internal sealed record WriteCommand
     /// The context of an interactive transaction: the time and seed with which its statements ran. Null for any other write.
     /// </summary>
     public TransactionContext? Interactive { get; init; }
+
+    /// <summary>The context of a write with <c>"offline": true</c>, or of an outbox's fence. Null for any other write.</summary>
+    public OfflineContext? Offline { get; init; }
 
     /// <summary>
     /// Whether the write runs without enforcing foreign keys, as requested by <c>PRAGMA foreign_keys = off</c> in the client's session.

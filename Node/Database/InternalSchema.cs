@@ -53,6 +53,9 @@ internal static class InternalSchema
             """,
         "CREATE TABLE IF NOT EXISTS _distdb_changes_state(id INTEGER PRIMARY KEY CHECK (id = 1), floor INTEGER)",
         "INSERT OR IGNORE INTO _distdb_changes_state VALUES (1, NULL)",
+        // Offline writes; see ReceiptStore.
+        "CREATE TABLE IF NOT EXISTS _distdb_outboxes(id BLOB PRIMARY KEY, fence INTEGER NOT NULL, settled INTEGER NOT NULL) WITHOUT ROWID",
+        "CREATE TABLE IF NOT EXISTS _distdb_receipts(outbox BLOB, number INTEGER, PRIMARY KEY (outbox, number)) WITHOUT ROWID",
     ];
 
     /// <summary>

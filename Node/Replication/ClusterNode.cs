@@ -66,21 +66,6 @@ internal sealed class ClusterNode : BackgroundService
 
         var statements = new StatementStatistics(Time, logger);
         var runningReads = new RunningReads(Id, statements, Time);
-        Reads = new(
-            RequestTimeout,
-            options.Writes.ChangesBytesMax,
-            databases,
-            raft,
-            writes.Scheduler,
-            barrier,
-            position,
-            health,
-            replica.Damage,
-            availability,
-            Time,
-            _meter,
-            runningReads
-        );
         Writes = new(
             Id,
             RequestTimeout,
@@ -97,6 +82,23 @@ internal sealed class ClusterNode : BackgroundService
             logger
         );
         _tokens = new(RequestTimeout, Time, cluster, writes, Writes, barrier, raft, health, availability, logger);
+        Offline = new(replica, Writes, _tokens, folder.TransferPath, options, logger);
+        Reads = new(
+            RequestTimeout,
+            options.Writes.ChangesBytesMax,
+            databases,
+            raft,
+            writes.Scheduler,
+            barrier,
+            position,
+            health,
+            replica.Damage,
+            Offline.Copies,
+            availability,
+            Time,
+            _meter,
+            runningReads
+        );
         _transactions = new(
             Id,
             options.Transactions,
@@ -168,6 +170,9 @@ internal sealed class ClusterNode : BackgroundService
 
     /// <inheritdoc cref="WriteService"/>
     public WriteService Writes { get; }
+
+    /// <summary>Offline writes and the outbox.</summary>
+    public OfflineService Offline { get; }
 
     /// <summary>What runs on this node, and what has run.</summary>
     public NodeActivity Activity { get; }
@@ -461,6 +466,7 @@ internal sealed class ClusterNode : BackgroundService
             Task.WaitAny(execution);
         }
 
+        Offline.Dispose();
         _replica.Dispose();
     }
 
@@ -473,6 +479,7 @@ internal sealed class ClusterNode : BackgroundService
         _transactions.Sweep();
         _recorder?.Sweep();
         _tokens.Sweep();
+        Offline.Sweep(IsUpToDate);
         Transfers.Sweep(IsUpToDate && Master == Id);
         _sqlite.Sweep(IsReady);
         _masterRole.Sweep(IsReady);

@@ -6,6 +6,7 @@ using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Members;
+using DistDb.Node.Replication.Offline;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Snapshots;
 using DistDb.Node.Replication.Transactions;
@@ -51,6 +52,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
         {
             // Files
             Files = new(folder, logger);
+            Outbox = new(new OutboxFile(folder.OutboxPath), options.Offline);
             Log = RaftStorage.Open(folder.RaftLogPath, Id, options.Log.Storage with { Instruments = instruments });
             Directory = new(Id, cluster, transport, Log.Membership ?? cluster.InitialMembership);
             SnapshotInstallation.Recover(folder, Log);
@@ -271,6 +273,8 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
 
     public NodeFiles Files { get; }
 
+    public Outbox Outbox { get; }
+
     public RaftStorage Log { get; }
 
     public MemberDirectory Directory { get; }
@@ -338,6 +342,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
         _sender?.Dispose();
         Databases?.Dispose();
         Log?.Dispose();
+        Outbox?.Dispose();
         Files?.Dispose();
     }
 

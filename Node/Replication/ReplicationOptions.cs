@@ -1,6 +1,7 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Raft;
+using DistDb.Node.Replication.Offline;
 
 namespace DistDb.Node.Replication;
 
@@ -12,6 +13,8 @@ internal sealed record ReplicationOptions
     public WriteOptions Writes { get; init; } = new();
 
     public TransactionLimits Transactions { get; init; } = new();
+
+    public OfflineOptions Offline { get; init; } = new();
 
     public LogOptions Log { get; init; } = new();
 

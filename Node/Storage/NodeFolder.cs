@@ -47,12 +47,15 @@ internal sealed class NodeFolder
 
     public string RaftLogPath => System.IO.Path.Combine(Path, RaftLogName);
 
+    /// <summary>The offline writes that are not committed yet. Repairs and <c>--rebuild</c> leave it in place.</summary>
+    public string OutboxPath => System.IO.Path.Combine(Path, "outbox.db");
+
     /// <summary>Snapshots that are being sent or received.</summary>
     public string SnapshotPath => System.IO.Path.Combine(Path, "snapshots");
 
     /// <summary>
-    /// Backups that are being sent, and received files that will become databases. Files of an earlier process are useless. Created on
-    /// demand.
+    /// Backups that are being sent, received files that will become databases, and tentative copies. Files of an earlier process are
+    /// useless. Created on demand.
     /// </summary>
     public string TransferPath => System.IO.Path.Combine(Path, "transfers");
 

@@ -9,9 +9,6 @@ namespace DistDb.Tools.Admin;
 /// <summary><c>distdb activity</c>: lists the running statements and open transactions, or cancels one.</summary>
 internal static class ActivityTool
 {
-    /// <summary>The table must fit a terminal. JSON and CSV have more.</summary>
-    private const int SqlLengthMax = 60;
-
     public static Command Create()
     {
         var cancel = new Option<string>("--cancel") { Description = "Cancel this statement or transaction", HelpName = "id" };
@@ -66,8 +63,6 @@ internal static class ActivityTool
         var table = new ToolTable("id", "database", "client", "token", "age s", "state", "waits for", "sql");
         foreach (var item in answer.Activity)
         {
-            // Other clients wrote this text, so it must not control the terminal.
-            var sql = string.Concat(item.Sql.Select(c => char.IsControl(c) ? ' ' : c));
             table.Add(
                 item.Id,
                 item.Database,
@@ -76,7 +71,7 @@ internal static class ActivityTool
                 (item.AgeMs / 1000.0).ToString("0.0", CultureInfo.InvariantCulture),
                 item.State,
                 item.BlockedBy ?? item.WaitsFor ?? "",
-                settings.Csv || sql.Length <= SqlLengthMax ? sql : $"{string.Concat(sql.EnumerateRunes().Take(SqlLengthMax))}..."
+                ForeignText.Fit(item.Sql, isWhole: settings.Csv)
             );
         }
 

@@ -8,6 +8,7 @@ using DistDb.Node.Api;
 using DistDb.Node.Api.Admin;
 using DistDb.Node.Api.Monitoring;
 using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Api.Query;
 using DistDb.Node.Api.Status;
 using DistDb.Node.Tls;
 
@@ -146,6 +147,19 @@ internal sealed class ClusterClient : IDisposable
             (_, _, _) => Task.FromResult(true),
             cancellation
         );
+
+    /// <summary>Lists the first writes in a node's outbox.</summary>
+    /// <param name="parameters">The query string, without its question mark.</param>
+    /// <exception cref="NodeException">The request failed.</exception>
+    public Task<OutboxAnswer> GetOutboxAsync(Uri node, string parameters, CancellationToken cancellation) =>
+        GetAsync(node, $"/outbox?{parameters}", ApiJsonContext.Default.OutboxAnswer, cancellation);
+
+    /// <summary>Resolves a conflict in a node's outbox.</summary>
+    /// <param name="action"><c>retry</c> or <c>discard</c>.</param>
+    /// <param name="parameters">The query string, without its question mark.</param>
+    /// <exception cref="NodeException">The write does not exist or is in another state, or the request failed.</exception>
+    public Task<bool> ChangeOutboxAsync(Uri node, string action, string parameters, CancellationToken cancellation) =>
+        SendAsync(node, new(HttpMethod.Post, new Uri(node, $"/outbox/{action}?{parameters}")), (_, _, _) => Task.FromResult(true), cancellation);
 
     /// <summary>Changes the cluster's settings. Idempotent.</summary>
     /// <exception cref="NodeException">The request failed, or its outcome is unknown.</exception>

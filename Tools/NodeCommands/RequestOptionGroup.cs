@@ -65,6 +65,18 @@ internal sealed class RequestOptionGroup
         "Maximum size of all pending writes in bytes."
     );
 
+    private readonly Option<long> _outboxBytesMax = SettingOption.Create(
+        "--max-outbox",
+        _replication.Offline.OutboxBytesMax,
+        "Maximum size in bytes of the offline writes that wait on this node."
+    );
+
+    private readonly Option<bool> _continuesAfterConflict = SettingOption.Create(
+        "--continue-after-conflict",
+        false,
+        "Submit later offline writes to a database although an earlier one is a conflict."
+    );
+
     public IEnumerable<Option> All =>
         [
             _timeout,
@@ -76,6 +88,8 @@ internal sealed class RequestOptionGroup
             _requestMemory,
             _pendingWritesMax,
             _pendingBytesMax,
+            _outboxBytesMax,
+            _continuesAfterConflict,
         ];
 
     /// <summary>Reads the limits of the HTTP API, and those of replication that apply to requests.</summary>
@@ -128,6 +142,11 @@ internal sealed class RequestOptionGroup
             );
         }
 
+        if (parsed.GetValue(_outboxBytesMax) is var outboxBytesMax && outboxBytesMax is < 1 or > 1L << 40)
+        {
+            throw new SettingsException($"--max-outbox is {outboxBytesMax}; it must be from 1 byte to 1 TiB.");
+        }
+
         var replication = new ReplicationOptions
         {
             RequestTimeout = Duration.Parse(_timeout.Name, parsed.GetValue(_timeout)!, TimeSpan.FromMilliseconds(1), TimeSpan.FromHours(1)),
@@ -138,6 +157,7 @@ internal sealed class RequestOptionGroup
                 TimeSpan.FromDays(1)
             ),
             Writes = new() { PendingWritesMax = pendingWritesMax, PendingBytesMax = pendingBytesMax },
+            Offline = new() { OutboxBytesMax = outboxBytesMax, ContinuesAfterConflict = parsed.GetValue(_continuesAfterConflict) },
         };
         return (http, replication);
     }

@@ -32,12 +32,14 @@ internal sealed class DistDbDatabase(
         && interceptors.Aggregate<IDbCommandInterceptor>() is null
         && interceptors.Aggregate<IDbTransactionInterceptor>() is null;
 
+    private bool IsOffline => RelationalDependencies.Connection.DbConnection is DistDbConnection { IsOffline: true };
+
     public override int SaveChanges(IList<IUpdateEntry> entries)
     {
         if (CreateBatch(entries) is { } batch)
         {
             var count = RelationalDependencies.BatchExecutor.Execute([batch], RelationalDependencies.Connection);
-            if (!batch.IsRejected)
+            if (IsSaved(batch))
             {
                 return count;
             }
@@ -53,7 +55,7 @@ internal sealed class DistDbDatabase(
             var count = await RelationalDependencies
                 .BatchExecutor.ExecuteAsync([batch], RelationalDependencies.Connection, cancellationToken)
                 .ConfigureAwait(false);
-            if (!batch.IsRejected)
+            if (IsSaved(batch))
             {
                 return count;
             }
@@ -61,6 +63,9 @@ internal sealed class DistDbDatabase(
 
         return await base.SaveChangesAsync(entries, cancellationToken).ConfigureAwait(false);
     }
+
+    /// <summary>False if EF must use a transaction. Not on an offline connection, where it would not see the outbox.</summary>
+    private bool IsSaved(SingleRequestBatch batch) => batch.IsRejected && IsOffline ? throw batch.ExplainRejection() : !batch.IsRejected;
 
     /// <summary>Creates one batch for all entries; null if that is not possible.</summary>
     private SingleRequestBatch? CreateBatch(IList<IUpdateEntry> entries)
@@ -78,7 +83,7 @@ internal sealed class DistDbDatabase(
         var adapter = Dependencies.UpdateAdapterFactory.Create();
         var commands = preparer.CreateSortedCommands(entries, adapter);
         ((IResettableService)preparer).ResetState();
-        var batch = new SingleRequestBatch(batchDependencies, commandDependencies, new(adapter), rowsMax);
+        var batch = new SingleRequestBatch(batchDependencies, commandDependencies, new(adapter), rowsMax, IsOffline);
         return batch.TryFill(commands) ? batch : null;
     }
 }

@@ -71,9 +71,11 @@ internal class DistDbModificationCommandBatch(ModificationCommandBatchFactoryDep
     /// exception that names all.
     /// </summary>
     protected virtual Exception? Refine(DistDbException error) =>
-        error.Statement is { } failed && failed < _owners.Count
-            ? new DbUpdateException(RelationalStrings.UpdateStoreException, error, _owners[failed].Entries)
-            : null;
+        OwnerOf(error) is { } command ? new DbUpdateException(RelationalStrings.UpdateStoreException, error, command.Entries) : null;
+
+    /// <summary>The command whose statement has failed; null if that is unknown.</summary>
+    protected IReadOnlyModificationCommand? OwnerOf(DistDbException error) =>
+        error.Statement is { } failed && failed < _owners.Count ? _owners[failed] : null;
 
     private static long BytesOf(IColumnModification column) =>
         column.Value switch

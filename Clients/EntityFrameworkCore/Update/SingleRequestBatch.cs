@@ -17,7 +17,8 @@ internal sealed class SingleRequestBatch(
     ModificationCommandBatchFactoryDependencies dependencies,
     RelationalCommandBuilderDependencies commandDependencies,
     GeneratedValues generated,
-    int rowsMax
+    int rowsMax,
+    bool isOffline
 ) : DistDbModificationCommandBatch(dependencies, rowsMax)
 {
     /// <summary>The number of statements that a node accepts in a request.</summary>
@@ -30,15 +31,30 @@ internal sealed class SingleRequestBatch(
     private readonly List<(string Condition, ResultReference Value)> _checks = [];
 
     /// <summary>Whether the node has changed nothing, because a check failed or the request was too large.</summary>
-    public bool IsRejected => _conditions.IsRejected;
+    public bool IsRejected => _conditions.Rejection is not null;
 
     public override bool RequiresTransaction => false;
 
     /// <summary>Half of what a node accepts by default, which leaves room for the SQL and for base64.</summary>
     protected override long BytesMax => 8 * 1024 * 1024;
 
-    /// <summary>A single statement needs no checks: with SQLite, it has no transaction either.</summary>
-    private bool IsChecked => StatementCount > 1;
+    /// <summary>
+    /// A single statement needs no checks: with SQLite, it has no transaction either. But EF never sees the final result of an offline one.
+    /// </summary>
+    private bool IsChecked => StatementCount > 1 || isOffline;
+
+    /// <summary>The exception if <see cref="IsRejected"/>, and EF cannot find the cause itself in a transaction.</summary>
+    public DbUpdateException ExplainRejection()
+    {
+        var error = _conditions.Rejection!;
+        return error.Code == "unexpected_rows" && OwnerOf(error) is { } command
+            ? new DbUpdateConcurrencyException(
+                RelationalStrings.UpdateConcurrencyException(expectedRows: 1, actualRows: 0),
+                error,
+                command.Entries
+            )
+            : new(RelationalStrings.UpdateStoreException, error, [.. ModificationCommands.SelectMany(each => each.Entries)]);
+    }
 
     /// <summary>Adds all commands in order, and completes the batch.</summary>
     /// <returns>Whether there is something to save, and one request can do it.</returns>

@@ -25,16 +25,16 @@ internal sealed record CommandSchema(CommandKind Kind, string Name, params IRead
     private static readonly Dictionary<string, CommandSchema> _byName = (
         (CommandSchema[])
             [
-                new(CommandKind.Exec, "exec", "query", "params", "transaction", "foreign_keys", "wait", "counters"),
-                new(CommandKind.Query, "query", "query", "params", "max_rows", "counters"),
-                new(CommandKind.Run, "run", "query", "params", "max_rows", "counters"),
+                new(CommandKind.Exec, "exec", "query", "params", "transaction", "foreign_keys", "wait", "offline", "counters"),
+                new(CommandKind.Query, "query", "query", "params", "max_rows", "offline", "counters"),
+                new(CommandKind.Run, "run", "query", "params", "max_rows", "offline", "counters"),
                 new(CommandKind.CreateDatabase, "create_db", "if_not_exists", "foreign_keys"),
                 new(CommandKind.DropDatabase, "drop_db", "if_exists"),
                 new(CommandKind.CreateTable, "create_table", "table", "columns", "data", "if_not_exists"),
                 new(CommandKind.DropTable, "drop_table", "table", "if_exists"),
-                new(CommandKind.Insert, "insert", "table", "data", "wait"),
-                new(CommandKind.Update, "update", "table", "data", "condition", "all", "wait"),
-                new(CommandKind.Delete, "delete", "table", "condition", "all", "wait"),
+                new(CommandKind.Insert, "insert", "table", "data", "wait", "offline"),
+                new(CommandKind.Update, "update", "table", "data", "condition", "all", "wait", "offline"),
+                new(CommandKind.Delete, "delete", "table", "condition", "all", "wait", "offline"),
                 new(CommandKind.Search, "search", "table", "condition", "columns", "order_by", "limit", "offset", "max_rows"),
             ]
     ).ToDictionary(f => f.Name, StringComparer.OrdinalIgnoreCase);

@@ -29,6 +29,8 @@ internal sealed class QueryEndpoint(
     QueuedWrites queued
 )
 {
+    private const string OfflineAdvice = "With \"offline\": true, a node keeps changes of rows in its outbox until it reaches a majority.";
+
     public static void Map(IEndpointRouteBuilder routes)
     {
         // Not a parameter of the handlers, which would need a service scope for each request. Not now, because it opens the node's files.
@@ -126,7 +128,7 @@ internal sealed class QueryEndpoint(
             .QueryAsync(
                 request.Database.Value,
                 request.Statements[0],
-                new(request.IsStrong, new(request.MinIndex), request.StalenessMax),
+                new(request.IsStrong, new(request.MinIndex), request.StalenessMax) { IsTentative = request.IsTentative },
                 limits,
                 context.RequestAborted
             )
@@ -218,7 +220,16 @@ internal sealed class QueryEndpoint(
             return;
         }
 
-        var result = await writes.WriteAsync(write, timeout, memory, context.RequestAborted).ConfigureAwait(false);
+        var result = await (
+            request.IsOffline && write.Operation is null
+                ? node.Offline.Writer.WriteAsync(write, timeout, access.Token?.Hash ?? default, memory)
+                : writes.WriteAsync(write, timeout, memory, context.RequestAborted)
+        ).ConfigureAwait(false);
+        if (result is WriteResult.NotDone { Failure: { Code: FailureCode.NoQuorum } failure } && request is { IsOffline: false, Operation: null })
+        {
+            result = new WriteResult.NotDone(failure with { Detail = $"{failure.Detail} {OfflineAdvice}" });
+        }
+
         await AnswerAsync(context, request, result, started).ConfigureAwait(false);
     }
 
@@ -242,13 +253,9 @@ internal sealed class QueryEndpoint(
         result switch
         {
             WriteResult.Done { Index: var index, Results: var results } => AnswerAsync(context, index, started, (json, asObjects) =>
-            {
-                WriteResults(json, request, results, asObjects);
-                SessionCountersJson.Write(
-                    json,
-                    request.Counters is null ? null : StatementResult.CountersAfter(results) ?? request.Counters
-                );
-            }),
+                WriteResults(json, request, results, asObjects)
+            ),
+            WriteResult.Tentative tentative => AnswerAsync(context, request, tentative, started),
             WriteResult.NotDone { Failure: var failure } => FailAsync(
                 context,
                 request,
@@ -256,6 +263,21 @@ internal sealed class QueryEndpoint(
             ),
             _ => throw new UnreachableException(result.GetType().Name),
         };
+
+    private Task AnswerAsync(HttpContext context, QueryRequest request, WriteResult.Tentative result, long started)
+    {
+        context.Response.StatusCode = result.Id is null ? StatusCodes.Status200OK : StatusCodes.Status202Accepted;
+        return AnswerAsync(context, result.Index, started, (json, asObjects) =>
+        {
+            if (result.Id is { } id)
+            {
+                json.WriteString("id"u8, id);
+            }
+
+            json.WriteBoolean("tentative"u8, true);
+            WriteResults(json, request, result.Results, asObjects);
+        });
+    }
 
     private void RecordRead(HttpContext context, QueryRequest request)
     {
@@ -287,24 +309,18 @@ internal sealed class QueryEndpoint(
                 new(results.Sum(r => r.RowsAffected), results is [.., var last] ? last.LastInsertId : 0, Rows: null),
                 asObjects
             );
-            return;
         }
-
-        if (!request.IsTransaction)
+        else if (request.IsTransaction)
+        {
+            json.WritePropertyName("results"u8);
+            ResultJson.WriteResults(json, results, asObjects);
+        }
+        else
         {
             ResultJson.WriteResult(json, results[0], asObjects);
-            return;
         }
 
-        json.WriteStartArray("results"u8);
-        foreach (var result in results)
-        {
-            json.WriteStartObject();
-            ResultJson.WriteResult(json, result, asObjects);
-            json.WriteEndObject();
-        }
-
-        json.WriteEndArray();
+        SessionCountersJson.Write(json, request.Counters is null ? null : StatementResult.CountersAfter(results) ?? request.Counters);
     }
 
     private async Task AnswerAsync(HttpContext context, LogIndex index, long started, Action<Utf8JsonWriter, bool> writeBody)

@@ -41,7 +41,13 @@ internal sealed record QueryRequest
     /// <summary>Whether the client does not wait for the result of the write.</summary>
     public bool IsQueued { get; init; }
 
+    /// <summary>Whether a write of rows may wait in the outbox.</summary>
+    public bool IsOffline { get; init; }
+
     public bool IsStrong { get; init; }
+
+    /// <summary>Whether a read also sees the outbox.</summary>
+    public bool IsTentative { get; init; }
 
     /// <summary>The minimum log index that a read must see; zero for any.</summary>
     public long MinIndex { get; init; }

@@ -129,6 +129,9 @@ internal static class QueryRequestParser
             case "wait":
                 fields.Waits = reader.TokenType == JsonTokenType.Null || StrictJson.ReadFlag(ref reader, name);
                 break;
+            case "offline":
+                fields.IsOffline = StrictJson.ReadFlag(ref reader, name);
+                break;
             case "all":
                 fields.IsForAll = StrictJson.ReadFlag(ref reader, name);
                 break;

@@ -63,6 +63,9 @@ internal sealed class RequestFields(CommandKind kind)
     /// <summary><c>wait</c>: whether the client waits for the result of the write.</summary>
     public bool Waits { get; set; } = true;
 
+    /// <summary><c>offline</c>: whether the write may wait in the outbox.</summary>
+    public bool IsOffline { get; set; }
+
     /// <summary><c>all</c>: confirms that a missing condition is intended.</summary>
     public bool IsForAll { get; set; }
 
@@ -74,19 +77,25 @@ internal sealed class RequestFields(CommandKind kind)
             throw StrictJson.Bad($"\"id\" must have 1 to {WriteCommand.IdempotencyKeyLengthMax} characters.");
         }
 
-        var isStrong = Consistency switch
+        if (Consistency is not (null or "local" or "strong" or "tentative"))
         {
-            null or "local" => false,
-            "strong" => true,
-            _ => throw StrictJson.Bad($"Unknown consistency \"{Consistency}\"; use \"local\" or \"strong\"."),
-        };
+            throw StrictJson.Bad($"Unknown consistency \"{Consistency}\"; use \"local\", \"strong\" or \"tentative\".");
+        }
+
+        if (IsOffline && !Waits)
+        {
+            throw StrictJson.Bad("\"offline\": true cannot be combined with \"wait\": false. Nothing was done; omit one of them.");
+        }
+
         return Body() with
         {
             Command = Kind,
             Id = Id,
             Counters = Counters,
             IsQueued = !Waits,
-            IsStrong = isStrong,
+            IsOffline = IsOffline,
+            IsStrong = Consistency == "strong",
+            IsTentative = Consistency == "tentative",
             MinIndex = MinIndex,
             StalenessMax = StalenessMaxMs is { } staleness ? TimeSpan.FromMilliseconds(staleness) : null,
             Timeout = TimeoutMs is { } ms ? TimeSpan.FromMilliseconds(ms) : null,

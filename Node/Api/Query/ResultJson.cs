@@ -28,6 +28,20 @@ internal static class ResultJson
         }
     }
 
+    /// <summary>Writes an array with the results of statements.</summary>
+    public static void WriteResults(Utf8JsonWriter json, IReadOnlyList<StatementResult> results, bool asObjects)
+    {
+        json.WriteStartArray();
+        foreach (var result in results)
+        {
+            json.WriteStartObject();
+            WriteResult(json, result, asObjects);
+            json.WriteEndObject();
+        }
+
+        json.WriteEndArray();
+    }
+
     /// <summary>Writes the fields of a table of values into an open object.</summary>
     public static void WriteRows(Utf8JsonWriter json, RowSet rows, bool asObjects)
     {

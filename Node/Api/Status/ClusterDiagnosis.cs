@@ -117,6 +117,14 @@ internal static class ClusterDiagnosis
             ),
             Backups(nodes),
             Archive(nodes),
+            Check(
+                "outbox",
+                nodes,
+                n => n.Outbox is { } o ? $"has offline writes that are not committed: {o.Waiting} waiting, {o.Conflicts} in conflict" : null,
+                "No offline writes are waiting.",
+                "They exist only on that node until it reaches a majority. Retry or discard conflicts on its Outbox page, or with "
+                    + "distdb outbox --url."
+            ),
         ];
     }
 

@@ -148,6 +148,10 @@ internal sealed class NodeGauges
             () => node.Queue.PendingBytesMax,
             "By"
         );
+        Gauge("distdb.outbox.waiting", "Offline writes that wait in this node's outbox.", () => node.Offline.Outbox.Totals.WaitingCount);
+        Gauge("distdb.outbox.conflicts", "Offline writes that the cluster has rejected.", () => node.Offline.Outbox.Totals.ConflictCount);
+        Gauge("distdb.outbox.size", "Approximate size of the outbox.", () => node.Offline.Outbox.Totals.Bytes, "By");
+        Gauge("distdb.outbox.size.limit", "Maximum size of the outbox (--max-outbox).", () => node.Offline.Options.OutboxBytesMax, "By");
         Gauge("distdb.leader.queue.writes", "Writes waiting to be executed by this leader.", () => node.Queue.LeaderWrites);
         Gauge(
             "distdb.leader.queue.size",

@@ -74,6 +74,9 @@ internal sealed record NodeStatus
     /// <summary>On the leader, the databases whose writes are blocked; null if there are none.</summary>
     public IReadOnlyList<BlockedWritesStatus>? BlockedWrites { get; init; }
 
+    /// <summary>This node's outbox; null if it is empty, and for tokens that are limited to some databases.</summary>
+    public OutboxStatus? Outbox { get; init; }
+
     /// <summary>Set while the node replaces its content and does not serve clients; otherwise null.</summary>
     public RepairStatus? Repair { get; init; }
 
@@ -105,6 +108,7 @@ internal sealed record NodeStatus
                 Machine = null,
                 Backups = null,
                 Archive = null,
+                Outbox = null,
                 Verifying = null,
                 Peers = [.. Peers.Select(p => p.Problem is null ? p : p with { Problem = "not connected" })],
                 Verification = Verification is not { } v
@@ -144,6 +148,13 @@ internal sealed record PeerStatus(
 /// <param name="LongestS">The longest wait in seconds.</param>
 /// <param name="BlockedBy">The activity id of the transaction or write that blocks them; null if unknown.</param>
 internal sealed record BlockedWritesStatus(string Database, int Count, double LongestS, string? BlockedBy);
+
+/// <summary>The offline writes of a node that are not committed.</summary>
+/// <param name="Waiting">The number of writes that are no conflicts.</param>
+/// <param name="Conflicts">The number of writes that the cluster has rejected.</param>
+/// <param name="Bytes">Their approximate size.</param>
+/// <param name="MaxBytes">Its limit.</param>
+internal sealed record OutboxStatus(int Waiting, int Conflicts, long Bytes, long MaxBytes);
 
 /// <summary>A node's scheduled backups.</summary>
 /// <param name="Target">Their folder or bucket.</param>

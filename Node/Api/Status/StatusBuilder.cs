@@ -54,6 +54,9 @@ internal sealed class StatusBuilder(ClusterNode node, MachineMonitor machine, Ba
             BlockedWrites = node.BlockedWrites is [_, ..] blocked
                 ? [.. blocked.Select(b => new BlockedWritesStatus(b.Database, b.Count, Math.Round(b.Longest.TotalSeconds, 1), b.BlockedBy))]
                 : null,
+            Outbox = node.Offline.Outbox.Totals is { Bytes: > 0 } o
+                ? new(o.WaitingCount, o.ConflictCount, o.Bytes, node.Offline.Options.OutboxBytesMax)
+                : null,
             Repair = node.Repair is { } r ? new(r.Reason, r.Since, r.Step, r.QuarantineFolder) : null,
             ClusterId = node.ClusterId == Guid.Empty ? null : node.ClusterId,
             Peers = [.. node.Peers.Select(Peer)],

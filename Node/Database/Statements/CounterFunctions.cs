@@ -32,6 +32,9 @@ internal sealed unsafe class CounterFunctions(Connection connection) : IDisposab
     /// <summary>The client's values, before and after each statement; null to use SQLite's.</summary>
     public SessionCounters? Values { get; set; }
 
+    /// <summary>The last rowid that the last writing statement has inserted; null if there was none, or no <see cref="Values"/>.</summary>
+    public long? InsertedRowid { get; private set; }
+
     private long ChangesMarker => Math.Min(Values?.Changes ?? 1, ChangesMarkerMax);
 
     private int TotalChanges => connection.Sqlite.sqlite3_total_changes(connection.Handle);
@@ -47,6 +50,7 @@ internal sealed unsafe class CounterFunctions(Connection connection) : IDisposab
     /// <exception cref="StorageFailedException">The storage failed.</exception>
     public void BeginWrite()
     {
+        InsertedRowid = null;
         if (Values is null)
         {
             return;
@@ -79,6 +83,10 @@ internal sealed unsafe class CounterFunctions(Connection connection) : IDisposab
         if (connection.LastInsertId == RowidMarker)
         {
             connection.LastInsertId = before.LastInsertId;
+        }
+        else
+        {
+            InsertedRowid = connection.LastInsertId;
         }
     }
 

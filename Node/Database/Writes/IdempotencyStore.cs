@@ -141,8 +141,8 @@ internal sealed class IdempotencyStore(
 
     private static long OldestKept(EntryContext entry) => entry.TimeMs - (long)DatabaseOptions.RequestRetention.TotalMilliseconds;
 
-    /// <summary>Hash of the client's request, without the write's id and counters, which can differ when a client repeats it.</summary>
-    private static byte[] Fingerprint(WriteCommand command)
+    /// <summary>Hash of the client's request, without the ids, counters and keys that can differ when a client repeats it.</summary>
+    internal static byte[] Fingerprint(WriteCommand command)
     {
         var writer = new WireWriter();
         writer.WriteText(command.Database);
@@ -155,7 +155,7 @@ internal sealed class IdempotencyStore(
         writer.WriteUnsigned((ulong)command.Statements.Count);
         foreach (var statement in command.Statements)
         {
-            LogCommandCodec.WriteStatement(writer, statement with { Counters = null });
+            LogCommandCodec.WriteStatement(writer, statement with { Counters = null, ExpectedKeys = null });
         }
 
         return SHA256.HashData(writer.Written.Span);

@@ -32,14 +32,26 @@ internal sealed class StatementExecutor(
         WHERE v.type = 'table' AND v.rootpage = 0 AND v.name = substr(used.name, 1, length(v.name)) COLLATE NOCASE
         """;
 
+    /// <summary>Returns a row if a table's rowid is its primary key. Any other key has an index.</summary>
+    private const string FindRowidKey = """
+        SELECT name FROM temp.pragma_table_info(?1, 'main')
+        WHERE pk = 1 AND NOT EXISTS (SELECT 1 FROM temp.pragma_index_list(?1, 'main') WHERE origin = 'pk')
+        """;
+
     private readonly StatementRunner _runner = new(connection);
     private readonly List<StatementSummary> _summaries = [];
 
     /// <summary>Summarizes the write's statements, of which there must be at least one.</summary>
     public StatementSummary Summary => StatementSummary.Of(_summaries);
 
+    /// <summary>Whether the write's statements only read.</summary>
+    public bool OnlyReads { get; private set; }
+
     /// <summary>Whether the write's statements only read, delete or drop. Their triggers may do more.</summary>
     public bool OnlyDeletes { get; private set; }
+
+    /// <summary>Whether the results of the write's inserts get their <see cref="StatementResult.Keys"/>.</summary>
+    public bool FindsKeys { get; set; }
 
     /// <inheritdoc cref="StatementRunner.KeptBytesLeft"/>
     public long KeptBytesLeft => _runner.KeptBytesLeft;
@@ -49,7 +61,7 @@ internal sealed class StatementExecutor(
     public void Begin(bool withoutForeignKeys)
     {
         _summaries.Clear();
-        OnlyDeletes = true;
+        (OnlyReads, OnlyDeletes) = (true, true);
         connection.Counters.Values = null;
         if (withoutForeignKeys)
         {
@@ -60,6 +72,7 @@ internal sealed class StatementExecutor(
     /// <summary>Ends the statements of a write, and with them their settings and limits.</summary>
     public void End()
     {
+        FindsKeys = false;
         settings.Reset();
         connection.Limit.Clear();
     }
@@ -127,6 +140,7 @@ internal sealed class StatementExecutor(
         long? schemaVersion;
         AlterTableCheck? alterTable;
         _summaries.Add(prepared.Summary);
+        OnlyReads &= kind == StatementKind.Read;
         OnlyDeletes = OnlyDeletes && (kind == StatementKind.Read || FreesSpace(prepared.Summary, statement.Sql));
         try
         {
@@ -185,6 +199,11 @@ internal sealed class StatementExecutor(
         finally
         {
             prepared.Release();
+        }
+
+        if (FindsKeys && kind == StatementKind.RowWrite && prepared.Summary is { Operation: "INSERT", Table: { } target })
+        {
+            result = result with { Keys = FindKeys(target, result) };
         }
 
         if (!kind.ChangesSchema())
@@ -264,6 +283,13 @@ internal sealed class StatementExecutor(
                 schema.Reload();
             }
         }
+    }
+
+    private GeneratedKeys FindKeys(string table, StatementResult result)
+    {
+        var rowid = connection.Counters.InsertedRowid;
+        var isHidden = rowid is not null && connection.ReadTexts(FindRowidKey, table).Count == 0;
+        return new(isHidden ? null : rowid, GeneratedKeys.ValuesOf(result)) { HasHiddenRowid = isHidden };
     }
 
     /// <summary>The rules that only the leader applies, so that replicas with other settings and older backups still work.</summary>

@@ -5,7 +5,7 @@ namespace DistDb.Node.Database.Writes;
 
 /// <summary>
 /// Executes writes in the open log entry, each completely or not at all: clients' writes on the leader, and those from the log. It also
-/// stores the results of writes with an idempotency key. The caller ensures that an entry is open.
+/// stores the results of writes with an idempotency key, and the receipts of offline writes. The caller ensures that an entry is open.
 /// </summary>
 /// <param name="savepoint">Contains the current write.</param>
 /// <param name="operations">Null unless this is the cluster's file, which alone gets operations.</param>
@@ -24,6 +24,7 @@ internal sealed class WriteExecutor(
 ) : IDisposable
 {
     private readonly IdempotencyStore _requests = new(connection);
+    private readonly ReceiptStore _receipts = new(connection);
     private readonly SizeLimit _size = new(connection, databaseBytesMax);
 
     /// <inheritdoc cref="DatabaseWriter.Execute"/>
@@ -34,6 +35,16 @@ internal sealed class WriteExecutor(
             return operations!.CheckLimits(operation) is { } exceeded
                 ? new WriteOutcome.Failed(exceeded)
                 : ExecuteOperation(entry, command, operation, ordinal, rights);
+        }
+
+        if (command.Offline is { IsFence: true } fence)
+        {
+            return ExecuteFence(entry, fence, ordinal);
+        }
+
+        if (command.Offline is { } offline && !_receipts.Accepts(offline))
+        {
+            return new WriteOutcome.Failed(OfflineContext.Superseded);
         }
 
         if (command.Statements.Count == 0)
@@ -50,11 +61,8 @@ internal sealed class WriteExecutor(
 
         if (FindRequest(entry, command) is { } known)
         {
-            return
-                known is WriteOutcome.Duplicate { Results: var remembered }
-                && RowCollector.BytesOf(remembered) is var size
-                && size > rights.ResultBytesMax
-                ? new WriteOutcome.Failed(NoMemorySetApart(size))
+            return known is WriteOutcome.Duplicate { Results: var remembered } && CheckRemembered(command, remembered, rights) is { } refusal
+                ? new WriteOutcome.Failed(refusal)
                 : known;
         }
 
@@ -79,6 +87,11 @@ internal sealed class WriteExecutor(
                 : new WriteOutcome.Succeeded([], write.Effect);
         }
 
+        if (command.Offline is { IsFence: true } fence)
+        {
+            return ExecuteFence(entry, fence, ordinal);
+        }
+
         try
         {
             return ReplayStatements(entry, command, ordinal, collectRows, interruption);
@@ -95,6 +108,7 @@ internal sealed class WriteExecutor(
     public void Dispose()
     {
         _requests.Dispose();
+        _receipts.Dispose();
         _size.Dispose();
     }
 
@@ -102,10 +116,20 @@ internal sealed class WriteExecutor(
     private WriteOutcome? FindRequest(EntryContext entry, WriteCommand command) =>
         command.IdempotencyKey is null ? null : _requests.Find(command, entry);
 
-    /// <summary>Stores a write's results if it has an idempotency key.</summary>
+    private static Failure? CheckRemembered(WriteCommand command, IReadOnlyList<StatementResult> results, WriteRights rights) =>
+        RowCollector.BytesOf(results) is var size && size > rights.ResultBytesMax
+            ? NoMemorySetApart(size)
+            : GeneratedKeys.Compare(command, results, "It was already executed with these keys, by another request with the same id.");
+
+    /// <summary>Stores a write's receipt if it is offline, and its results if it has an idempotency key.</summary>
     /// <returns>Why the write must fail, or null.</returns>
     private Failure? Remember(EntryContext entry, WriteCommand command, StatementResult[] results, long bytesMax = long.MaxValue)
     {
+        if (command.Offline is { } offline)
+        {
+            _receipts.Store(offline);
+        }
+
         if (command.IdempotencyKey is null)
         {
             return null;
@@ -150,15 +174,25 @@ internal sealed class WriteExecutor(
         return new WriteOutcome.Succeeded([], default);
     }
 
+    private WriteOutcome.Succeeded ExecuteFence(EntryContext entry, OfflineContext fence, int ordinal)
+    {
+        savepoint.Begin(entry, ordinal);
+        _receipts.Store(fence);
+        savepoint.Release(entry);
+        return new([_receipts.Read(fence.Outbox).ToResult()], default);
+    }
+
     private WriteOutcome ExecuteStatements(EntryContext entry, WriteCommand command, int ordinal, WriteRights rights, TimeSpan limit)
     {
         var bytesBefore = _size.MeasureBefore(command);
         savepoint.Begin(entry, ordinal, command);
         statements.SetLimits(limit, resultBytesMax, rights);
         var results = new StatementResult[command.Statements.Count];
-        var collectRows = command.Interactive is null && (!rights.DiscardsRows || command.IdempotencyKey is not null);
-        var failure = RunStatements(command, rights, collectRows, results)
-            ?? (statements.KeptBytesLeft < 0 ? NoMemorySetApart(rights.ResultBytesMax - statements.KeptBytesLeft) : null);
+        var findsKeys = command.Offline?.TimeMs is not null;
+        var collectRows = command.Interactive is null && (!rights.DiscardsRows || command.IdempotencyKey is not null || findsKeys);
+        var failure = RunStatements(command, rights, collectRows, findsKeys, results)
+            ?? (statements.KeptBytesLeft < 0 ? NoMemorySetApart(rights.ResultBytesMax - statements.KeptBytesLeft) : null)
+            ?? (findsKeys ? GeneratedKeys.Compare(command, results, "Nothing was changed.") : null);
         if (failure is not null)
         {
             savepoint.Rollback();
@@ -183,7 +217,7 @@ internal sealed class WriteExecutor(
         }
 
         savepoint.Release(entry);
-        return new WriteOutcome.Succeeded(results, effect) { Summary = statements.Summary };
+        return new WriteOutcome.Succeeded(results, effect) { Summary = statements.Summary, OnlyReads = statements.OnlyReads };
     }
 
     private WriteOutcome ReplayStatements(
@@ -199,7 +233,8 @@ internal sealed class WriteExecutor(
         var results = new StatementResult[command.Statements.Count];
 
         // The stored result for an idempotency key includes the rows.
-        var failure = RunStatements(command, new(MayChangeSchema: true), collectRows || command.IdempotencyKey is not null, results);
+        collectRows |= command.IdempotencyKey is not null;
+        var failure = RunStatements(command, new(MayChangeSchema: true), collectRows, findsKeys: false, results);
         if (failure is not null)
         {
             savepoint.Rollback();
@@ -213,10 +248,11 @@ internal sealed class WriteExecutor(
     }
 
     /// <summary>Executes a write's statements in order, up to the first that fails.</summary>
-    private Failure? RunStatements(WriteCommand command, WriteRights rights, bool collectRows, StatementResult[] results)
+    private Failure? RunStatements(WriteCommand command, WriteRights rights, bool collectRows, bool findsKeys, StatementResult[] results)
     {
         interactive.ClearSavepoints();
         statements.Begin(command.WithoutForeignKeys);
+        statements.FindsKeys = findsKeys;
         var dependent = DependentStatements.Of(command, statements);
         try
         {

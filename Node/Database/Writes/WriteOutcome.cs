@@ -12,8 +12,11 @@ internal abstract record WriteOutcome
     /// <param name="Effect">The effect, which must be the same on every replica.</param>
     public sealed record Succeeded(IReadOnlyList<StatementResult> Results, WriteEffect Effect) : WriteOutcome
     {
-        /// <summary>The kind of write; null for an operation.</summary>
+        /// <summary>The kind of write; null for an operation or a fence.</summary>
         public StatementSummary? Summary { get; init; }
+
+        /// <summary>Whether it is a transaction whose statements only read.</summary>
+        public bool OnlyReads { get; init; }
     }
 
     /// <summary>The write was already executed earlier under the same idempotency key; nothing was done now.</summary>

@@ -33,7 +33,15 @@ internal sealed class WriteSavepoint(
     /// <param name="command">The write; null for an operation or an open interactive transaction.</param>
     public void Begin(EntryContext entry, int ordinal, WriteCommand? command = null)
     {
-        connection.SeedEntry(entry, ordinal);
+        if (command?.Offline is { } offline)
+        {
+            connection.SeedEntry(new(0, offline.TimeMs ?? entry.TimeMs, offline.Seed), 0);
+        }
+        else
+        {
+            connection.SeedEntry(entry, ordinal);
+        }
+
         _hasSavepoint =
             command is not { Interactive: null }
             || !transaction.IsEmpty

@@ -9,6 +9,7 @@ using DistDb.Node.Database.Writes;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Monitoring;
+using DistDb.Node.Replication.Offline;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Telemetry;
 
@@ -25,6 +26,7 @@ internal sealed class ReadService(
     ReplicaPosition position,
     HealthMonitor health,
     DamagePolicy damage,
+    TentativeCopies copies,
     NodeAvailability availability,
     TimeProvider time,
     RequestMeter meter,
@@ -97,10 +99,18 @@ internal sealed class ReadService(
             return new QueryResult.NotDone(failure);
         }
 
+        var (copy, index, uncopied) = consistency.IsTentative
+            ? await copies.LeaseAsync(database, consistency.MinIndex, deadline, cancellationToken).ConfigureAwait(false)
+            : (null, position.AppliedOf(database), null);
+        if (uncopied is not null)
+        {
+            return new QueryResult.NotDone(uncopied);
+        }
+
         read?.WaitsFor = null;
-        var index = position.AppliedOf(database);
         var (outcome, lease) = await ReadAsync<ReadOutcome>(
                 database,
+                copy,
                 readers => readers.QueryAsync(statement, limits with { Time = deadline.Remaining }, cancellationToken),
                 refused => new ReadOutcome.Failed(refused),
                 goesOn: begun => begun is ReadOutcome.RowsBegun,
@@ -189,6 +199,7 @@ internal sealed class ReadService(
 
         var (result, _) = await ReadAsync<ChangesResult>(
                 database,
+                copy: null,
                 async readers =>
                 {
                     var reading = await readers.ReadChangesAsync(after, ChangesBytesAtOnce, cancellationToken).ConfigureAwait(false);
@@ -326,12 +337,14 @@ internal sealed class ReadService(
     /// <summary>
     /// Reads from a database. If the database is dropped or replaced at this moment, reads once more from the new content.
     /// </summary>
+    /// <param name="copy">Its tentative copy, which is never replaced during a read; null for the database itself.</param>
     /// <param name="refuse">Creates the result if the database cannot be read.</param>
     /// <param name="goesOn">Whether the result needs the database for longer.</param>
     /// <param name="cancellationToken">Cancels the wait for the database.</param>
     /// <returns>The outcome is null if the file is damaged. The lease is set if the result still needs the database.</returns>
     private async Task<(T? Outcome, DatabaseLease? Lease)> ReadAsync<T>(
         string database,
+        DatabaseLease? copy,
         Func<ReadPool, Task<T>> read,
         Func<Failure, T> refuse,
         Func<T, bool> goesOn,
@@ -345,7 +358,7 @@ internal sealed class ReadService(
             var isHandedOn = false;
             try
             {
-                lease = await databases.LeaseAsync(database, cancellationToken).ConfigureAwait(false);
+                lease = copy ?? await databases.LeaseAsync(database, cancellationToken).ConfigureAwait(false);
                 if (lease is null)
                 {
                     return (refuse(DatabaseSet.NoSuchDatabase(database)), null);
@@ -396,6 +409,11 @@ internal sealed class ReadService(
     /// </summary>
     private Failure? OnUnreadable(StorageFailedException e)
     {
+        if (copies.OnUnreadable(e) is { } ofCopy)
+        {
+            return ofCopy;
+        }
+
         if (health.Current.CanServe)
         {
             if (damage.KeepsDamaged(e))

@@ -59,7 +59,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     private long _forwardedBytes;
 
     // Copies to send, in order.
-    private readonly Queue<(NodeId Leader, ForwardedWrite Copy)> _outbox = new();
+    private readonly Queue<(NodeId Leader, ForwardedWrite Copy)> _unsent = new();
     private bool _isSending;
     private bool _stopped;
 
@@ -151,7 +151,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
             AddCopy(pending);
         }
 
-        SendOutbox();
+        SendCopies();
         return pending.Completion.Task;
     }
 
@@ -509,7 +509,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
             AddHeldBack();
         }
 
-        SendOutbox();
+        SendCopies();
     }
 
     /// <summary>Adds copies that no longer need to wait, the oldest first. The caller holds the lock.</summary>
@@ -530,19 +530,19 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     {
         if (NextCopy(pending) is { } copy)
         {
-            _outbox.Enqueue(copy);
+            _unsent.Enqueue(copy);
         }
     }
 
     /// <summary>Sends the copies in order. If another thread is sending, it also sends these.</summary>
-    private void SendOutbox()
+    private void SendCopies()
     {
         while (true)
         {
             (NodeId Leader, ForwardedWrite Copy) next;
             lock (_lock)
             {
-                if (_isSending || !_outbox.TryDequeue(out next))
+                if (_isSending || !_unsent.TryDequeue(out next))
                 {
                     return;
                 }
@@ -586,7 +586,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         }
 
         pending.Completion.SetResult(result);
-        SendOutbox();
+        SendCopies();
     }
 
     /// <summary>

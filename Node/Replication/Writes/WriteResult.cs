@@ -10,6 +10,12 @@ internal abstract record WriteResult
     /// <param name="Results">One for each statement.</param>
     public sealed record Done(LogIndex Index, IReadOnlyList<StatementResult> Results) : WriteResult;
 
+    /// <summary>An offline write was executed only on this node's tentative copy of its database.</summary>
+    /// <param name="Id">Its id in the outbox; null if it is not there, because it only reads.</param>
+    /// <param name="Index">The last committed entry that it has seen.</param>
+    /// <param name="Results">One for each statement.</param>
+    public sealed record Tentative(string? Id, LogIndex Index, IReadOnlyList<StatementResult> Results) : WriteResult;
+
     /// <summary>The write was not executed; with <see cref="FailureCode.OutcomeUnknown"/>, it may have been.</summary>
     /// <param name="Failure">The error for the client.</param>
     public sealed record NotDone(Failure Failure) : WriteResult;

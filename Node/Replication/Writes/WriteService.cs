@@ -43,7 +43,14 @@ internal sealed class WriteService(
         TimeSpan timeout,
         MemoryReservation? memory,
         CancellationToken cancellationToken
-    ) => ReplicateAsync(write, timeout, memory, isQueued: false, cancellationToken);
+    ) =>
+        // Without its client, a long write is not begun again after a change of the leader. So an operator can end it.
+        ReplicateAsync(write, timeout, memory, isQueued: false, timeout > requestTimeout ? cancellationToken : default, cancellationToken);
+
+    /// <summary>Like <see cref="WriteAsync"/>, but always returns what is known about the write.</summary>
+    /// <param name="abandoned">Ends the wait early, so that the write is not sent to another leader.</param>
+    public Task<WriteResult> WriteUntilAsync(WriteCommand write, TimeSpan timeout, MemoryReservation? memory, CancellationToken abandoned) =>
+        ReplicateAsync(write, timeout, memory, isQueued: false, abandoned, CancellationToken.None);
 
     /// <summary>
     /// Replicates a write whose client does not wait. Writes to the same database that begin after this call are not executed before it.
@@ -54,7 +61,7 @@ internal sealed class WriteService(
     public Task<WriteResult> QueueAsync(WriteCommand write, TimeSpan timeout)
     {
         // The client may never request the result.
-        var result = ReplicateAsync(write, timeout, memory: null, isQueued: true, CancellationToken.None);
+        var result = ReplicateAsync(write, timeout, memory: null, isQueued: true, CancellationToken.None, CancellationToken.None);
         _ = result.LogFailureAsync(logger, "A queued write");
         return result;
     }
@@ -64,6 +71,7 @@ internal sealed class WriteService(
         TimeSpan timeout,
         MemoryReservation? memory,
         bool isQueued,
+        CancellationToken abandoned,
         CancellationToken cancellationToken
     )
     {
@@ -76,9 +84,6 @@ internal sealed class WriteService(
         var deadline = time.DeadlineAfter(timeout);
         using var span = raft.Leadership.Leader == self ? null : NodeTracing.Start("forward", ActivityKind.Client);
         span?.SetTag("distdb.leader", raft.Leadership.Leader?.Value);
-
-        // Without its client, a long write is not begun again after a change of the leader. So an operator can end it.
-        var abandoned = timeout > requestTimeout ? cancellationToken : default;
         var result = await (
             memory is null
                 ? pending.SubmitAsync(write, deadline, resultBytesMax, isQueued, abandoned).WaitAsync(cancellationToken)

@@ -49,7 +49,7 @@ internal static class SimulateCommand
                         + $"{sum.ReplacedCount} replaced entries, {sum.SnapshotCount} snapshots, "
                         + $"{sum.ChangeCount} membership changes, {sum.WipeCount} lost logs, "
                         + $"{sum.ConflictCount} conflicts, {sum.DamageCount} damaged databases, {sum.StuckCount} stuck, "
-                        + $"{sum.AcknowledgedCount} acknowledged writes"
+                        + $"{sum.AcknowledgedCount} acknowledged writes, {sum.SubmittedCount} from outboxes"
                 );
             }
         }

@@ -102,6 +102,8 @@ internal sealed class SimulatedNode(
     /// <summary>Null while the node is down, or if the simulation does not run it.</summary>
     public SimulatedWritePath? WritePath { get; private set; }
 
+    public SimulatedOutboxStore OutboxStore { get; } = new(new(id.Value, 0, 0, new byte[8]), world.Writes);
+
     public LogIndex Applied => Database.Applied;
 
     /// <summary>Number of installed snapshots.</summary>

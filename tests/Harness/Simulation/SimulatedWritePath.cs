@@ -43,6 +43,7 @@ internal sealed class SimulatedWritePath : IAvailability
         var (position, health) = (_position, new HealthMonitor(new()));
         _pending = new(node.Id, (ulong)node.Life, options, Process.Time) { Forward = Forward, DescribeQuorum = DescribeQuorum };
         Writer = new(node, Process, world, options, _pending, position, health);
+        Offline = new(node, Process, world, _pending);
         _barrier = new(
             Writer.Scheduler,
             position,
@@ -62,8 +63,10 @@ internal sealed class SimulatedWritePath : IAvailability
 
     public SimulatedWriter Writer { get; }
 
+    public SimulatedOfflineHost Offline { get; }
+
     /// <summary>Whether requests are in progress.</summary>
-    public bool IsBusy => _requests.Count > 0 || Writer.IsBusy;
+    public bool IsBusy => _requests.Count + Offline.RequestCount > 0 || Writer.IsBusy;
 
     public CancellationToken Stopped => default;
 
@@ -182,6 +185,12 @@ internal sealed class SimulatedWritePath : IAvailability
             5 or 6 or 7 => new PromoteOperation(0),
             _ => null,
         };
+        if (operation is null && !_world.Network.IsHealthy && _world.Random.Next(3) == 0)
+        {
+            Offline.Write(_world.Writes.Create(command, isQueued: false, database, operation: null));
+            return;
+        }
+
         var isQueued = operation is null && _world.Random.Next(3) == 0;
         var write = _world.Writes.Create(command, isQueued, database, operation);
         Send(
@@ -249,6 +258,7 @@ internal sealed class SimulatedWritePath : IAvailability
             _committed,
             mayExecute: _leadership is { IsLeader: true, IsTransferring: false } && _committed >= _leadership.TermStart
         );
+        Offline.Sweep();
         foreach (var request in _requests)
         {
             // The result of a write may be in the entries that its lane has not applied yet.

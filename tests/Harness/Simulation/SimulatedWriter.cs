@@ -296,16 +296,23 @@ internal sealed class SimulatedWriter : ILaneHost
     {
         var batch = new ExecutedBatch(scope, term, _world.Clock.Now);
         var count = worker.Interruption.IsCancellationRequested ? 0 : Math.Min(writes.Count, Random.Next(1, 8));
+        var receipts = _world.Writes.ReceiptsAt(scope.Lane, Files[scope.Lane]);
         foreach (var write in writes[..count])
         {
-            if (Random.Next(8) == 0)
+            // Conflicts must not keep an outbox from becoming empty at the end.
+            var offline = write.Command.Offline;
+            var failure =
+                offline is not null && !receipts.Accepts(offline) ? OfflineContext.Superseded
+                : Random.Next(8) == 0 && (offline is null || !(offline.IsFence || _world.Network.IsHealthy)) ? _failure
+                : null;
+            if (failure is not null)
             {
-                batch.Unlogged.Add((write, new WriteOutcome.Failed(_failure)));
+                batch.Unlogged.Add((write, new WriteOutcome.Failed(failure)));
+                continue;
             }
-            else
-            {
-                batch.Succeeded.Add((write, _succeeded));
-            }
+
+            receipts = offline is null ? receipts : receipts.After(offline);
+            batch.Succeeded.Add((write, offline is { IsFence: true } ? new([receipts[offline.Outbox].ToResult()], default) : _succeeded));
         }
 
         _queue.PutBack(writes[count..], term);
@@ -319,7 +326,11 @@ internal sealed class SimulatedWriter : ILaneHost
             [.. batch.Succeeded.Select(s => s.Write.Command)],
             scope,
             SimulatedFiles.Lanes.Where(scope.Includes).ToDictionary(lane => lane, lane => Files[lane])
-        );
+        )
+        {
+            Receipts = receipts,
+            Results = batch.Succeeded.ToDictionary(s => s.Write.Command.Id, s => s.Outcome.Results),
+        };
         batch.AllowsStatements = scope.Lane != DatabaseName.Cluster && Random.Next(4) > 0;
         var entry = batch.ToEntry(_node.Id, mayRejectCommit: Random.Next(4) == 0);
         if (scope.Lane != DatabaseName.Cluster)
@@ -353,7 +364,7 @@ internal sealed class SimulatedWriter : ILaneHost
         Scheduler.Opened(worker, new(scope, last.Index, last.Term, own) { IsFromLog = isFromLog, IsFinal = isFinal });
 
         List<(WriteId, IReadOnlyList<StatementResult>)> OwnOf(Entry entry) =>
-            [.. _world.Writes.Decode(entry)!.Writes.Where(w => _pending.IsAwaited(w.Id)).Select(w => (w.Id, _succeeded.Results))];
+            [.. _world.Writes.Decode(entry)!.Results.Where(own => _pending.IsAwaited(own.Key)).Select(own => (own.Key, own.Value))];
     }
 
     private void Commit(Worker worker, OpenEntry open)
@@ -406,10 +417,11 @@ internal sealed class SimulatedWriter : ILaneHost
 
     private void RefuseUnlogged(ExecutedBatch batch)
     {
-        foreach (var (write, _) in batch.Unlogged)
+        foreach (var (write, outcome) in batch.Unlogged)
         {
-            _queue.Refuse(write.Command.Id, _failure, batch.Term);
-            Send(new(write.Command.Id, batch.Term, _failure));
+            var failure = ((WriteOutcome.Failed)outcome).Failure;
+            _queue.Refuse(write.Command.Id, failure, batch.Term);
+            Send(new(write.Command.Id, batch.Term, failure));
         }
     }
 

@@ -154,7 +154,8 @@ internal sealed class Simulation
             _checker.ConflictCount,
             _nodes.Sum(n => n.Integrity.DamageCount),
             healed is null ? 1 : 0,
-            _writes.AcknowledgedCount
+            _writes.AcknowledgedCount,
+            _writes.SubmittedCount
         );
     }
 
@@ -550,7 +551,7 @@ internal sealed class Simulation
     {
         var members = MembersOf(healed);
         return (_reverting is null || members.Count > _nodes.Count / 2)
-            && members.TrueForAll(n => IsServed(n) && !n.HasPendingWrites)
+            && members.TrueForAll(n => IsServed(n) && !n.HasPendingWrites && n.WritePath is not { Offline.IsEmpty: false })
             && !_nodes.Exists(n => n.WritePath is { IsBusy: true })
             && members.TrueForAll(n => members.TrueForAll(o => n.Database.Commands.Contains(FinalWrite(o))))
             // A repeated request may still be in transit.

@@ -17,7 +17,8 @@ internal sealed record SimulationResult(
     int ConflictCount,
     int DamageCount,
     int StuckCount,
-    int AcknowledgedCount
+    int AcknowledgedCount,
+    int SubmittedCount
 )
 {
     /// <summary>Adds the statistics of two simulations. The sum has no seed and trace.</summary>
@@ -38,6 +39,7 @@ internal sealed record SimulationResult(
             left.ConflictCount + right.ConflictCount,
             left.DamageCount + right.DamageCount,
             left.StuckCount + right.StuckCount,
-            left.AcknowledgedCount + right.AcknowledgedCount
+            left.AcknowledgedCount + right.AcknowledgedCount,
+            left.SubmittedCount + right.SubmittedCount
         );
 }

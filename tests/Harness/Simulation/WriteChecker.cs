@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using System.Globalization;
 using DistDb.Node.Commands;
 using DistDb.Node.Raft;
+using DistDb.Node.Replication.Offline;
 using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Tests.Harness.Simulation;
@@ -9,6 +10,8 @@ namespace DistDb.Tests.Harness.Simulation;
 /// <summary>Knows all writes of clients in a simulation, and compares their answers with what the nodes apply.</summary>
 internal sealed class WriteChecker
 {
+    private static readonly WriteResult.NotDone _rejected = new(new(FailureCode.Conflict, "It is a conflict, or was discarded."));
+
     private readonly List<Ticket> _tickets = [];
     private readonly List<Batch> _batches = [];
 
@@ -24,6 +27,12 @@ internal sealed class WriteChecker
 
     /// <summary>The number of writes that clients know to be done.</summary>
     public int AcknowledgedCount { get; private set; }
+
+    /// <summary>The number of writes that outboxes have accepted and that are committed.</summary>
+    public int SubmittedCount { get; private set; }
+
+    /// <summary>Whether a node's outbox lets later writes pass a conflict.</summary>
+    public static bool ContinuesAfterConflict(int node) => node % 3 == 2;
 
     /// <summary>Creates a client's write.</summary>
     /// <param name="command">Its number in <see cref="SimulatedDatabase.Commands"/>. Clients may repeat it in another write.</param>
@@ -56,7 +65,38 @@ internal sealed class WriteChecker
     public Batch? Decode(Entry entry) =>
         entry.Kind == EntryKind.Command ? _batches[BinaryPrimitives.ReadInt32LittleEndian(entry.Data.Span[sizeof(long)..])] : null;
 
-    public long CommandOf(WriteCommand write) => TicketOf(write).Command;
+    public long CommandOf(WriteCommand write) => write.Offline is { IsFence: true } ? 0 : TicketOf(write).Command;
+
+    /// <summary>The receipts of a lane after a committed entry. Dropping and restoring a database keep them here.</summary>
+    public SimulatedReceipts ReceiptsAt(string lane, LogIndex index) =>
+        _indexes[lane]
+            .Where(own => own > LogIndex.Zero && own <= index)
+            .Select(own => _committed[(int)own.Value - 1]!)
+            .LastOrDefault(batch => batch.Scope.Lane == lane)
+            ?.Receipts
+        ?? SimulatedReceipts.Empty;
+
+    /// <summary>An outbox has stored a new write, a conflict, or a retry.</summary>
+    /// <param name="write">The write.</param>
+    /// <param name="earlier">The writes before it in its queue.</param>
+    public void OnKept(OfflineWrite write, IEnumerable<OfflineWrite> earlier)
+    {
+        var ticket = TicketOf(write.Command);
+        ticket.Earlier ??= [.. earlier.Select(other => TicketOf(other.Command))];
+        ticket.WasRejected |= write.Conflict is not null;
+        ticket.Result = write.Conflict is null ? null : _rejected;
+        Compare(ticket);
+    }
+
+    /// <summary>An outbox has deleted a write.</summary>
+    public void OnRemoved(OfflineWrite write, bool isDiscarded)
+    {
+        var ticket = TicketOf(write.Command);
+        Check(isDiscarded || ticket.AppliedAt is not null, "An outbox loses no write", $"{write.Number} was deleted before its commit");
+        (ticket.IsDiscarded, ticket.Result) = (isDiscarded, isDiscarded ? _rejected : null);
+        SubmittedCount += isDiscarded ? 0 : 1;
+        Compare(ticket);
+    }
 
     /// <summary>The last entry of a lane up to an index that some node knows to be committed; zero if there is none.</summary>
     public LogIndex LastOf(string lane, LogIndex index) =>
@@ -86,12 +126,22 @@ internal sealed class WriteChecker
                 _indexes[lane].Add(index);
             }
 
-            foreach (var write in _committed[^1]?.Writes ?? [])
+            foreach (var write in (_committed[^1]?.Writes ?? []).Where(write => write.Offline is not { IsFence: true }))
             {
                 var (ticket, process) = (TicketOf(write), (write.Id.Node, write.Id.Incarnation, write.Lane));
                 Check(ticket.AppliedAt is null, "Exactly once", $"{write.Id} is in {ticket.AppliedAt} and {index}");
                 var before = _lastApplied.GetValueOrDefault(process);
                 Check(!ticket.IsQueued || before < write.Id.Sequence, "Queued writes keep their order", $"{write.Id} follows {before}");
+                Check(
+                    write.Offline?.TimeMs is null
+                        || ticket.Earlier!.TrueForAll(earlier =>
+                            earlier.AppliedAt is not null
+                            || earlier.IsDiscarded
+                            || (earlier.WasRejected && ContinuesAfterConflict(write.Id.Node))
+                        ),
+                    "An outbox keeps its order",
+                    $"{write.Id} overtakes an earlier write"
+                );
                 _lastApplied[process] = Math.Max(before, write.Id.Sequence);
                 ticket.AppliedAt = index;
                 Compare(ticket);
@@ -103,7 +153,8 @@ internal sealed class WriteChecker
     public void OnAnswered(WriteCommand write, WriteResult result)
     {
         var ticket = TicketOf(write);
-        ticket.Result = result;
+        Check(result is WriteResult.Tentative == ticket.Earlier is not null, "Answers are true", $"the outbox does not match {result}");
+        ticket.Result = result is WriteResult.Tentative ? ticket.Result : result;
         AcknowledgedCount += result is WriteResult.Done ? 1 : 0;
         Compare(ticket);
     }
@@ -139,12 +190,27 @@ internal sealed class WriteChecker
     /// <param name="Writes">Its writes.</param>
     /// <param name="Scope">Its lanes.</param>
     /// <param name="Previous">For each of them, the position of the leader's file.</param>
-    internal sealed record Batch(WriteCommand[] Writes, EntryScope Scope, Dictionary<string, LogIndex> Previous);
+    internal sealed record Batch(WriteCommand[] Writes, EntryScope Scope, Dictionary<string, LogIndex> Previous)
+    {
+        /// <summary>The receipts of its lane afterwards.</summary>
+        public required SimulatedReceipts Receipts { get; init; }
+
+        /// <summary>The results of its writes.</summary>
+        public required Dictionary<WriteId, IReadOnlyList<StatementResult>> Results { get; init; }
+    }
 
     private sealed record Ticket(long Command, bool IsQueued)
     {
         public LogIndex? AppliedAt { get; set; }
 
         public WriteResult? Result { get; set; }
+
+        /// <summary>The writes before it in an outbox; null if it was never in one.</summary>
+        public List<Ticket>? Earlier { get; set; }
+
+        /// <summary>Whether it is or was a conflict.</summary>
+        public bool WasRejected { get; set; }
+
+        public bool IsDiscarded { get; set; }
     }
 }

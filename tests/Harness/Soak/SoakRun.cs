@@ -26,6 +26,7 @@ internal sealed class SoakRun : IAsyncDisposable
     private readonly List<ILane> _lanes = [];
     private readonly SoakContext _context;
     private readonly LongWriter _longWriter;
+    private readonly OfflineClients _offline;
 
     private SoakRun(SoakOptions options, Arena arena)
     {
@@ -47,6 +48,7 @@ internal sealed class SoakRun : IAsyncDisposable
         _lanes.Add(Lane(new BankWorkload(), new OwnDatabases("Bank", _context)));
         _lanes.Add(Lane(new SetWorkload(), new OwnDatabases("Set", _context)));
         _longWriter = new(_context, random.Next());
+        _offline = new(_context);
         _lanes.Add(new TransactionLane(_context, random.Next()));
 
         Lane<TState, TCall> Lane<TState, TCall>(Workload<TState, TCall> workload, IDatabaseProvider housing)
@@ -151,13 +153,9 @@ internal sealed class SoakRun : IAsyncDisposable
     {
         long index = 0;
         await ChangeAsync(new(false, (WriteProbe.Schema, [])));
-        foreach (var (database, schema) in new[] { (LongWriter.Database, LongWriter.Schema), (TransactionLane.Database, ListSql.Schema) })
-        {
-            await ChangeAsync(new(false, ($"CREATE DATABASE {database}", [])));
-            await ChangeAsync(new(false, (schema, [])) { Database = database });
-            _context.Created(database);
-        }
-
+        await CreateAsync(LongWriter.Database, LongWriter.Schema);
+        await CreateAsync(TransactionLane.Database, ListSql.Schema);
+        await CreateAsync(OfflineClients.Database, OfflineClients.Schema);
         foreach (var database in _options.Databases)
         {
             if (database != "main")
@@ -186,6 +184,17 @@ internal sealed class SoakRun : IAsyncDisposable
             return nodes.All(status => status?.GetProperty("applied_index").GetInt64() >= index);
         });
 
+        async Task CreateAsync(string database, params IReadOnlyList<string> schema)
+        {
+            await ChangeAsync(new(false, ($"CREATE DATABASE {database}", [])));
+            foreach (var sql in schema)
+            {
+                await ChangeAsync(new(false, (sql, [])) { Database = database });
+            }
+
+            _context.Created(database);
+        }
+
         async Task ChangeAsync(SqlRequest request)
         {
             var answer = await _arena.Cluster.Master.PostAsync(request.Body(id: null, isStrong: false));
@@ -203,7 +212,7 @@ internal sealed class SoakRun : IAsyncDisposable
         _arena.Pauses.SetClientsRunning(true);
         var probes = Task.WhenAll(Enumerable.Range(0, _arena.NodeCount).Select(n => WriteProbe.RunAsync(_arena, n, clientsEnd.Token)));
         var clients = Task.WhenAll(
-            _lanes.Select(l => Task.Run(() => l.RunAsync(clientsEnd.Token))).Append(_longWriter.RunAsync(clientsEnd.Token))
+            _lanes.Select(l => Task.Run(() => l.RunAsync(clientsEnd.Token))).Append(_longWriter.RunAsync(clientsEnd.Token)).Append(_offline.RunAsync(clientsEnd.Token))
         );
         faultsEnd.CancelAfter(duration);
         var faults = _nemesis.RunAsync(faultsEnd.Token);
@@ -247,6 +256,8 @@ internal sealed class SoakRun : IAsyncDisposable
 
         try
         {
+            await _offline.CheckAsync();
+
             // A file that was modified shortly before the end may still be damaged, so wait until the cluster itself reports identical
             // replicas.
             _arena.Log("comparing replicas");

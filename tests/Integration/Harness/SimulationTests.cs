@@ -39,6 +39,7 @@ public sealed class SimulationTests
         var sum = Enumerable.Range(Simulation.WritePathFrom, SeedsPerTest).Select(seed => Simulation.Run(seed)).Aggregate((a, b) => a + b);
 
         sum.AcknowledgedCount.Should().BeGreaterThan(50 * SeedsPerTest);
+        sum.SubmittedCount.Should().BeGreaterThan(5 * SeedsPerTest);
         sum.ReadCount.Should().BeGreaterThan(20 * SeedsPerTest);
         sum.ReplacedCount.Should().BeGreaterThan(SeedsPerTest / 4);
         sum.SnapshotCount.Should().BeGreaterThan(SeedsPerTest / 2);

@@ -29,6 +29,7 @@ public sealed class OptionTests : IDisposable
         ("--request-memory", "130000001", "130000001 bytes of memory"),
         ("--max-pending", "9991", "writes 9991 pending"),
         ("--max-pending-bytes", "130000002", "130000002 bytes"),
+        ("--max-outbox", "130000003", "outbox 130000003 bytes"),
         ("--readers", "5", "reads 5 concurrent"),
         ("--max-result", "60000001", "rows up to 60000001 bytes"),
         ("--max-database", "900000001", "up to 900000001 bytes each"),
@@ -102,6 +103,9 @@ public sealed class OptionTests : IDisposable
         await ShouldPrintAsync("doctor", "All 3 nodes are up.");
         await ShouldPrintAsync("activity --csv", "id,database");
         (await RunAsync("activity --cancel r0-0")).Error.Should().Contain("it may have ended");
+        await ShouldPrintAsync("outbox --csv --limit 5 --database main", "id,database");
+        (await RunAsync("outbox --retry none --accept-keys")).Error.Should().Contain("committed or discarded");
+        (await RunAsync("outbox --discard none")).Error.Should().Contain("committed or discarded");
         await ShouldFollowAsync("status --watch --interval 1", "\"nodes\"");
         await ShouldPrintAsync("show-all --rows 1 --database main --table items", "lamp");
         await ShouldFollowAsync("changes --database main --table items --from 1", "\"lamp\"");
@@ -375,6 +379,7 @@ public sealed class OptionTests : IDisposable
             "--upstream",
             "2",
             "--archive-prune",
+            "--continue-after-conflict",
             "--restore-from",
             "ignored",
             "--at",

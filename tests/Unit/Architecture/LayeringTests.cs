@@ -143,7 +143,8 @@ public sealed partial class LayeringTests
         ["Node/Replication/Members"] = ["Consensus"],
         ["Node/Replication/Integrity"] = ["Snapshots", "Consensus", "Members"],
         ["Node/Replication/Writes"] = ["Monitoring", "Snapshots", "Consensus", "Members", "Integrity"],
-        ["Node/Replication/Reads"] = ["Monitoring", "Consensus", "Members", "Integrity", "Writes"],
+        ["Node/Replication/Offline"] = ["Writes"],
+        ["Node/Replication/Reads"] = ["Monitoring", "Consensus", "Members", "Integrity", "Writes", "Offline"],
         ["Node/Replication/Transactions"] = ["Monitoring", "Consensus", "Members", "Integrity", "Writes", "Reads"],
     };
 

@@ -24,6 +24,9 @@ internal sealed record SqlRequest(bool IsRead, params IReadOnlyList<(string Quer
     /// <summary>The time limit to ask for with a single statement; null for the node's.</summary>
     public TimeSpan? Timeout { get; init; }
 
+    /// <summary>Whether a write may wait in the node's outbox.</summary>
+    public bool IsOffline { get; init; }
+
     /// <summary>Creates the body of the request.</summary>
     /// <param name="id">The idempotency key of a write, or null.</param>
     /// <param name="isStrong">Whether a read is linearizable.</param>
@@ -39,6 +42,7 @@ internal sealed record SqlRequest(bool IsRead, params IReadOnlyList<(string Quer
                     consistency = isStrong ? "strong" : null,
                     timeout_ms = (long?)Timeout?.TotalMilliseconds,
                     id,
+                    offline = IsOffline ? (bool?)true : null,
                 },
                 _json
             )
@@ -49,6 +53,7 @@ internal sealed record SqlRequest(bool IsRead, params IReadOnlyList<(string Quer
                     database = Database,
                     transaction = Statements.Select(s => new { query = s.Query, @params = s.Params }),
                     id,
+                    offline = IsOffline ? (bool?)true : null,
                 },
                 _json
             );

@@ -1,0 +1,123 @@
+using System.Globalization;
+using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Commands;
+using DistDb.Node.Replication;
+using DistDb.Node.Replication.Offline;
+
+namespace DistDb.Node.Api.Query;
+
+/// <summary>
+/// <c>GET /outbox</c> lists this node's offline writes, <c>POST /outbox/retry</c> submits a conflict again, and <c>POST /outbox/discard</c>
+/// deletes a write. They need no majority. Ids are parameters, because they may contain any character.
+/// </summary>
+internal static class OutboxEndpoints
+{
+    private const int DefaultLimit = 100;
+    private const int LimitMax = 10_000;
+
+    /// <summary>A response ends after the write that reaches this size.</summary>
+    private const long AnswerBytesMax = 8 << 20;
+
+    public static void Map(IEndpointRouteBuilder routes)
+    {
+        // A node that has started without a majority does not know whether there are tokens, and then accepts offline writes too.
+        routes.MapGet("/outbox", List).Needs(TokenRole.Write, isLocalRead: _ => true);
+        routes.MapPost("/outbox/retry", Retry).Needs(TokenRole.Write, isLocalRead: _ => true);
+        routes.MapPost("/outbox/discard", Discard).Needs(TokenRole.Write, isLocalRead: _ => true);
+    }
+
+    private static IResult List(HttpContext context, ClusterNode node, Gates gates)
+    {
+        using var slot = gates.Requests.Enter(context);
+        var parameters = ReadParameters(context, "database", "id", "state", "limit");
+        var database = parameters.ContainsKey("database") ? DatabaseOf(context, parameters) : null;
+        var (id, state) = (parameters.GetValueOrDefault("id"), parameters.GetValueOrDefault("state"));
+        var limit = DefaultLimit;
+        if (
+            (state is not null && !OutboxWrite.States.Contains(state))
+            || (
+                parameters.TryGetValue("limit", out var text)
+                && !(int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out limit) && limit <= LimitMax)
+            )
+        )
+        {
+            throw Bad($"\"state\" must be one of {string.Join(", ", OutboxWrite.States)}, and \"limit\" from 0 to {LimitMax}");
+        }
+
+        var access = ClientAccess.Of(context);
+        var queues = node.Offline.Outbox.List(name => database is null ? access.MayUse(name) : name == database);
+        var all = queues.SelectMany(queue => queue.Writes, (queue, write) => (Write: write, Queue: queue));
+        var conflictCount = all.Count(item => item.Write.Conflict is not null);
+        long bytes = 0;
+        var selected = all.Where(item => (id is null || item.Write.Id == id) && (state is null || OutboxWrite.StateOf(item.Write, item.Queue) == state))
+            .OrderBy(item => (item.Write.Conflict is null, item.Write.Position))
+            .Take(limit)
+            .TakeWhile(item => (bytes += item.Write.Bytes) - item.Write.Bytes < AnswerBytesMax)
+            .Select(item => OutboxWrite.Of(item.Write, item.Queue));
+        return Results.Json(
+            new(node.Id.Value, queues.Sum(queue => queue.Writes.Count) - conflictCount, conflictCount, [.. selected]),
+            ApiJsonContext.Default.OutboxAnswer
+        );
+    }
+
+    private static IResult Retry(HttpContext context, ClusterNode node)
+    {
+        var parameters = ReadParameters(context, "database", "id", "accept_keys");
+        var acceptsKeys = parameters.GetValueOrDefault("accept_keys") switch
+        {
+            null or "false" => false,
+            "true" => true,
+            _ => throw Bad("\"accept_keys\" must be true or false"),
+        };
+        var access = ClientAccess.Of(context);
+        return Answer(node.Offline.Outbox.Retry(DatabaseOf(context, parameters), IdOf(parameters), Change));
+
+        // The write's own token may be the cause of the conflict.
+        OfflineWrite Change(OfflineWrite write) =>
+            write with
+            {
+                TokenHash = access.Token?.Hash ?? default,
+                Command = write.Command with
+                {
+                    Client = QueryEndpoint.ClientOf(context),
+                    Token = access.TokenName,
+                    Role = access.Role,
+                    Statements = [.. write.Command.Statements.Select(s => acceptsKeys ? s with { ExpectedKeys = null } : s)],
+                },
+            };
+    }
+
+    private static IResult Discard(HttpContext context, ClusterNode node)
+    {
+        var parameters = ReadParameters(context, "database", "id");
+        return Answer(node.Offline.Outbox.Discard(DatabaseOf(context, parameters), IdOf(parameters)));
+    }
+
+    private static IResult Answer(Failure? failure) => failure is null ? Results.NoContent() : Problem.ToResult(failure);
+
+    private static Dictionary<string, string> ReadParameters(HttpContext context, params string[] known) =>
+        context.Request.Query.ToDictionary(
+            parameter => parameter.Key,
+            parameter =>
+                known.Contains(parameter.Key) && parameter.Value is [{ } value]
+                    ? value
+                    : throw Bad($"The parameter \"{parameter.Key}\" is unknown or repeated; the parameters are {string.Join(", ", known)}")
+        );
+
+    private static string IdOf(Dictionary<string, string> parameters) =>
+        parameters.GetValueOrDefault("id") ?? throw Bad("The parameter \"id\" is missing; GET /outbox lists the ids");
+
+    private static string DatabaseOf(HttpContext context, Dictionary<string, string> parameters)
+    {
+        var name = parameters.GetValueOrDefault("database", DatabaseName.Main.Value);
+        if (!DatabaseName.TryParse(name, out var database))
+        {
+            throw Bad($"\"{name}\" is not a valid database name: {DatabaseName.Rule}");
+        }
+
+        ClientAccess.Of(context).Require(database);
+        return database.Value;
+    }
+
+    private static RequestRejectedException Bad(string what) => new(FailureCode.BadRequest, $"{what}. Nothing was done.");
+}

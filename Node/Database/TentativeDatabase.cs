@@ -1,0 +1,146 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Database.Writes;
+using DistDb.Node.Platform;
+
+namespace DistDb.Node.Database;
+
+/// <summary>
+/// A private copy of a database, on which the writes of this node's outbox are executed (ADR 39). It is never synced with the cluster, only
+/// deleted. One thread at a time may write; reads and leases are thread safe.
+/// </summary>
+internal sealed class TentativeDatabase : IDisposable
+{
+    /// <summary>A commit for each write would take several times as long.</summary>
+    private const int WritesPerCommit = 256;
+
+    private readonly ReplicaDatabase _database;
+    private int _userCount = 1;
+
+    /// <summary>Opens a copy, and deletes its folder when it is no longer used.</summary>
+    /// <param name="name">The database.</param>
+    /// <param name="path">A page-by-page copy of it, alone in its folder.</param>
+    /// <exception cref="StorageFailedException">It cannot be opened.</exception>
+    public TentativeDatabase(string name, string path, DatabaseOptions options, bool foreignKeys)
+    {
+        _database = ReplicaDatabase.Open(name, path, options, foreignKeys);
+        CopiedIndex = Writer.AppliedIndex;
+    }
+
+    /// <summary>The last log entry that changed the database before it was copied.</summary>
+    public long CopiedIndex { get; }
+
+    /// <summary>The path of its file.</summary>
+    public string Path => Writer.Path;
+
+    private DatabaseWriter Writer => _database.Writer;
+
+    /// <summary>Executes the waiting writes of the outbox. Omits those that the copy already has, and those that fail.</summary>
+    /// <exception cref="OperationCanceledException">Cancelled.</exception>
+    /// <exception cref="StorageFailedException">The storage failed; the copy cannot be used.</exception>
+    public void Replay(IEnumerable<(WriteCommand Write, TimeSpan Limit)> writes, CancellationToken cancellationToken)
+    {
+        foreach (var group in writes.Chunk(WritesPerCommit))
+        {
+            if (!TryReplay(group, cancellationToken))
+            {
+                Array.ForEach(group, write => TryReplay([write], cancellationToken));
+            }
+        }
+    }
+
+    /// <summary>Executes a new write. It is committed only if the caller keeps it.</summary>
+    /// <param name="write">The write, with the time in its <see cref="WriteCommand.Offline"/>.</param>
+    /// <param name="limit">Its time limit.</param>
+    /// <param name="keep">Called if it has succeeded. Its results have no rowids that are not keys, because those may change.</param>
+    /// <exception cref="StorageFailedException">The storage failed; the copy cannot be used.</exception>
+    public WriteOutcome Execute(WriteCommand write, TimeSpan limit, Func<WriteOutcome.Succeeded, bool> keep, CancellationToken interruption)
+    {
+        Begin(write);
+        var outcome = Run(write, ordinal: 0, limit, interruption);
+        if (outcome is WriteOutcome.Succeeded succeeded && keep(succeeded with { Results = HideRowids(succeeded.Results) }))
+        {
+            Writer.Commit();
+        }
+
+        Writer.Rollback();
+        return outcome;
+    }
+
+    /// <summary>Keeps the copy for a read, even if it is disposed.</summary>
+    public DatabaseLease Lease()
+    {
+        Interlocked.Increment(ref _userCount);
+        return new(_database, Dispose);
+    }
+
+    /// <summary>Deletes the copy as soon as its leases have ended. Call it only once.</summary>
+    public void Dispose()
+    {
+        if (Interlocked.Decrement(ref _userCount) == 0)
+        {
+            _database.Dispose();
+            DeleteFolderOf(Path);
+        }
+    }
+
+    /// <summary>Deletes the folder of a closed copy, if it exists.</summary>
+    /// <exception cref="IOException">It cannot be deleted.</exception>
+    public static void DeleteFolderOf(string path)
+    {
+        if (System.IO.Path.GetDirectoryName(path) is var folder && Directory.Exists(folder))
+        {
+            FileRemoval.DeleteFolder(folder);
+        }
+    }
+
+    private static StatementResult[] HideRowids(IReadOnlyList<StatementResult> results)
+    {
+        var isHidden = false;
+        return [.. results.Select(Hide)];
+
+        StatementResult Hide(StatementResult result)
+        {
+            isHidden = result.Keys is { } keys ? keys.HasHiddenRowid || (isHidden && keys.Rowid is null) : isHidden;
+            return isHidden
+                ? result with
+                {
+                    LastInsertId = 0,
+                    Counters = result.Counters is { } counters ? counters with { LastInsertRowid = null } : null,
+                }
+                : result;
+        }
+    }
+
+    /// <summary>Returns false if a write has rolled back the others.</summary>
+    private bool TryReplay((WriteCommand Write, TimeSpan Limit)[] writes, CancellationToken cancellationToken)
+    {
+        Begin(writes[0].Write);
+        foreach (var (ordinal, (write, limit)) in writes.Index())
+        {
+            _ = Run(write, ordinal, limit, cancellationToken);
+            cancellationToken.ThrowIfCancellationRequested();
+            if (Writer.TransactionLost)
+            {
+                Writer.Rollback();
+                return false;
+            }
+        }
+
+        Writer.Commit();
+        return true;
+    }
+
+    private void Begin(WriteCommand first) => Writer.Begin(new(Writer.AppliedIndex + 1, first.Offline!.TimeMs!.Value, 0));
+
+    /// <summary>Fences concern the cluster, and the copy keeps all receipts.</summary>
+    private WriteOutcome Run(WriteCommand write, int ordinal, TimeSpan limit, CancellationToken interruption) =>
+        Writer.Execute(
+            write with
+            {
+                Offline = write.Offline! with { Epoch = long.MaxValue, Settled = 0 },
+            },
+            ordinal,
+            new(MayChangeSchema: false, write.Role, DatabaseOptions.RememberedBytesMax) { Interruption = interruption },
+            limit
+        );
+}

@@ -1,0 +1,20 @@
+namespace DistDb.Node.Replication.Offline;
+
+/// <summary>The limits of a node's outbox, and when it is used.</summary>
+internal sealed record OfflineOptions
+{
+    /// <summary>Maximum size of the outbox, which is also in memory. Default 128 MiB, about 150,000 small writes.</summary>
+    public long OutboxBytesMax { get; init; } = 128 << 20;
+
+    /// <summary>Whether later writes to a database pass a conflict. Default false, because they may depend on it.</summary>
+    public bool ContinuesAfterConflict { get; init; }
+
+    /// <summary>A node is cut off if it has not known a leader for this long. Default 1 s, which is enough for an election.</summary>
+    public TimeSpan LeaderlessMax { get; init; } = TimeSpan.FromSeconds(1);
+
+    /// <summary>The pause after a submission that has made no progress. Default 500 ms.</summary>
+    public TimeSpan RetryInterval { get; init; } = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>Maximum number of writes that are submitted together. Default 512; each batch takes two round trips.</summary>
+    public int BatchWritesMax { get; init; } = 512;
+}

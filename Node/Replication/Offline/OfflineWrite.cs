@@ -1,0 +1,45 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Raft;
+
+namespace DistDb.Node.Replication.Offline;
+
+/// <summary>A write in the outbox. Immutable.</summary>
+/// <param name="Id">Its idempotency key, or a random id. Unique among the outbox's writes to its database.</param>
+/// <param name="Command">The write, with its number, time and seed, and the keys that its client was told.</param>
+/// <param name="Results">Its tentative results.</param>
+internal sealed record OfflineWrite(string Id, WriteCommand Command, IReadOnlyList<StatementResult> Results)
+{
+    /// <summary>The memory of a write without its statements and results.</summary>
+    private const int OverheadBytes = 600;
+
+    /// <summary>Its place in the outbox. Writes are submitted in this order, which is that of their tentative execution.</summary>
+    public long Position { get; init; }
+
+    /// <summary>The last log entry that its tentative execution has seen.</summary>
+    public LogIndex Index { get; init; }
+
+    /// <summary>Its time limit.</summary>
+    public TimeSpan Timeout { get; init; }
+
+    /// <summary>SHA-256 of its client's token; empty if there was none.</summary>
+    public ReadOnlyMemory<byte> TokenHash { get; init; }
+
+    /// <summary>Why the cluster has rejected it; null while it waits.</summary>
+    public OfflineConflict? Conflict { get; init; }
+
+    public string Database => Command.Database;
+
+    /// <inheritdoc cref="OfflineContext.Number"/>
+    public long Number => Command.Offline!.Number;
+
+    /// <summary>When it was accepted, by its node's clock.</summary>
+    public DateTimeOffset Time => DateTimeOffset.FromUnixTimeMilliseconds(Command.Offline!.TimeMs!.Value);
+
+    /// <summary>Its approximate size in memory.</summary>
+    public long Bytes => OverheadBytes + WriteSize.Of(Command.Statements) + Results.Sum(WriteSize.Of);
+}
+
+/// <summary>The rejection of a write from the outbox.</summary>
+/// <param name="Failure">The error that its client would have received.</param>
+/// <param name="Time">When it was found, by the node's clock.</param>
+internal sealed record OfflineConflict(Failure Failure, DateTimeOffset Time);

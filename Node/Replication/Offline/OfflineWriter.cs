@@ -1,0 +1,198 @@
+using System.Diagnostics.CodeAnalysis;
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Database.Writes;
+using DistDb.Node.Replication.Writes;
+
+namespace DistDb.Node.Replication.Offline;
+
+/// <summary>
+/// Handles writes with <c>"offline": true</c>: replicates them if it can, and otherwise puts them into the outbox. Thread safe.
+/// <para>Its methods continue in the caller's context. A node has none; the simulator uses one to decide the order of events.</para>
+/// </summary>
+[SuppressMessage("Design", "CA1001", Justification = "The sources need no disposal.")]
+internal sealed class OfflineWriter(Outbox outbox, IOfflineHost host, OfflineOptions options, TimeProvider time)
+{
+    private const ConfigureAwaitOptions InContext = ConfigureAwaitOptions.ContinueOnCapturedContext;
+
+    private static readonly WriteResult.NotDone _schemaChange = new(
+        new(
+            FailureCode.NoQuorum,
+            "The write changes the schema, which is not possible offline, and this node reaches no majority. Nothing was done; send it "
+                + "again when more nodes are up."
+        )
+    );
+
+    private static readonly WriteResult.NotDone _full = new(
+        new(
+            FailureCode.Overloaded,
+            $"This node's outbox has reached its limit (--max-outbox), {SharedLimit.OrShare}. Nothing was done; reconnect the node, or "
+                + "resolve its conflicts (GET /outbox)."
+        )
+    );
+
+    // The requests with an idempotency key that are in progress. Also the lock for itself.
+    private readonly Dictionary<(string Database, string Key), Task> _running = [];
+
+    // Never disposed: they have no timers, and writes may use them at any time.
+    private volatile CancellationTokenSource _cutOff = new();
+    private long _leaderKnownAt = time.GetTimestamp();
+
+    /// <summary>Whether this node has not known a leader for longer than an election takes.</summary>
+    public bool IsCutOff => _cutOff.IsCancellationRequested && !host.HasLeader;
+
+    /// <summary>Executes a client's write of statements. It ends by itself, so a client that disconnects cannot interrupt it.</summary>
+    /// <param name="write">The write.</param>
+    /// <param name="timeout">The time limit of its replication, and again of its tentative execution.</param>
+    /// <param name="tokenHash">SHA-256 of the client's token; empty for none.</param>
+    /// <param name="memory">Memory reservation for the result rows; null for no limit.</param>
+    public async Task<WriteResult> WriteAsync(WriteCommand write, TimeSpan timeout, ReadOnlyMemory<byte> tokenHash, MemoryReservation? memory)
+    {
+        var request = new Request(write, timeout, tokenHash, memory);
+        if (write.IdempotencyKey is not { } key)
+        {
+            return await ExecuteAsync(request).ConfigureAwait(InContext);
+        }
+
+        // A repetition waits for the first request, which may end up in the outbox.
+        var turn = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        while (TakeTurn((write.Database, key), turn.Task) is { } earlier)
+        {
+            await earlier.ConfigureAwait(InContext);
+        }
+
+        try
+        {
+            return outbox.Find(write.Database, key) is { } known ? Repeat(known, write) : await ExecuteAsync(request).ConfigureAwait(InContext);
+        }
+        finally
+        {
+            lock (_running)
+            {
+                _running.Remove((write.Database, key));
+            }
+
+            turn.SetResult();
+        }
+    }
+
+    /// <summary>Called every few dozen milliseconds.</summary>
+    public void Sweep()
+    {
+        if (host.HasLeader)
+        {
+            _leaderKnownAt = time.GetTimestamp();
+            _cutOff = _cutOff.IsCancellationRequested ? new() : _cutOff;
+        }
+        else if (time.GetElapsedTime(_leaderKnownAt) >= options.LeaderlessMax)
+        {
+            _cutOff.Cancel();
+        }
+    }
+
+    private static WriteResult Repeat(OfflineWrite known, WriteCommand write) =>
+        !IdempotencyStore.Fingerprint(known.Command).AsSpan().SequenceEqual(IdempotencyStore.Fingerprint(write))
+            ? new WriteResult.NotDone(
+                new(FailureCode.IdReused, $"The id \"{known.Id}\" belongs to another write in the outbox; use a new id for each write.")
+            )
+        : known.Conflict is { Failure.Detail: var reason }
+            ? new WriteResult.NotDone(
+                new(FailureCode.Conflict, $"The write is a conflict in this node's outbox: {reason} Retry or discard it (GET /outbox).")
+            )
+        : new WriteResult.Tentative(known.Id, known.Index, known.Results);
+
+    /// <summary>Returns the request that has the turn; null if the caller has it now.</summary>
+    private Task? TakeTurn((string, string) key, Task own)
+    {
+        lock (_running)
+        {
+            return _running.TryAdd(key, own) ? null : _running[key];
+        }
+    }
+
+    private async Task<WriteResult> ExecuteAsync(Request request)
+    {
+        var database = request.Write.Database;
+        var (context, isFirst) = outbox.Begin(database);
+        var write = request.Write with { Offline = context with { Seed = host.CreateSeed() } };
+        var isAdded = false;
+        WriteResult? doubt = null;
+        WriteResult result;
+        try
+        {
+            if (isFirst && !IsCutOff)
+            {
+                // The token is still cancelled if the leader is newer than the last sweep.
+                var abandoned = _cutOff is { IsCancellationRequested: false } source ? source.Token : default;
+                result = await host.WriteAsync(write, request.Timeout, request.Memory, abandoned).ConfigureAwait(InContext);
+                var code = (result as WriteResult.NotDone)?.Failure.Code;
+                if (code is not (FailureCode.NoQuorum or FailureCode.NotReady or FailureCode.OutcomeUnknown))
+                {
+                    return result;
+                }
+
+                doubt = code == FailureCode.OutcomeUnknown ? result : null;
+            }
+
+            write = write with { Offline = write.Offline with { TimeMs = Math.Max(0, time.GetUtcNow().ToUnixTimeMilliseconds()) } };
+            result = await host.ExecuteTentativelyAsync(write, request.Timeout, Keep).ConfigureAwait(InContext);
+        }
+        finally
+        {
+            if (!isAdded)
+            {
+                outbox.Abandon(database, context.Number);
+            }
+        }
+
+        return result switch
+        {
+            WriteResult.NotDone when doubt is not null => doubt,
+            WriteResult.NotDone { Failure.Code: FailureCode.NotMaster } when isFirst || IsCutOff => _schemaChange,
+
+            // A schema change cannot wait in the outbox, so it passes it.
+            WriteResult.NotDone { Failure.Code: FailureCode.NotMaster } => await host.WriteAsync(
+                    request.Write,
+                    request.Timeout,
+                    request.Memory,
+                    CancellationToken.None
+                )
+                .ConfigureAwait(InContext),
+            _ => result,
+        };
+
+        WriteResult Keep(WriteResult.Tentative tentative)
+        {
+            Statement[] statements =
+            [
+                .. write.Statements.Zip(tentative.Results, (s, r) => r.Keys is { IsEmpty: false } ? s with { ExpectedKeys = r.Keys } : s),
+            ];
+            if (doubt is not null && statements.Any(statement => statement.ExpectedKeys is not null))
+            {
+                // The leader may have executed it with other keys than the client would be told.
+                return doubt;
+            }
+
+            var id = write.IdempotencyKey ?? Guid.NewGuid().ToString("N");
+            var kept = new OfflineWrite(id, write with { Statements = statements }, tentative.Results)
+            {
+                Index = tentative.Index,
+                Timeout = request.Timeout,
+                TokenHash = request.TokenHash,
+            };
+            try
+            {
+                isAdded = outbox.TryAdd(kept, isInDoubt: doubt is not null);
+                return isAdded ? tentative with { Id = id } : _full;
+            }
+            catch (StorageFailedException e)
+            {
+                return new WriteResult.NotDone(
+                    new(FailureCode.OutcomeUnknown, $"The write may or may not be in the outbox, and this node stops. {e.Message}")
+                );
+            }
+        }
+    }
+
+    private sealed record Request(WriteCommand Write, TimeSpan Timeout, ReadOnlyMemory<byte> TokenHash, MemoryReservation? Memory);
+}

@@ -1,0 +1,446 @@
+using System.Runtime.ExceptionServices;
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Replication.Writes;
+
+namespace DistDb.Node.Replication.Offline;
+
+/// <summary>
+/// The writes that this node has accepted without a majority, with a queue for each database (ADR 39). It decides what is sent and what the
+/// answers mean, and has no clock or network, so the simulator runs it. Thread safe. Changes are on disk before they take effect.
+/// <para>Why each write is executed exactly once:</para>
+/// <list type="number">
+/// <item>A round begins with a fence. After it, the leader rejects everything that was sent before, also by an earlier process.</item>
+/// <item>The fence returns the receipts, so the outbox knows which of its writes were executed. It sends the others, once.</item>
+/// <item>A receipt is deleted only after its write has left the disk (<see cref="OfflineContext.Settled"/>).</item>
+/// </list>
+/// <para>Each write names the one before it, so none overtakes a write that has failed.</para>
+/// </summary>
+internal sealed class Outbox : IDisposable
+{
+    /// <summary>As much as a log entry. A single write may be larger.</summary>
+    private const long BatchBytesMax = 1 << 20;
+
+    private static readonly Failure _forgotten = new(
+        FailureCode.OutcomeUnknown,
+        "The outbox was replaced by an older copy, so this write may have been executed already. Check the data before you retry it."
+    );
+
+    private readonly Lock _lock = new();
+    private readonly IOutboxStore _store;
+    private readonly OfflineOptions _options;
+    private readonly WaitingWrites _size;
+    private readonly SortedDictionary<string, Queue> _queues = new(StringComparer.Ordinal);
+    private (Guid Id, long Next)? _numbers;
+    private long _lastPosition;
+    private volatile ExceptionDispatchInfo? _failure;
+
+    /// <exception cref="StorageFailedException">The store cannot be read.</exception>
+    public Outbox(IOutboxStore store, OfflineOptions options)
+    {
+        (_store, _options, _size) = (store, options, new(long.MaxValue, options.OutboxBytesMax));
+        foreach (var write in store.Load())
+        {
+            Insert(write);
+            QueueOf(write.Database).HasDoubts |= write.Conflict is null;
+        }
+    }
+
+    /// <summary>
+    /// Raised with a database whose waiting writes have changed in another way than by a new one or a commit, or have all been committed.
+    /// The handler must not call the outbox.
+    /// </summary>
+    public event Action<string>? Rearranged;
+
+    /// <summary>The totals of all databases. Reading them never waits for the disk.</summary>
+    public OutboxTotals Totals { get; private set; } = new(0, 0, 0);
+
+    /// <summary>Begins an offline write. It ends with <see cref="TryAdd"/> or <see cref="Abandon"/>.</summary>
+    /// <returns>Its context, and whether it may be sent to the leader at once, because nothing must precede it.</returns>
+    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
+    public (OfflineContext Context, bool IsFirst) Begin(string database)
+    {
+        lock (_lock)
+        {
+            var (id, number) = Draw();
+            var queue = QueueOf(database);
+            queue.Unsettled.Add(number);
+            return (new(id, number, number, queue.Unsettled.Min), queue.WaitingCount == 0 && !IsBlocked(queue));
+        }
+    }
+
+    /// <summary>Adds a write that has begun, unless the outbox is full. It is on disk when this returns.</summary>
+    /// <param name="write">The write. Its id is new.</param>
+    /// <param name="isInDoubt">Whether it was already sent to a leader, which may have executed it.</param>
+    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
+    public bool TryAdd(OfflineWrite write, bool isInDoubt)
+    {
+        lock (_lock)
+        {
+            if (!_size.Allows(write.Command, write.Bytes))
+            {
+                return false;
+            }
+
+            Change([write with { Position = _lastPosition + 1 }], []);
+            _queues[write.Database].HasDoubts |= isInDoubt;
+            return true;
+        }
+    }
+
+    /// <summary>Ends a write that has begun and was not added.</summary>
+    public void Abandon(string database, long number)
+    {
+        lock (_lock)
+        {
+            // After a failure, it may be on disk.
+            if (_failure is null)
+            {
+                _queues[database].Unsettled.Remove(number);
+                RemoveIfUnused(database);
+            }
+        }
+    }
+
+    /// <summary>Finds a write; null if it is not in the outbox.</summary>
+    public OfflineWrite? Find(string database, string id)
+    {
+        lock (_lock)
+        {
+            return _queues.GetValueOrDefault(database)?.ById.GetValueOrDefault(id);
+        }
+    }
+
+    /// <summary>Whether a database has writes that are no conflicts.</summary>
+    public bool HasWaiting(string database)
+    {
+        lock (_lock)
+        {
+            return _queues.GetValueOrDefault(database)?.WaitingCount > 0;
+        }
+    }
+
+    /// <summary>The queues of some databases, sorted by name.</summary>
+    public List<OutboxQueue> List(Func<string, bool> includes)
+    {
+        lock (_lock)
+        {
+            return
+            [
+                .. _queues
+                    .Where(q => q.Value.Writes.Count > 0 && includes(q.Key))
+                    .Select(q => new OutboxQueue([.. q.Value.Writes.Values], IsBlocked(q.Value), q.Value.Obstacle)),
+            ];
+        }
+    }
+
+    /// <summary>Makes a conflict wait again, in its old place.</summary>
+    /// <param name="change">Returns the write to submit, for example with another token.</param>
+    /// <returns>Why that is not possible, or null.</returns>
+    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
+    public Failure? Retry(string database, string id, Func<OfflineWrite, OfflineWrite> change)
+    {
+        lock (_lock)
+        {
+            if (Find(database, id) is not { Conflict: not null } write)
+            {
+                return Refuse(database, id, "is not a conflict. Nothing was done; it is submitted automatically.");
+            }
+
+            // Its old number is settled.
+            write = change(write);
+            var command = write.Command with { Offline = write.Command.Offline! with { Number = Draw().Number } };
+            Change([write with { Command = command, Conflict = null }], []);
+            Rearranged?.Invoke(database);
+            return null;
+        }
+    }
+
+    /// <summary>Deletes a write that was certainly not executed: a conflict, or one that waits behind a conflict.</summary>
+    /// <returns>Why that is not possible, or null.</returns>
+    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
+    public Failure? Discard(string database, string id)
+    {
+        lock (_lock)
+        {
+            if (
+                Find(database, id) is not { } write
+                || (write.Conflict is null && _queues[database] is var queue && (!IsBlocked(queue) || queue.HasDoubts || queue.IsSending))
+            )
+            {
+                return Refuse(
+                    database,
+                    id,
+                    "may be on its way to the cluster. Nothing was done; only conflicts can be discarded, and the writes behind them "
+                        + "once this node has reached a majority. To undo a write, send another one."
+                );
+            }
+
+            Change([], [write]);
+            RemoveIfUnused(database);
+            Rearranged?.Invoke(database);
+            return null;
+        }
+    }
+
+    /// <summary>The databases that need a round and have none. Empty at once if another thread waits for the disk.</summary>
+    /// <exception cref="StorageFailedException">The storage has failed: the node must stop.</exception>
+    public List<string> FindDue()
+    {
+        _failure?.Throw();
+        if (Totals.WaitingCount == 0 || !_lock.TryEnter())
+        {
+            return [];
+        }
+
+        try
+        {
+            return [.. _queues.Where(q => IsDue(q.Value)).Select(q => q.Key)];
+        }
+        finally
+        {
+            _lock.Exit();
+        }
+    }
+
+    /// <summary>Begins a round. Send its fence, then the result of <see cref="Reconcile"/>, and call <see cref="EndRound"/>.</summary>
+    /// <returns>The fence; null if no round is due.</returns>
+    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
+    public WriteCommand? BeginRound(string database)
+    {
+        lock (_lock)
+        {
+            if (_queues.GetValueOrDefault(database) is not { } queue || !IsDue(queue))
+            {
+                return null;
+            }
+
+            var (id, epoch) = Draw();
+            (queue.IsSending, queue.HasDoubts) = (true, false);
+            return new() { Database = database, Offline = new(id, Number: 0, epoch, queue.Unsettled.Min) };
+        }
+    }
+
+    /// <summary>Removes the writes that a fence has found to be executed.</summary>
+    /// <param name="fence">The fence.</param>
+    /// <param name="receipts">Its result.</param>
+    /// <param name="now">The time of conflicts.</param>
+    /// <returns>The writes to send, in order.</returns>
+    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
+    public List<OfflineWrite> Reconcile(WriteCommand fence, OutboxReceipts receipts, DateTimeOffset now)
+    {
+        lock (_lock)
+        {
+            var (queue, context) = (_queues[fence.Database], fence.Offline!);
+            var highest = Math.Max(receipts.Fence, receipts.Settled);
+            if (highest > context.Epoch)
+            {
+                // An earlier process has used numbers that the store does not know.
+                _numbers = Guard(() => _store.Reserve(highest));
+                queue.HasDoubts = true;
+            }
+
+            OfflineWrite[] waiting = [.. queue.Writes.Values.Where(write => write.Conflict is null)];
+            Settle(
+                fence.Database,
+                [.. waiting.Where(write => receipts.Numbers.Contains(write.Number))],
+                [.. waiting.Where(write => write.Number < receipts.Settled).Select(write => write with { Conflict = new(_forgotten, now) })]
+            );
+            return IsBlocked(queue) || queue.HasDoubts ? [] : CreateBatch(queue, context.Epoch);
+        }
+    }
+
+    /// <summary>Ends a round.</summary>
+    /// <param name="committed">The writes that are committed.</param>
+    /// <param name="rejected">The next write, with its conflict; null if it was not rejected for good.</param>
+    /// <param name="obstacle">Why the round must be repeated, or null.</param>
+    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
+    public void EndRound(string database, IEnumerable<OfflineWrite> committed, OfflineWrite? rejected, Failure? obstacle)
+    {
+        lock (_lock)
+        {
+            var queue = _queues[database];
+            Settle(
+                database,
+                [.. committed.Select(write => queue.Writes[write.Position])],
+                rejected is not null && queue.Writes.TryGetValue(rejected.Position, out var kept) ? [kept with { Conflict = rejected.Conflict }] : []
+            );
+            (queue.IsSending, queue.Obstacle) = (false, obstacle);
+            queue.HasDoubts |= obstacle is not null;
+            RemoveIfUnused(database);
+        }
+    }
+
+    /// <summary>The first write of a database that is no conflict, or null.</summary>
+    public OfflineWrite? FindNext(string database)
+    {
+        lock (_lock)
+        {
+            return _queues.GetValueOrDefault(database)?.Writes.Values.FirstOrDefault(write => write.Conflict is null);
+        }
+    }
+
+    /// <summary>Closes the store after its current change.</summary>
+    public void Dispose()
+    {
+        lock (_lock)
+        {
+            _store.Dispose();
+        }
+    }
+
+    private List<OfflineWrite> CreateBatch(Queue queue, long epoch)
+    {
+        List<OfflineWrite> batch = [];
+        long bytes = 0;
+        foreach (var write in queue.Writes.Values.Where(write => write.Conflict is null).Take(_options.BatchWritesMax))
+        {
+            if ((bytes += write.Bytes) > BatchBytesMax && batch.Count > 0)
+            {
+                break;
+            }
+
+            var after = batch is [.., var last] ? last.Number : 0;
+            var context = write.Command.Offline! with { Epoch = epoch, Settled = queue.Unsettled.Min, After = after };
+            batch.Add(write with { Command = write.Command with { Offline = context } });
+        }
+
+        return batch;
+    }
+
+    private void Settle(string database, OfflineWrite[] committed, OfflineWrite[] conflicts)
+    {
+        if (committed.Length + conflicts.Length > 0)
+        {
+            Change(conflicts, committed);
+            if (conflicts.Length > 0 || _queues[database].WaitingCount == 0)
+            {
+                Rearranged?.Invoke(database);
+            }
+        }
+    }
+
+    private void Change(OfflineWrite[] saved, OfflineWrite[] deleted)
+    {
+        _ = Guard(() =>
+        {
+            _store.Save(saved, deleted);
+            return true;
+        });
+        foreach (var write in saved.Concat(deleted))
+        {
+            if (_queues[write.Database] is var queue && queue.Writes.Remove(write.Position, out var old))
+            {
+                queue.ById.Remove(old.Id);
+                queue.Unsettled.Remove(old.Number);
+                Count(queue, old, -1);
+                _size.Remove(old.Command, old.Bytes);
+            }
+        }
+
+        Array.ForEach(saved, Insert);
+        Totals = Totals with { Bytes = _size.Bytes };
+    }
+
+    private void Insert(OfflineWrite write)
+    {
+        var queue = QueueOf(write.Database);
+        queue.Writes.Add(write.Position, write);
+        queue.ById.Add(write.Id, write);
+        if (write.Conflict is null)
+        {
+            queue.Unsettled.Add(write.Number);
+        }
+
+        _lastPosition = Math.Max(_lastPosition, write.Position);
+        _size.Add(write.Command, write.Bytes);
+        Count(queue, write, 1);
+    }
+
+    private void Count(Queue queue, OfflineWrite write, int count)
+    {
+        var waiting = write.Conflict is null ? count : 0;
+        queue.WaitingCount += waiting;
+        Totals = new(Totals.WaitingCount + waiting, Totals.ConflictCount + count - waiting, _size.Bytes);
+    }
+
+    /// <summary>After a failed sync, the content of the disk is unknown, so the store is not used again.</summary>
+    private T Guard<T>(Func<T> use)
+    {
+        _failure?.Throw();
+        try
+        {
+            return use();
+        }
+        catch (StorageFailedException e)
+        {
+            _failure = ExceptionDispatchInfo.Capture(e);
+            throw;
+        }
+    }
+
+    private (Guid Id, long Number) Draw()
+    {
+        var (id, number) = _numbers ?? Guard(() => _store.Reserve(above: 0));
+        _numbers = (id, number + 1);
+        return (id, number);
+    }
+
+    private Failure Refuse(string database, string id, string reason) =>
+        Find(database, id) is null
+            ? new(
+                FailureCode.NoSuchWrite,
+                $"This node's outbox has no write \"{id}\" to the database \"{database}\"; it may have been committed or discarded. "
+                    + "Nothing was done."
+            )
+            : new(FailureCode.Conflict, $"The write \"{id}\" {reason}");
+
+    private bool IsBlocked(Queue queue) => !_options.ContinuesAfterConflict && queue.Writes.Count > queue.WaitingCount;
+
+    private bool IsDue(Queue queue) => !queue.IsSending && queue.WaitingCount > 0 && (queue.HasDoubts || !IsBlocked(queue));
+
+    private Queue QueueOf(string database) => _queues.GetValueOrDefault(database) ?? (_queues[database] = new());
+
+    private void RemoveIfUnused(string database)
+    {
+        if (_queues[database] is { Writes.Count: 0, Unsettled.Count: 0, IsSending: false })
+        {
+            _queues.Remove(database);
+        }
+    }
+
+    /// <summary>The writes to one database.</summary>
+    private sealed class Queue
+    {
+        /// <summary>By position.</summary>
+        public SortedDictionary<long, OfflineWrite> Writes { get; } = [];
+
+        public Dictionary<string, OfflineWrite> ById { get; } = [];
+
+        /// <summary>The numbers of the waiting writes, and of those that have only begun.</summary>
+        public SortedSet<long> Unsettled { get; } = [];
+
+        /// <summary>The writes that are no conflicts.</summary>
+        public int WaitingCount { get; set; }
+
+        /// <summary>Whether it has a round.</summary>
+        public bool IsSending { get; set; }
+
+        /// <summary>Whether a waiting write may have been executed, which the next fence will show.</summary>
+        public bool HasDoubts { get; set; }
+
+        /// <summary>Why the last round must be repeated, or null.</summary>
+        public Failure? Obstacle { get; set; }
+    }
+}
+
+/// <summary>The size of an outbox.</summary>
+/// <param name="WaitingCount">The writes that are no conflicts.</param>
+/// <param name="Bytes">The approximate size of all writes.</param>
+internal sealed record OutboxTotals(int WaitingCount, int ConflictCount, long Bytes);
+
+/// <summary>The writes to one database in an outbox.</summary>
+/// <param name="Writes">In order; at least one.</param>
+/// <param name="IsBlocked">Whether they wait behind a conflict.</param>
+/// <param name="Obstacle">Why the last attempt to submit them has failed, or null.</param>
+internal sealed record OutboxQueue(IReadOnlyList<OfflineWrite> Writes, bool IsBlocked, Failure? Obstacle);

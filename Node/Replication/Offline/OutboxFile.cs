@@ -1,0 +1,167 @@
+using System.Security.Cryptography;
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Database.Files;
+using DistDb.Node.Database.Statements;
+using DistDb.Node.Platform;
+using Microsoft.Data.Sqlite;
+
+namespace DistDb.Node.Replication.Offline;
+
+/// <summary>
+/// The outbox in a SQLite file, which is created for the first offline write. Not thread safe.
+/// <code>
+/// outbox  id, first number of the last reservation
+/// writes  position, id, command (LogCommandCodec), results (ResultCodec), entry, timeout in ms, token hash,
+///         and for a conflict: its time in ms, FailureCode, detail, SQLite's code, statement
+/// </code>
+/// </summary>
+internal sealed class OutboxFile(string path) : IOutboxStore
+{
+    /// <summary>The file's <c>user_version</c>.</summary>
+    private const int Version = 1;
+
+    /// <summary>Enough for years at the highest rate of writes, and for millions of starts.</summary>
+    private const long ReservedCount = 1L << 40;
+
+    private const string Create = """
+        CREATE TABLE outbox(id BLOB NOT NULL, first_number INTEGER NOT NULL);
+        CREATE TABLE writes(
+            position INTEGER PRIMARY KEY, id TEXT NOT NULL, command BLOB NOT NULL, results BLOB NOT NULL, entry INTEGER NOT NULL,
+            timeout_ms INTEGER NOT NULL, token_hash BLOB NOT NULL,
+            conflict_ms INTEGER, code INTEGER, detail TEXT, sqlite_code INTEGER, statement INTEGER);
+        """;
+
+    private SqliteConnection? _connection;
+    private bool _isDisposed;
+
+    public IReadOnlyList<OfflineWrite> Load() =>
+        File.Exists(path) ? Use(connection => PlainSqlite.Read(connection, "SELECT * FROM writes ORDER BY position", ToWrite).ToList()) : [];
+
+    public (Guid Id, long First) Reserve(long above) =>
+        Use(connection =>
+        {
+            // The random gap keeps numbers unique even if the file is replaced by an older copy.
+            var gap = ReservedCount + ((long)RandomNumberGenerator.GetInt32(int.MaxValue) << 8);
+            Run(connection, "UPDATE outbox SET first_number = max(first_number, $0) + $1", above, gap);
+            return PlainSqlite.Read(connection, "SELECT * FROM outbox", row => (new Guid((byte[])row[0]), row.GetInt64(1))).Single();
+        });
+
+    public void Save(IReadOnlyList<OfflineWrite> saved, IReadOnlyList<OfflineWrite> deleted) =>
+        Use(connection =>
+        {
+            Run(connection, "BEGIN IMMEDIATE");
+            foreach (var write in saved)
+            {
+                Run(connection, "REPLACE INTO writes VALUES ($0, $1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11)", ToRow(write));
+            }
+
+            foreach (var write in deleted)
+            {
+                Run(connection, "DELETE FROM writes WHERE position = $0", write.Position);
+            }
+
+            Run(connection, "COMMIT");
+            return true;
+        });
+
+    public void Dispose()
+    {
+        _isDisposed = true;
+        _connection?.Dispose();
+    }
+
+    private static object?[] ToRow(OfflineWrite write)
+    {
+        var command = new WireWriter();
+        LogCommandCodec.WriteCommand(command, write.Command);
+        var failure = write.Conflict?.Failure;
+        return
+        [
+            write.Position,
+            write.Id,
+            command.ToArray(),
+            ResultCodec.Encode(write.Results).ToArray(),
+            write.Index.Value,
+            (long)write.Timeout.TotalMilliseconds,
+            write.TokenHash.ToArray(),
+            write.Conflict?.Time.ToUnixTimeMilliseconds(),
+            (int?)failure?.Code,
+            failure?.Detail,
+            failure?.SqliteCode,
+            failure?.StatementIndex,
+        ];
+    }
+
+    private static OfflineWrite ToWrite(SqliteDataReader row)
+    {
+        var command = new WireReader((byte[])row[2]);
+        return new(row.GetString(1), LogCommandCodec.ReadCommand(ref command), ResultCodec.Decode((byte[])row[3]))
+        {
+            Position = row.GetInt64(0),
+            Index = new(row.GetInt64(4)),
+            Timeout = TimeSpan.FromMilliseconds(row.GetInt64(5)),
+            TokenHash = (byte[])row[6],
+            Conflict = row.IsDBNull(7)
+                ? null
+                : new(
+                    new((FailureCode)row.GetInt32(8), row.GetString(9), (int?)(row[10] as long?), (int?)(row[11] as long?)),
+                    DateTimeOffset.FromUnixTimeMilliseconds(row.GetInt64(7))
+                ),
+        };
+    }
+
+    private static void Run(SqliteConnection connection, string sql, params object?[] values)
+    {
+        using var command = connection.CreateCommand();
+        command.CommandText = sql;
+        foreach (var (i, value) in values.Index())
+        {
+            command.Parameters.AddWithValue($"${i}", value ?? DBNull.Value);
+        }
+
+        command.ExecuteNonQuery();
+    }
+
+    private T Use<T>(Func<SqliteConnection, T> action)
+    {
+        ObjectDisposedException.ThrowIf(_isDisposed, this);
+        try
+        {
+            if (_connection is null)
+            {
+                Initialize(_connection = PlainSqlite.Open(path));
+            }
+
+            return action(_connection);
+        }
+        catch (Exception e) when (e is SqliteException or IOException or InvalidDataException or InvalidCastException)
+        {
+            Dispose();
+            throw new StorageFailedException(
+                $"The outbox {path} cannot be used: {e.Message} It contains offline writes that exist nowhere else. Check the disk (space, "
+                    + "permissions), then start the node again. If the file is damaged, move it aside to start without these writes.",
+                SqliteErrors.CannotOpen
+            );
+        }
+    }
+
+    private void Initialize(SqliteConnection connection)
+    {
+        Run(connection, "PRAGMA auto_vacuum = FULL; PRAGMA journal_mode = WAL; PRAGMA journal_size_limit = 8388608");
+        Run(connection, "PRAGMA synchronous = FULL; PRAGMA fullfsync = ON; PRAGMA secure_delete = ON");
+        var version = PlainSqlite.Read(connection, "PRAGMA user_version", row => row.GetInt32(0)).Single();
+        if (version == 0)
+        {
+            var sql = $"BEGIN; {Create} INSERT INTO outbox VALUES ($0, 0); PRAGMA user_version = {Version}; COMMIT";
+            Run(connection, sql, Guid.NewGuid().ToByteArray());
+        }
+        else if (version != Version)
+        {
+            throw new InvalidDataException($"It has the format {version}, which may be from a newer version of DistDb.");
+        }
+
+        // SQLite ignores a failed sync of the folder, in which its write-ahead log may be new.
+        FolderSync.Flush(Path.GetDirectoryName(path)!);
+    }
+}

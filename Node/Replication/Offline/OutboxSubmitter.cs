@@ -1,0 +1,132 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Database.Statements;
+using DistDb.Node.Replication.Writes;
+
+namespace DistDb.Node.Replication.Offline;
+
+/// <summary>
+/// Submits the <see cref="Outbox"/> while this node reaches a majority: for each database one round after the other. Like
+/// <see cref="OfflineWriter"/>, it continues in the caller's context.
+/// </summary>
+/// <param name="requestTimeout">The time limit of a fence, and the shortest one of a write.</param>
+internal sealed partial class OutboxSubmitter(
+    Outbox outbox,
+    IOfflineHost host,
+    OfflineOptions options,
+    TimeSpan requestTimeout,
+    TimeProvider time,
+    ILogger logger
+)
+{
+    private const ConfigureAwaitOptions InContext = ConfigureAwaitOptions.ContinueOnCapturedContext;
+
+    /// <summary>The batches of this many databases leave most of the pending writes to clients.</summary>
+    private const int RoundsMax = 8;
+
+    private readonly Dictionary<string, Task> _rounds = [];
+
+    // The database whose round has begun last. They take turns in the order of their names.
+    private string _last = "";
+
+    /// <summary>Begins the rounds that are due. Called every few dozen milliseconds.</summary>
+    /// <exception cref="StorageFailedException">The outbox cannot be written: the node must stop.</exception>
+    public void Sweep()
+    {
+        foreach (var (database, round) in _rounds.Where(round => round.Value.IsCompleted).ToList())
+        {
+            _rounds.Remove(database);
+            round.GetAwaiter().GetResult();
+        }
+
+        var due = outbox.FindDue();
+        if (due.Count > 0 && host.IsUpToDate)
+        {
+            var next = due.Except(_rounds.Keys).OrderBy(name => string.CompareOrdinal(name, _last) <= 0).Take(RoundsMax - _rounds.Count);
+            foreach (var database in next.ToList())
+            {
+                _rounds[_last = database] = RunRoundAsync(database);
+            }
+        }
+    }
+
+    /// <summary>Whether the same write may succeed later, without anybody's help.</summary>
+    /// <param name="isFirst">Whether it had its whole time limit, because no other write of its batch ran before it.</param>
+    private static bool IsTemporary(Failure failure, bool isFirst) =>
+        failure.Code
+            is FailureCode.NoQuorum
+                or FailureCode.OutcomeUnknown
+                or FailureCode.Overloaded
+                or FailureCode.NotReady
+                or FailureCode.Repairing
+                or FailureCode.Conflict
+        || (failure.Code == FailureCode.Timeout && !(isFirst && failure.SqliteCode == SqliteErrors.Interrupt));
+
+    private async Task RunRoundAsync(string database)
+    {
+        // The caller must not wait for the disk.
+        await Task.Yield();
+        if (outbox.BeginRound(database) is not { } fence)
+        {
+            return;
+        }
+
+        var answer = await host.QueueAsync(fence, requestTimeout).ConfigureAwait(InContext);
+        var (committed, failed, failure) =
+            answer is WriteResult.Done { Results: [var receipts] }
+                ? await SendAsync(outbox.Reconcile(fence, OutboxReceipts.Of(receipts), time.GetUtcNow())).ConfigureAwait(InContext)
+                : ([], null, ((WriteResult.NotDone)answer).Failure);
+        if (failed is null && failure?.Code == FailureCode.NoSuchDatabase)
+        {
+            failed = outbox.FindNext(database);
+        }
+
+        if (failed is not null && !IsTemporary(failure!, isFirst: committed.Count == 0))
+        {
+            outbox.EndRound(database, committed, failed with { Conflict = new(failure!, time.GetUtcNow()) }, obstacle: null);
+            LogConflict(failed.Id, database, failure!.Detail);
+            return;
+        }
+
+        outbox.EndRound(database, committed, rejected: null, failure);
+        if (failure is not null && committed.Count == 0)
+        {
+            await Task.Delay(options.RetryInterval, time).ConfigureAwait(InContext);
+        }
+    }
+
+    /// <summary>Sends a batch, up to a write whose token is no longer valid.</summary>
+    /// <returns>The writes before the first that has failed, and that one with its error.</returns>
+    private async Task<(List<OfflineWrite> Committed, OfflineWrite? Failed, Failure? Failure)> SendAsync(List<OfflineWrite> batch)
+    {
+        List<Task<WriteResult>> answers = [];
+        foreach (var write in batch)
+        {
+            if (host.Authorize(write) is { } refusal)
+            {
+                answers.Add(Task.FromResult<WriteResult>(new WriteResult.NotDone(refusal)));
+                break;
+            }
+
+            answers.Add(host.QueueAsync(write.Command, write.Timeout > requestTimeout ? write.Timeout : requestTimeout));
+        }
+
+        // The writes after a failed one fail too, or the next fence finds them.
+        foreach (var (i, answer) in answers.Index())
+        {
+            if (await answer.ConfigureAwait(InContext) is WriteResult.NotDone { Failure: var failure })
+            {
+                return (batch[..i], batch[i], failure);
+            }
+        }
+
+        return (batch, null, null);
+    }
+
+    [LoggerMessage(
+        EventId = 442,
+        Level = LogLevel.Warning,
+        Message = "The offline write \"{Id}\" to \"{Database}\" is a conflict: {Reason} Retry or discard it with distdb outbox."
+    )]
+    private partial void LogConflict(string id, string database, string reason);
+}

@@ -1,0 +1,347 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Database.Files;
+using DistDb.Node.Database.Writes;
+using DistDb.Node.Raft;
+using DistDb.Node.Replication.Writes;
+using DistDb.Node.Telemetry;
+
+namespace DistDb.Node.Replication.Offline;
+
+/// <summary>
+/// The committed data plus the outbox: a <see cref="TentativeDatabase"/> for each database that needs one. A copy is made when it is used,
+/// and again if the database or the outbox has changed underneath. The replica itself is only read. Thread safe.
+/// </summary>
+/// <param name="folder">Where the copies are; the node empties it at its start.</param>
+/// <param name="stopping">Cancelled when the node stops.</param>
+internal sealed class TentativeCopies(
+    string folder,
+    Outbox outbox,
+    DatabaseSet databases,
+    ContentPinner pinner,
+    ReplicaPosition position,
+    TimeProvider time,
+    ILogger logger,
+    CancellationToken stopping
+) : IDisposable
+{
+    /// <summary>Each needs disk space and file handles. The least recently used are deleted first.</summary>
+    private const int CopiesMax = 32;
+
+    /// <summary>A database of this size is copied in a few dozen milliseconds, so its copy is never outdated.</summary>
+    private const long SmallBytesMax = 32 << 20;
+
+    /// <summary>The copy of a larger one may be outdated for this many times as long as it took to make.</summary>
+    private const int ReuseFactor = 10;
+
+    // Also the lock for the properties of the slots.
+    private readonly Dictionary<string, Slot> _slots = [];
+    private bool _isDisposed;
+
+    /// <summary>Makes the next user of a database's copy renew it.</summary>
+    public void Invalidate(string database)
+    {
+        lock (_slots)
+        {
+            _slots.GetValueOrDefault(database)?.Revision += 1;
+        }
+    }
+
+    /// <summary>Keeps a database's copy for a read.</summary>
+    /// <param name="minIndex">An entry that this node has applied, and that the copy must include.</param>
+    /// <returns>The lease and the last entry that it includes, or a failure. Neither if the database has no waiting writes.</returns>
+    /// <exception cref="OperationCanceledException">Cancelled.</exception>
+    public async Task<(DatabaseLease? Lease, LogIndex Index, Failure? Failure)> LeaseAsync(
+        string database,
+        LogIndex minIndex,
+        Deadline deadline,
+        CancellationToken cancellationToken
+    )
+    {
+        if (!outbox.HasWaiting(database))
+        {
+            return (null, position.AppliedOf(database), null);
+        }
+
+        using var turn = await EnterAsync(database, minIndex, deadline, cancellationToken).ConfigureAwait(false);
+        return (turn.Copy?.Lease(), turn.Index, turn.Failure);
+    }
+
+    /// <inheritdoc cref="IOfflineHost.ExecuteTentativelyAsync"/>
+    public async Task<WriteResult> ExecuteAsync(WriteCommand write, Deadline deadline, Func<WriteResult.Tentative, WriteResult> keep)
+    {
+        using var turn = await EnterAsync(write.Database, LogIndex.Zero, deadline, CancellationToken.None).ConfigureAwait(false);
+        if (turn.Copy is not { } copy)
+        {
+            return new WriteResult.NotDone(turn.Failure!);
+        }
+
+        WriteResult? answer = null;
+        try
+        {
+            var outcome = copy.Execute(write, deadline.Remaining, Keep, stopping);
+            return answer ?? Explain(write.Database, outcome, copy);
+        }
+        catch (Exception e) when (e is StorageFailedException or DatabaseTamperedException)
+        {
+            // The next copy gets the write if it is in the outbox.
+            var failure = OnFailed(write.Database, e);
+            return answer ?? new WriteResult.NotDone(failure);
+        }
+
+        bool Keep(WriteOutcome.Succeeded succeeded)
+        {
+            var tentative = new WriteResult.Tentative(Id: null, turn.Index, succeeded.Results);
+            answer = succeeded.OnlyReads ? tentative : keep(tentative);
+            return answer is WriteResult.Tentative { Id: not null };
+        }
+    }
+
+    /// <summary>Handles damage that a read has found. Returns the error for the client; null if the file is not a copy.</summary>
+    public Failure? OnUnreadable(StorageFailedException error) =>
+        error.Path is { } path && Path.GetDirectoryName(Path.GetDirectoryName(path)) == folder
+            ? OnFailed(Path.GetFileNameWithoutExtension(path), error)
+            : null;
+
+    /// <summary>Deletes the copies that are no longer needed. Called every few dozen milliseconds.</summary>
+    /// <param name="isCutOff">Whether more offline writes are likely.</param>
+    /// <param name="canServe">Whether the replica, from which they were made, is still considered good.</param>
+    public void Sweep(bool isCutOff, bool canServe)
+    {
+        var isEmpty = outbox.Totals.WaitingCount == 0;
+        List<TentativeDatabase> unused = [];
+        lock (_slots)
+        {
+            foreach (var (database, slot) in _slots.Where(s => s.Value.UserCount == 0).OrderBy(s => s.Value.UsedAt).ToList())
+            {
+                if (_slots.Count > CopiesMax || !canServe || slot.Copy?.Revision != slot.Revision || (isEmpty && !isCutOff))
+                {
+                    _slots.Remove(database);
+                    unused.AddRange(slot.Copy is { } copy ? [copy.Database] : []);
+                }
+            }
+        }
+
+        if (unused.Count > 0)
+        {
+            _ = Task.Run(() => unused.ForEach(copy => copy.Dispose()), CancellationToken.None)
+                .LogFailureAsync(logger, "Deleting a tentative copy");
+        }
+    }
+
+    /// <summary>Deletes the copies. Those in use are deleted when their turn ends.</summary>
+    public void Dispose()
+    {
+        lock (_slots)
+        {
+            _isDisposed = true;
+            foreach (var slot in _slots.Values.Where(slot => slot.UserCount == 0))
+            {
+                slot.DeleteCopy();
+            }
+        }
+    }
+
+    private WriteResult Explain(string database, WriteOutcome outcome, TentativeDatabase copy)
+    {
+        switch (outcome)
+        {
+            case WriteOutcome.Duplicate { Index: var index, Results: var results } when index <= copy.CopiedIndex:
+                return new WriteResult.Done(new(index), results);
+            case WriteOutcome.Failed { Failure: { ResultBytes: null } failure }:
+                return new WriteResult.NotDone(failure);
+            case WriteOutcome.Failed:
+                return new WriteResult.NotDone(
+                    new(
+                        FailureCode.TooLarge,
+                        $"The result of a write in the outbox can have at most {DatabaseOptions.RememberedBytesMax} bytes. Nothing was "
+                            + "done; return fewer rows or columns."
+                    )
+                );
+            default:
+                // A write with this id has left the outbox since the copy was made, which has only its tentative result.
+                Invalidate(database);
+                return new WriteResult.NotDone(
+                    new(FailureCode.OutcomeUnknown, "A write with this id has just left the outbox. Send it again to get its result.")
+                );
+        }
+    }
+
+    private Failure OnFailed(string database, Exception error)
+    {
+        Invalidate(database);
+        return new(
+            FailureCode.NotReady,
+            $"This node cannot use its tentative copy of \"{database}\": {((error as StorageFailedException)?.Reason ?? error.Message).TrimEnd('.')}. "
+                + "The outbox is unchanged; check that the disk has room for a copy of the database, and try again."
+        );
+    }
+
+    /// <summary>Waits for the turn to use a current copy. If the time is over first, a copy that has begun is still completed.</summary>
+    private async Task<Turn> EnterAsync(string database, LogIndex minIndex, Deadline deadline, CancellationToken cancellationToken)
+    {
+        if (databases.RefusalToWrite(database) is { } refusal)
+        {
+            return new(refusal);
+        }
+
+        using var timeout = deadline.CancelAfter(cancellationToken, stopping);
+        var entering = TakeTurnAsync(database, minIndex, timeout.Token);
+        try
+        {
+            return await entering.WaitAsync(timeout.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException)
+        {
+            _ = EndAsync().LogFailureAsync(logger, "Making a tentative copy");
+            cancellationToken.ThrowIfCancellationRequested();
+            return new(
+                stopping.IsCancellationRequested
+                    ? NodeAvailability.Stopping
+                    : new(
+                        FailureCode.Timeout,
+                        $"The time limit was reached while this node copied \"{database}\" for offline writes, or executed others. "
+                            + "Nothing was done; try again."
+                    )
+            );
+        }
+
+        async Task EndAsync() => (await entering.ConfigureAwait(false)).Dispose();
+    }
+
+    private async Task<Turn> TakeTurnAsync(string database, LogIndex minIndex, CancellationToken cancellationToken)
+    {
+        // A copy from after this moment is current enough, however long the wait takes.
+        var (applied, changed) = (position.AppliedOf(database), databases.PositionOf(database));
+        Slot slot;
+        long revision;
+        lock (_slots)
+        {
+            slot = _slots.GetValueOrDefault(database) ?? (_slots[database] = new());
+            (slot.UsedAt, revision) = (time.GetTimestamp(), slot.Revision);
+            slot.UserCount++;
+        }
+
+        var hasTurn = false;
+        Turn? turn = null;
+        try
+        {
+            await slot.Gate.WaitAsync(cancellationToken).ConfigureAwait(false);
+            hasTurn = true;
+            if (slot.Copy is not { } copy || copy.Revision < revision || !(copy.Database.CopiedIndex >= changed || MayLag(copy)))
+            {
+                copy = await Task.Run(() => RenewAsync(database, slot), CancellationToken.None).ConfigureAwait(false);
+            }
+
+            var index = copy.Database.CopiedIndex >= changed ? LogIndex.Max(copy.Index, applied) : copy.Index;
+            return turn = new(copy.Database, index, Leave);
+        }
+        catch (Exception e) when (e is StorageFailedException or DatabaseTamperedException or IOException or UnauthorizedAccessException)
+        {
+            return new(databases.RefusalToWrite(database) ?? OnFailed(database, e));
+        }
+        finally
+        {
+            if (turn is null)
+            {
+                Leave();
+            }
+        }
+
+        bool MayLag(Copy copy) =>
+            copy.Index >= minIndex && !copy.ReusedUntil.HasPassed && databases.ByteCount(database) > SmallBytesMax && outbox.HasWaiting(database);
+
+        void Leave()
+        {
+            lock (_slots)
+            {
+                if (--slot.UserCount == 0 && _isDisposed)
+                {
+                    slot.DeleteCopy();
+                }
+            }
+
+            if (hasTurn)
+            {
+                slot.Gate.Release();
+            }
+        }
+    }
+
+    private async Task<Copy> RenewAsync(string database, Slot slot)
+    {
+        slot.DeleteCopy();
+        var (started, revision) = (time.GetTimestamp(), slot.Revision);
+
+        // Before the copy, so that a write which is committed in between is in both. Its receipt shows that.
+        var writes = outbox.List(name => name == database).SelectMany(queue => queue.Writes).Where(write => write.Conflict is null);
+        var path = DatabaseFile.PathIn(Path.Combine(folder, $"tentative-{Guid.NewGuid():N}"), database);
+        TentativeDatabase? copy = null;
+        try
+        {
+            LogIndex index;
+            using (var content = await pinner.PinAsync(database, hasInternals: true, stopping).ConfigureAwait(false))
+            {
+                if (content is not { Names.Count: 1 })
+                {
+                    throw new IOException("The database is being changed or replaced.");
+                }
+
+                Directory.CreateDirectory(Path.GetDirectoryName(path)!);
+                content.CopyTo(_ => path, stopping);
+                copy = new(database, path, databases.Options, !content.WithoutForeignKeys.Contains(database));
+                index = new(content.Index);
+            }
+
+            copy.Replay(writes.Select(write => (write.Command, write.Timeout)), stopping);
+            return slot.Copy = new(copy, index, revision, time.DeadlineAfter(ReuseFactor * time.GetElapsedTime(started)));
+        }
+        catch
+        {
+            copy?.Dispose();
+            TentativeDatabase.DeleteFolderOf(path);
+            throw;
+        }
+    }
+
+    /// <param name="Index">It includes all entries up to this one.</param>
+    /// <param name="Revision">The slot's revision when it was begun.</param>
+    /// <param name="ReusedUntil">How long it may be outdated, if it is large.</param>
+    private sealed record Copy(TentativeDatabase Database, LogIndex Index, long Revision, Deadline ReusedUntil);
+
+    /// <summary>The place of one database's copy.</summary>
+    private sealed class Slot
+    {
+        /// <summary>Held during a turn. It needs no disposal.</summary>
+        public SemaphoreSlim Gate { get; } = new(1);
+
+        /// <summary>Changed only during a turn, or without users.</summary>
+        public Copy? Copy { get; set; }
+
+        /// <summary>Counts the invalidations.</summary>
+        public long Revision { get; set; }
+
+        /// <summary>The requests that have the turn, or wait for it.</summary>
+        public int UserCount { get; set; }
+
+        public long UsedAt { get; set; }
+
+        public void DeleteCopy()
+        {
+            var old = Copy;
+            Copy = null;
+            old?.Database.Dispose();
+        }
+    }
+
+    /// <summary>The exclusive use of a copy, or why there is none.</summary>
+    private sealed record Turn(TentativeDatabase? Copy, LogIndex Index, Action? Leave) : IDisposable
+    {
+        public Turn(Failure failure)
+            : this(null, default, null) => Failure = failure;
+
+        public Failure? Failure { get; }
+
+        public void Dispose() => Leave?.Invoke();
+    }
+}

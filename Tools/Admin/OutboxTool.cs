@@ -1,0 +1,115 @@
+using System.CommandLine;
+using System.Globalization;
+using DistDb.Node.Api;
+using DistDb.Node.Api.Query;
+using DistDb.Tools.Client;
+
+namespace DistDb.Tools.Admin;
+
+/// <summary><c>distdb outbox</c>: lists the offline writes of one node, or resolves a conflict. It never tries another node.</summary>
+internal static class OutboxTool
+{
+    public static Command Create()
+    {
+        var retry = new Option<string>("--retry") { Description = "Submit this conflict again, with your token", HelpName = "id" };
+        var acceptsKeys = new Option<bool>("--accept-keys") { Description = "With --retry: accept other keys than its client was told" };
+        var discard = new Option<string>("--discard") { Description = "Delete this conflict, or this write behind one", HelpName = "id" };
+        var database = new Option<string>("--database")
+        {
+            Description = "The database [default: all for the list, otherwise main]",
+            HelpName = "name",
+        };
+        var limit = IntegerOption.Create("--limit", "Maximum number of writes to list", "count", 100, 0, 10_000);
+        var connection = new ConnectionOptions();
+        var command = new Command(
+            "outbox",
+            """
+            Show the offline writes of one node, or resolve a conflict
+
+            Each node has its own outbox. This uses the first address in --url, or else the base port.
+
+            Examples:
+              distdb outbox --url http://127.0.0.1:8081
+              distdb outbox --url http://127.0.0.1:8081 --retry sale-17
+            """
+        )
+        {
+            retry,
+            acceptsKeys,
+            discard,
+            database,
+            limit,
+        };
+        command.Validators.Add(result =>
+        {
+            if (result.GetResult(retry) is null ? result.GetResult(acceptsKeys) is { Implicit: false } : result.GetResult(discard) is not null)
+            {
+                result.AddError("--retry and --discard cannot be combined, and --accept-keys needs --retry.");
+            }
+        });
+        connection.AddTo(command, hasTable: true);
+        command.SetTool(
+            async (parsed, cancellation) =>
+            {
+                var (settings, output) = (connection.Read(parsed), parsed.InvocationConfiguration.Output);
+                using var client = settings.Connect();
+                var node = settings.Urls is [var first, ..] ? first : settings.NodeAt(0);
+                var scope = parsed.GetValue(database) is { } name ? $"&database={Uri.EscapeDataString(name)}" : "";
+                if ((parsed.GetValue(retry) ?? parsed.GetValue(discard)) is not { } id)
+                {
+                    Show(await client.GetOutboxAsync(node, $"limit={parsed.GetValue(limit)}{scope}", cancellation), settings, output);
+                    return ExitCode.Success;
+                }
+
+                var isRetry = parsed.GetValue(retry) is not null;
+                var parameters = $"id={Uri.EscapeDataString(id)}{scope}{(parsed.GetValue(acceptsKeys) ? "&accept_keys=true" : "")}";
+                await client.ChangeOutboxAsync(node, isRetry ? "retry" : "discard", parameters, cancellation);
+                await (settings.Json || settings.Csv ? TextWriter.Null : output).WriteLineAsync(
+                    isRetry ? $"{id} will be submitted again. If it fails, it is listed as a conflict." : $"Discarded {id}."
+                );
+                return ExitCode.Success;
+            }
+        );
+        return command;
+    }
+
+    private static void Show(OutboxAnswer answer, ConnectionSettings settings, TextWriter output)
+    {
+        if (settings.Json || (answer.Waiting + answer.Conflicts == 0 && !settings.Csv))
+        {
+            output.WriteLine(
+                settings.Json ? ToolJson.Write(answer, ApiJsonContext.Default.OutboxAnswer) : $"The outbox of node {answer.Node} is empty."
+            );
+            return;
+        }
+
+        var table = new ToolTable("id", "database", "state", "time", "sql");
+        foreach (var write in answer.Writes)
+        {
+            var sql = string.Join("; ", write.Statements.EnumerateArray().Select(statement => statement.GetProperty("query").GetString()));
+            var time = write.Time.UtcDateTime.ToString("u", CultureInfo.InvariantCulture);
+            table.Add(ForeignText.Clean(write.Id), write.Database, write.State, time, ForeignText.Fit(sql, isWhole: settings.Csv));
+        }
+
+        table.Write(output, settings.Csv);
+        if (settings.Csv)
+        {
+            return;
+        }
+
+        output.WriteLine();
+        foreach (var write in answer.Writes.Where(write => write.Conflict is not null))
+        {
+            output.WriteLine(ForeignText.Clean($"{write.Id}: {write.Conflict!.Detail}"));
+        }
+
+        foreach (var write in answer.Writes.Where(write => write.Obstacle is not null).DistinctBy(write => write.Database))
+        {
+            output.WriteLine(ForeignText.Clean($"The last attempt for \"{write.Database}\" has failed: {write.Obstacle}"));
+        }
+
+        output.WriteLine(
+            $"Node {answer.Node}: {answer.Waiting} waiting, {answer.Conflicts} in conflict. --json shows parameters and tentative results."
+        );
+    }
+}

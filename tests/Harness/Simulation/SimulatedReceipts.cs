@@ -1,0 +1,33 @@
+using System.Collections.Immutable;
+using DistDb.Node.Commands;
+
+namespace DistDb.Tests.Harness.Simulation;
+
+/// <summary>The receipts of a simulated database at one entry. Immutable.</summary>
+internal sealed record SimulatedReceipts(ImmutableDictionary<Guid, OutboxReceipts> ByOutbox)
+{
+    private static readonly OutboxReceipts _none = new(0, 0, ImmutableHashSet<long>.Empty);
+
+    public static SimulatedReceipts Empty { get; } = new([]);
+
+    public OutboxReceipts this[Guid outbox] => ByOutbox.GetValueOrDefault(outbox, _none);
+
+    public bool Accepts(OfflineContext write) =>
+        this[write.Outbox] is var known && write.IsAccepted(known.Fence, known.Settled, known.Numbers.Contains);
+
+    /// <summary>The receipts after a fence or a write.</summary>
+    public SimulatedReceipts After(OfflineContext write)
+    {
+        var known = this[write.Outbox];
+        return new(
+            ByOutbox.SetItem(
+                write.Outbox,
+                new(
+                    Math.Max(known.Fence, write.IsFence ? write.Epoch : 0),
+                    Math.Max(known.Settled, write.Settled),
+                    known.Numbers.Append(write.Number).Where(number => number >= write.Settled).ToHashSet()
+                )
+            )
+        );
+    }
+}
