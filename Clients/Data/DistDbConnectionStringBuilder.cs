@@ -203,7 +203,7 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
         if (Offline && ServerAddresses.Length > 1)
         {
             throw new ArgumentException(
-                $"The connection string's \"{OfflineKey}\" needs a single address in \"{ServersKey}\", because each node has its own outbox."
+                $"The connection string's \"{OfflineKey}\" needs a single address in \"{ServersKey}\", as each node has its own outbox."
             );
         }
     }

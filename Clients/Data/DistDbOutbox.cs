@@ -52,7 +52,7 @@ public sealed class DistDbOutbox
         }
     }
 
-    /// <summary>Raised if the node cannot be asked for <see cref="ConflictFound"/>, for example without a valid token. Asking continues.</summary>
+    /// <summary>Raised for each failed request that <see cref="ConflictFound"/> needs, for example without a valid token.</summary>
     public event EventHandler<ErrorEventArgs>? Error;
 
     /// <summary>Lists the writes: conflicts first, then the oldest. Lists at most 10,000, with about 8 MiB.</summary>

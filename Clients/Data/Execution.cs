@@ -243,7 +243,16 @@ internal sealed class Execution
             id is null
             && Cluster.Local is { } local
             && await local
-                .TryQueryAsync(database, statement, counters, consistency == DistDbConsistency.Strong, isOffline, seen, _timeout, cancellation)
+                .TryQueryAsync(
+                    database,
+                    statement,
+                    counters,
+                    consistency == DistDbConsistency.Strong,
+                    isOffline,
+                    seen,
+                    _timeout,
+                    cancellation
+                )
                 .ConfigureAwait(false)
                 is var (result, index)
         )
@@ -305,7 +314,8 @@ internal sealed class Execution
         _session.Settings.Used();
         var request = new ServerRequest("/query")
         {
-            Body = timeoutMs => RequestJson.Transaction(statements, counters, database, id, timeoutMs, withoutForeignKeys, _connection.IsOffline),
+            Body = timeoutMs =>
+                RequestJson.Transaction(statements, counters, database, id, timeoutMs, withoutForeignKeys, _connection.IsOffline),
             MayWrite = true,
             Id = id,
             Timeout = _timeout,

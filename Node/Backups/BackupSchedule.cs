@@ -219,10 +219,11 @@ internal sealed partial class BackupSchedule(
         }
     }
 
-    private void ReportFailure(string reason)
+    private void ReportFailure(string error)
     {
-        _lastFailure = new(time.GetUtcNow(), reason.TrimEnd('.'));
-        LogFailed(target.Name, reason.TrimEnd('.'), RetryInterval);
+        var reason = TargetFailure.ReasonOf(target.Name, error);
+        _lastFailure = new(time.GetUtcNow(), reason);
+        LogFailed(target.Name, reason, RetryInterval);
     }
 
     private void DeleteWork(string folder)

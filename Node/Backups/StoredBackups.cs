@@ -21,7 +21,8 @@ internal sealed class StoredBackups(BackupScheduleOptions? schedule, LogArchiveO
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            return ([], new(FailureCode.Conflict, $"The backups in {schedule!.Target} cannot be listed: {e.Message.TrimEnd('.')}."));
+            var reason = TargetFailure.ReasonOf(schedule!.Target, e.Message);
+            return ([], new(FailureCode.Conflict, $"The backups in {schedule.Target} cannot be listed: {reason}."));
         }
     }
 

@@ -40,7 +40,11 @@ internal sealed record GeneratedKeys(long? Rowid, IReadOnlyList<SqlValue> Return
                 : null;
             if (difference is not null)
             {
-                return new(FailureCode.UnexpectedKeys, $"The INSERT {difference}. {outcome}", StatementIndex: write.IsTransaction ? i : null);
+                return new(
+                    FailureCode.UnexpectedKeys,
+                    $"The INSERT {difference}. {outcome}",
+                    StatementIndex: write.IsTransaction ? i : null
+                );
             }
         }
 

@@ -63,10 +63,11 @@ internal sealed partial class LogArchiving : IDisposable
         _uploader = ArchiveUploader.Create(options, time);
         if (_uploader is not null)
         {
-            _uploader.Failed = (reason, count, bytes) =>
+            _uploader.Failed = (error, count, bytes) =>
             {
-                _uploadFailure = new(time.GetUtcNow(), reason.TrimEnd('.'));
-                LogUploadFailed(options.Target, reason.TrimEnd('.'), count, bytes >> 20, options.Folder);
+                var reason = TargetFailure.ReasonOf(options.Target, error);
+                _uploadFailure = new(time.GetUtcNow(), reason);
+                LogUploadFailed(options.Target, reason, count, bytes >> 20, options.Folder);
             };
             _uploader.Recovered = () =>
             {

@@ -63,8 +63,12 @@ internal sealed class OfflineService : IOfflineHost, IDisposable
 
     ulong IOfflineHost.CreateSeed() => _seeds.Next();
 
-    Task<WriteResult> IOfflineHost.WriteAsync(WriteCommand write, TimeSpan timeout, MemoryReservation? memory, CancellationToken abandoned) =>
-        _writes.WriteUntilAsync(write, timeout, memory, abandoned);
+    Task<WriteResult> IOfflineHost.WriteAsync(
+        WriteCommand write,
+        TimeSpan timeout,
+        MemoryReservation? memory,
+        CancellationToken abandoned
+    ) => _writes.WriteUntilAsync(write, timeout, memory, abandoned);
 
     Task<WriteResult> IOfflineHost.QueueAsync(WriteCommand write, TimeSpan timeout) => _writes.QueueAsync(write, timeout);
 
@@ -75,7 +79,8 @@ internal sealed class OfflineService : IOfflineHost, IDisposable
     )
     {
         var deadline = _time.DeadlineAfter(timeout);
-        return await _replica.Barrier.WaitAsync(write.Database, default, deadline, CancellationToken.None).ConfigureAwait(false) is { } refusal
+        return
+            await _replica.Barrier.WaitAsync(write.Database, default, deadline, CancellationToken.None).ConfigureAwait(false) is { } refusal
             ? new WriteResult.NotDone(refusal)
             : await Copies.ExecuteAsync(write, deadline, keep).ConfigureAwait(false);
     }
@@ -85,5 +90,8 @@ internal sealed class OfflineService : IOfflineHost, IDisposable
         write.TokenHash.IsEmpty ? null
         : _tokens.Current is not { } tokens ? new(FailureCode.NotReady, "This node does not know the cluster's tokens yet.")
         : tokens.Find(write.TokenHash.Span) is var token && token?.HasExpired(_tokens.Now) == false ? null
-        : new(FailureCode.Unauthorized, $"The token \"{write.Command.Token}\" {(token is null ? "was revoked" : "has expired")}. Nothing was done.");
+        : new(
+            FailureCode.Unauthorized,
+            $"The token \"{write.Command.Token}\" {(token is null ? "was revoked" : "has expired")}. Nothing was done."
+        );
 }

@@ -42,7 +42,11 @@ internal static class OutboxTool
         };
         command.Validators.Add(result =>
         {
-            if (result.GetResult(retry) is null ? result.GetResult(acceptsKeys) is { Implicit: false } : result.GetResult(discard) is not null)
+            if (
+                result.GetResult(retry) is null
+                    ? result.GetResult(acceptsKeys) is { Implicit: false }
+                    : result.GetResult(discard) is not null
+            )
             {
                 result.AddError("--retry and --discard cannot be combined, and --accept-keys needs --retry.");
             }

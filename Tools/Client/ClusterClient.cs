@@ -159,7 +159,12 @@ internal sealed class ClusterClient : IDisposable
     /// <param name="parameters">The query string, without its question mark.</param>
     /// <exception cref="NodeException">The write does not exist or is in another state, or the request failed.</exception>
     public Task<bool> ChangeOutboxAsync(Uri node, string action, string parameters, CancellationToken cancellation) =>
-        SendAsync(node, new(HttpMethod.Post, new Uri(node, $"/outbox/{action}?{parameters}")), (_, _, _) => Task.FromResult(true), cancellation);
+        SendAsync(
+            node,
+            new(HttpMethod.Post, new Uri(node, $"/outbox/{action}?{parameters}")),
+            (_, _, _) => Task.FromResult(true),
+            cancellation
+        );
 
     /// <summary>Changes the cluster's settings. Idempotent.</summary>
     /// <exception cref="NodeException">The request failed, or its outcome is unknown.</exception>

@@ -53,7 +53,8 @@ internal static class ActivityEndpoints
         {
             throw new RequestRejectedException(
                 FailureCode.NoSuchActivity,
-                "No running statement or open transaction has this id; it may have ended. Nothing was done; GET /activity lists the current ones."
+                "No running statement or open transaction has this id; it may have ended. Nothing was done; GET /activity lists "
+                    + "the current ones."
             );
         }
 

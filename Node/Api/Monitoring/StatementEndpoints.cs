@@ -99,7 +99,7 @@ internal static class StatementEndpoints
 
         return ClientAccess.Of(context).Recheck?.Invoke() is { } refusal
             ? Problem.ToResult(refusal)
-            : Results.Json(new(plan, index), ApiJsonContext.Default.PlanAnswer);
+            : Results.Json(new(plan, plan.Any(step => IndexAdvisor.IsScan(step.TrimStart())), index), ApiJsonContext.Default.PlanAnswer);
 
         async Task<IReadOnlyList<SqlValue[]>> QueryAsync(Statement query)
         {
@@ -128,5 +128,6 @@ internal sealed record PlanRequest([property: JsonRequired] string Sql, string D
 
 /// <summary>The response of <c>POST /statements/plan</c>.</summary>
 /// <param name="Plan">The steps of <c>EXPLAIN QUERY PLAN</c>, with two spaces for each level.</param>
+/// <param name="Scans">Whether a step reads a whole table or index.</param>
 /// <param name="Index">A <c>CREATE INDEX</c> that would save a scan, or null.</param>
-internal sealed record PlanAnswer(IReadOnlyList<string> Plan, string? Index);
+internal sealed record PlanAnswer(IReadOnlyList<string> Plan, bool Scans, string? Index);

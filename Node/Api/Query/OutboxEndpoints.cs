@@ -49,7 +49,9 @@ internal static class OutboxEndpoints
         var all = queues.SelectMany(queue => queue.Writes, (queue, write) => (Write: write, Queue: queue));
         var conflictCount = all.Count(item => item.Write.Conflict is not null);
         long bytes = 0;
-        var selected = all.Where(item => (id is null || item.Write.Id == id) && (state is null || OutboxWrite.StateOf(item.Write, item.Queue) == state))
+        var selected = all.Where(item =>
+                (id is null || item.Write.Id == id) && (state is null || OutboxWrite.StateOf(item.Write, item.Queue) == state)
+            )
             .OrderBy(item => (item.Write.Conflict is null, item.Write.Position))
             .Take(limit)
             .TakeWhile(item => (bytes += item.Write.Bytes) - item.Write.Bytes < AnswerBytesMax)

@@ -225,7 +225,10 @@ internal sealed class QueryEndpoint(
                 ? node.Offline.Writer.WriteAsync(write, timeout, access.Token?.Hash ?? default, memory)
                 : writes.WriteAsync(write, timeout, memory, context.RequestAborted)
         ).ConfigureAwait(false);
-        if (result is WriteResult.NotDone { Failure: { Code: FailureCode.NoQuorum } failure } && request is { IsOffline: false, Operation: null })
+        if (
+            result is WriteResult.NotDone { Failure: { Code: FailureCode.NoQuorum } failure }
+            && request is { IsOffline: false, Operation: null }
+        )
         {
             result = new WriteResult.NotDone(failure with { Detail = $"{failure.Detail} {OfflineAdvice}" });
         }

@@ -120,7 +120,8 @@ internal static class ClusterDiagnosis
             Check(
                 "outbox",
                 nodes,
-                n => n.Outbox is { } o ? $"has offline writes that are not committed: {o.Waiting} waiting, {o.Conflicts} in conflict" : null,
+                n =>
+                    n.Outbox is { } o ? $"has offline writes that are not committed: {o.Waiting} waiting, {o.Conflicts} in conflict" : null,
                 "No offline writes are waiting.",
                 "They exist only on that node until it reaches a majority. Retry or discard conflicts on its Outbox page, or with "
                     + "distdb outbox --url."
@@ -193,8 +194,7 @@ internal static class ClusterDiagnosis
                 n.Backups switch
                 {
                     null => null,
-                    { LastFailure: { IsResolved: false } failure } backups =>
-                        $"cannot back up to {Explain(backups.Target, failure.Reason)}",
+                    { LastFailure: { IsResolved: false } failure } backups => $"cannot back up to {backups.Target}: {failure.Reason}",
                     _ when n.NewestBackupAt is null => n.UptimeS > _backupDelayMax.TotalSeconds ? "has no backup" : null,
                     var backups when n.Machine?.Time - n.NewestBackupAt > TimeSpan.FromSeconds(backups.IntervalS) + _backupDelayMax => Text(
                         $"has its newest backup from {n.NewestBackupAt.Value.UtcDateTime:u}"
@@ -207,10 +207,6 @@ internal static class ClusterDiagnosis
             "Check the target, its credentials and its free space. Nodes try again within five minutes."
         );
 
-    /// <summary>The errors of an object store already begin with its address.</summary>
-    private static string Explain(string target, string reason) =>
-        reason.StartsWith($"{target}: ", StringComparison.Ordinal) ? reason : $"{target}: {reason}";
-
     private static Diagnosis Archive(NodeStatus[] nodes) =>
         Check(
             "archive",
@@ -218,8 +214,7 @@ internal static class ClusterDiagnosis
             n =>
                 n.Archive switch
                 {
-                    { LastFailure: { IsResolved: false } failure } archive =>
-                        $"cannot archive to {Explain(archive.Target, failure.Reason)}",
+                    { LastFailure: { IsResolved: false } failure } archive => $"cannot archive to {archive.Target}: {failure.Reason}",
                     { } archive when archive.LagS > archive.IntervalS + ArchiveDelaySecondsMax => Text(
                         $"has not archived the last {archive.LagS:0} s of its log to {archive.Target}"
                     ),

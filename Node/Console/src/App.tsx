@@ -10,6 +10,7 @@ import {
   HistoryIcon,
   MasterIcon,
   OperationsIcon,
+  OutboxIcon,
   SqlIcon,
   StatementsIcon,
   type IconProps,
@@ -44,6 +45,7 @@ const loaders = {
   history: () => import('./pages/history/HistoryPage'),
   activity: () => import('./pages/activity/ActivityPage'),
   statements: () => import('./pages/activity/StatementsPage'),
+  outbox: () => import('./pages/outbox/OutboxPage'),
   sql: () => import('./pages/sql/SqlPage'),
 }
 
@@ -53,6 +55,7 @@ const pages: PageEntry[] = [
   { path: 'data', title: 'Data', Icon: DataIcon, Page: lazy(loaders.data) },
   { path: 'activity', title: 'Activity', Icon: ActivityIcon, Page: lazy(loaders.activity) },
   { path: 'statements', title: 'Statements', Icon: StatementsIcon, Page: lazy(loaders.statements) },
+  { path: 'outbox', title: 'Outbox', Icon: OutboxIcon, Page: lazy(loaders.outbox) },
   { path: 'operations', title: 'Operations', Icon: OperationsIcon, Page: lazy(loaders.operations) },
   { path: 'master', title: 'Master', Icon: MasterIcon, Page: lazy(loaders.master) },
   { path: 'backups', title: 'Backups', Icon: BackupsIcon, Page: lazy(loaders.backups) },

@@ -35,6 +35,7 @@ export const ClusterIcon = icon(
 )
 export const ActivityIcon = icon(<path d="M3 12h4l3-7 4 14 3-7h4" />)
 export const StatementsIcon = icon(<path d="M4 6h16M4 12h10M4 18h5" />)
+export const OutboxIcon = icon(<path d="M4 14v5h16v-5M12 15V4M8 8l4-4 4 4" />)
 export const SqlIcon = icon(
   <>
     <path d="m5 8 4 4-4 4M12 17h7" />

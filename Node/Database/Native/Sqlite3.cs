@@ -259,7 +259,8 @@ internal sealed unsafe class Sqlite3(nint library)
     {
         const int StatusFullScanStep = 1;
         const int StatusAutomaticIndex = 3;
-        return (long)(uint)sqlite3_stmt_status(statement, StatusFullScanStep, 1) + (uint)sqlite3_stmt_status(statement, StatusAutomaticIndex, 1);
+        long scanned = (uint)sqlite3_stmt_status(statement, StatusFullScanStep, 1);
+        return scanned + (uint)sqlite3_stmt_status(statement, StatusAutomaticIndex, 1);
     }
 
     /// <summary>How often SQLite has compiled a statement again, usually because the schema had changed.</summary>

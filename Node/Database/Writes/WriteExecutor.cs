@@ -61,7 +61,8 @@ internal sealed class WriteExecutor(
 
         if (FindRequest(entry, command) is { } known)
         {
-            return known is WriteOutcome.Duplicate { Results: var remembered } && CheckRemembered(command, remembered, rights) is { } refusal
+            return
+                known is WriteOutcome.Duplicate { Results: var remembered } && CheckRemembered(command, remembered, rights) is { } refusal
                 ? new WriteOutcome.Failed(refusal)
                 : known;
         }

@@ -46,7 +46,12 @@ internal sealed class OfflineWriter(Outbox outbox, IOfflineHost host, OfflineOpt
     /// <param name="timeout">The time limit of its replication, and again of its tentative execution.</param>
     /// <param name="tokenHash">SHA-256 of the client's token; empty for none.</param>
     /// <param name="memory">Memory reservation for the result rows; null for no limit.</param>
-    public async Task<WriteResult> WriteAsync(WriteCommand write, TimeSpan timeout, ReadOnlyMemory<byte> tokenHash, MemoryReservation? memory)
+    public async Task<WriteResult> WriteAsync(
+        WriteCommand write,
+        TimeSpan timeout,
+        ReadOnlyMemory<byte> tokenHash,
+        MemoryReservation? memory
+    )
     {
         var request = new Request(write, timeout, tokenHash, memory);
         if (write.IdempotencyKey is not { } key)
@@ -63,7 +68,9 @@ internal sealed class OfflineWriter(Outbox outbox, IOfflineHost host, OfflineOpt
 
         try
         {
-            return outbox.Find(write.Database, key) is { } known ? Repeat(known, write) : await ExecuteAsync(request).ConfigureAwait(InContext);
+            return outbox.Find(write.Database, key) is { } known
+                ? Repeat(known, write)
+                : await ExecuteAsync(request).ConfigureAwait(InContext);
         }
         finally
         {
@@ -112,7 +119,7 @@ internal sealed class OfflineWriter(Outbox outbox, IOfflineHost host, OfflineOpt
 
     private async Task<WriteResult> ExecuteAsync(Request request)
     {
-        var database = request.Write.Database;
+        var (database, timeMs) = (request.Write.Database, Math.Max(0, time.GetUtcNow().ToUnixTimeMilliseconds()));
         var (context, isFirst) = outbox.Begin(database);
         var write = request.Write with { Offline = context with { Seed = host.CreateSeed() } };
         var isAdded = false;
@@ -134,7 +141,7 @@ internal sealed class OfflineWriter(Outbox outbox, IOfflineHost host, OfflineOpt
                 doubt = code == FailureCode.OutcomeUnknown ? result : null;
             }
 
-            write = write with { Offline = write.Offline with { TimeMs = Math.Max(0, time.GetUtcNow().ToUnixTimeMilliseconds()) } };
+            write = write with { Offline = write.Offline with { TimeMs = timeMs } };
             result = await host.ExecuteTentativelyAsync(write, request.Timeout, Keep).ConfigureAwait(InContext);
         }
         finally

@@ -263,7 +263,9 @@ internal sealed class Outbox : IDisposable
             Settle(
                 database,
                 [.. committed.Select(write => queue.Writes[write.Position])],
-                rejected is not null && queue.Writes.TryGetValue(rejected.Position, out var kept) ? [kept with { Conflict = rejected.Conflict }] : []
+                rejected is not null && queue.Writes.TryGetValue(rejected.Position, out var kept)
+                    ? [kept with { Conflict = rejected.Conflict }]
+                    : []
             );
             (queue.IsSending, queue.Obstacle) = (false, obstacle);
             queue.HasDoubts |= obstacle is not null;

@@ -36,7 +36,9 @@ internal sealed class OutboxFile(string path) : IOutboxStore
     private bool _isDisposed;
 
     public IReadOnlyList<OfflineWrite> Load() =>
-        File.Exists(path) ? Use(connection => PlainSqlite.Read(connection, "SELECT * FROM writes ORDER BY position", ToWrite).ToList()) : [];
+        File.Exists(path)
+            ? Use(connection => PlainSqlite.Read(connection, "SELECT * FROM writes ORDER BY position", ToWrite).ToList())
+            : [];
 
     public (Guid Id, long First) Reserve(long above) =>
         Use(connection =>

@@ -72,10 +72,9 @@ internal sealed partial class OutboxSubmitter(
         }
 
         var answer = await host.QueueAsync(fence, requestTimeout).ConfigureAwait(InContext);
-        var (committed, failed, failure) =
-            answer is WriteResult.Done { Results: [var receipts] }
-                ? await SendAsync(outbox.Reconcile(fence, OutboxReceipts.Of(receipts), time.GetUtcNow())).ConfigureAwait(InContext)
-                : ([], null, ((WriteResult.NotDone)answer).Failure);
+        var (committed, failed, failure) = answer is WriteResult.Done { Results: [var receipts] }
+            ? await SendAsync(outbox.Reconcile(fence, OutboxReceipts.Of(receipts), time.GetUtcNow())).ConfigureAwait(InContext)
+            : ([], null, ((WriteResult.NotDone)answer).Failure);
         if (failed is null && failure?.Code == FailureCode.NoSuchDatabase)
         {
             failed = outbox.FindNext(database);

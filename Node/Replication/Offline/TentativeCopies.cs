@@ -170,9 +170,10 @@ internal sealed class TentativeCopies(
     private Failure OnFailed(string database, Exception error)
     {
         Invalidate(database);
+        var reason = (error as StorageFailedException)?.Reason ?? error.Message;
         return new(
             FailureCode.NotReady,
-            $"This node cannot use its tentative copy of \"{database}\": {((error as StorageFailedException)?.Reason ?? error.Message).TrimEnd('.')}. "
+            $"This node cannot use its tentative copy of \"{database}\": {reason.TrimEnd('.')}. "
                 + "The outbox is unchanged; check that the disk has room for a copy of the database, and try again."
         );
     }
@@ -249,7 +250,10 @@ internal sealed class TentativeCopies(
         }
 
         bool MayLag(Copy copy) =>
-            copy.Index >= minIndex && !copy.ReusedUntil.HasPassed && databases.ByteCount(database) > SmallBytesMax && outbox.HasWaiting(database);
+            copy.Index >= minIndex
+            && !copy.ReusedUntil.HasPassed
+            && databases.ByteCount(database) > SmallBytesMax
+            && outbox.HasWaiting(database);
 
         void Leave()
         {

@@ -142,6 +142,9 @@ internal sealed class Transaction : IDisposable
         return outcome;
     }
 
+    /// <summary>Its id in the list of activities.</summary>
+    public string ActivityIdOn(NodeId self) => ActivityId.OfTransaction(self.Value, _id);
+
     /// <summary>Describes it for operators; null if the leader has rolled it back, because its client was idle.</summary>
     /// <param name="self">This node.</param>
     public ActivityItem? Describe(NodeId self)
@@ -150,7 +153,7 @@ internal sealed class Transaction : IDisposable
         return state == ActivityItem.Idle && _owner.Time.GetElapsedTime(since) > _owner.Limits.Idle
             ? null
             : new(
-                ActivityId.OfTransaction(self.Value, _id),
+                ActivityIdOn(self),
                 "transaction",
                 _options.Database,
                 ActivityItem.Shorten(sql),

@@ -46,7 +46,7 @@ internal sealed class TransactionRegistry(
     public IEnumerable<ActivityItem> List() => _transactions.Keys.Select(t => t.Describe(self)).OfType<ActivityItem>();
 
     /// <summary>Rolls a transaction back. False if it has ended, or is being committed.</summary>
-    public bool Cancel(string id) => _transactions.Keys.FirstOrDefault(t => t.Describe(self)?.Id == id)?.TryCancel() == true;
+    public bool Cancel(string id) => _transactions.Keys.FirstOrDefault(t => t.ActivityIdOn(self) == id)?.TryCancel() == true;
 
     /// <inheritdoc cref="ReplicaPosition.AppliedOf"/>
     public LogIndex AppliedOf(string database) => position.AppliedOf(database);

@@ -49,8 +49,12 @@ internal sealed class WriteService(
 
     /// <summary>Like <see cref="WriteAsync"/>, but always returns what is known about the write.</summary>
     /// <param name="abandoned">Ends the wait early, so that the write is not sent to another leader.</param>
-    public Task<WriteResult> WriteUntilAsync(WriteCommand write, TimeSpan timeout, MemoryReservation? memory, CancellationToken abandoned) =>
-        ReplicateAsync(write, timeout, memory, isQueued: false, abandoned, CancellationToken.None);
+    public Task<WriteResult> WriteUntilAsync(
+        WriteCommand write,
+        TimeSpan timeout,
+        MemoryReservation? memory,
+        CancellationToken abandoned
+    ) => ReplicateAsync(write, timeout, memory, isQueued: false, abandoned, CancellationToken.None);
 
     /// <summary>
     /// Replicates a write whose client does not wait. Writes to the same database that begin after this call are not executed before it.

@@ -1,6 +1,6 @@
 import { execFile, execFileSync, spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { request as httpRequest } from 'node:http'
 import { request as httpsRequest } from 'node:https'
 import { createServer } from 'node:net'
@@ -69,6 +69,22 @@ export class Cluster {
       node.kill('SIGKILL')
       await exit
     }
+  }
+
+  /** Restarts a node without its outbox while some work runs, so that other writes come first. */
+  async withoutOutbox(id: number, work: () => Promise<void>): Promise<void> {
+    const restart = async (from: string, to: string) => {
+      await this.kill(id)
+      for (const suffix of ['', '-wal']) {
+        renameSync(join(this.folder, 'data', `node-${id}`, from + suffix), join(this.folder, 'data', `node-${id}`, to + suffix))
+      }
+
+      this.startNode(id)
+    }
+    await restart('outbox.db', 'aside.db')
+    await work()
+    await restart('aside.db', 'outbox.db')
+    await this.whenReady(id)
   }
 
   /** Suspends a node without closing its connections, like a hypervisor. */

@@ -72,7 +72,13 @@ internal sealed class SimulatedOfflineHost : IOfflineHost
         foreach (var write in _outbox.List(_ => true).SelectMany(queue => queue.Writes))
         {
             // The outbox must refuse what is not safe.
-            switch (_world.Random.Next(write.Conflict is null ? 200 : _world.Network.IsHealthy ? 2 : 20))
+            switch (
+                _world.Random.Next(
+                    write.Conflict is null ? 200
+                    : _world.Network.IsHealthy ? 2
+                    : 20
+                )
+            )
             {
                 case 0:
                     _node.OutboxStore.IsDiscarding = true;

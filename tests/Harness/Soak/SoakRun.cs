@@ -212,7 +212,10 @@ internal sealed class SoakRun : IAsyncDisposable
         _arena.Pauses.SetClientsRunning(true);
         var probes = Task.WhenAll(Enumerable.Range(0, _arena.NodeCount).Select(n => WriteProbe.RunAsync(_arena, n, clientsEnd.Token)));
         var clients = Task.WhenAll(
-            _lanes.Select(l => Task.Run(() => l.RunAsync(clientsEnd.Token))).Append(_longWriter.RunAsync(clientsEnd.Token)).Append(_offline.RunAsync(clientsEnd.Token))
+            _lanes
+                .Select(l => Task.Run(() => l.RunAsync(clientsEnd.Token)))
+                .Append(_longWriter.RunAsync(clientsEnd.Token))
+                .Append(_offline.RunAsync(clientsEnd.Token))
         );
         faultsEnd.CancelAfter(duration);
         var faults = _nemesis.RunAsync(faultsEnd.Token);

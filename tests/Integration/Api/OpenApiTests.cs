@@ -146,6 +146,7 @@ public sealed partial class OpenApiTests
     [InlineData(typeof(RestoreRequest))]
     [InlineData(typeof(SamplesAnswer))]
     [InlineData(typeof(QueuedWriteAnswer))]
+    [InlineData(typeof(OutboxAnswer))]
     public void Documented_fields_match_the_wire_types(Type type) => CompareRecord(type, []);
 
     [Fact]

@@ -46,7 +46,7 @@ public sealed class ActivityTests(ActivityTests.PatientCluster shared) : IClassF
         await using var transaction = connection.BeginTransaction();
         await connection.ExecuteAsync("INSERT INTO t VALUES (1)");
 
-        await Cluster.WaitUntilAsync("it is reported although no write waits any more", async () =>
+        await Cluster.WaitUntilAsync("it is reported after the writes have timed out", async () =>
             (await FindingsAsync()).Contains("and have timed out", StringComparison.Ordinal)
             || (await SendAsync(0, "reported", "exec", "INSERT INTO t VALUES (2)", timeoutMs: 2000)).IsOk
         );
@@ -82,14 +82,14 @@ public sealed class ActivityTests(ActivityTests.PatientCluster shared) : IClassF
     [Fact]
     public async Task A_query_and_the_statement_of_a_transaction_are_stopped()
     {
+        const string Query = $"{Endless} SELECT max(i) FROM n";
         await using var connection = await OpenAsync("stopped");
         var query = SendAsync(2, "stopped", "query", $"{Endless} SELECT max(i) FROM n");
         await CancelAsync(0, await FindAsync(item => item is { Database: "stopped", Kind: "read", State: "running" }), query);
 
         foreach (var mode in (string[])["immediate", "read_only"])
         {
-            var body =
-                $$"""{"database":"stopped","mode":"{{mode}}","timeout_ms":120000,"statements":[{"query":"{{Endless}} SELECT max(i) FROM n"}]}""";
+            var body = $$"""{"database":"stopped","mode":"{{mode}}","timeout_ms":120000,"statements":[{"query":"{{Query}}"}]}""";
             var statement = Cluster[2].PostAsync("/transactions", body);
             await CancelAsync(
                 1,

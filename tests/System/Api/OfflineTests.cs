@@ -23,6 +23,7 @@ public sealed class OfflineTests : IAsyncDisposable
         );
         (await WriteAsync("INSERT INTO sales (n) VALUES (1)")).Status.Should().Be(200, "there is a majority");
         _cluster.Master.Kill();
+        await WaitUntilCutOffAsync();
 
         var first = await WriteAsync("INSERT INTO sales (n) VALUES (10)", """{"id":"first"}""");
         var second = await WriteAsync("INSERT INTO sales (n) VALUES (100) RETURNING id");
@@ -53,7 +54,9 @@ public sealed class OfflineTests : IAsyncDisposable
         (await WriteAsync("INSERT INTO sales (n) VALUES (10)", """{"id":"first"}""")).Status.Should().Be(200);
         (await ReadAsync("SELECT n FROM total")).Should().Be("[[111]]");
         await _cluster.ConvergeAsync();
-        await _cluster.WaitUntilAsync("the copy is deleted", () => !_cluster.Files.Any(f => f.Contains("tentative", StringComparison.Ordinal)));
+        await _cluster.WaitUntilAsync("the copy is deleted", () =>
+            !_cluster.Files.Any(f => f.Contains("tentative", StringComparison.Ordinal))
+        );
     }
 
     [Theory]
@@ -246,7 +249,7 @@ public sealed class OfflineTests : IAsyncDisposable
         await _cluster.WaitUntilAsync("the till responds", async () => await Till.StatusAsync() is not null);
     }
 
-    /// <summary>Before that, a write with keys may have reached the leader, and then has an unknown outcome.</summary>
+    /// <summary>Before that, a leader may execute the write, with its own time and keys.</summary>
     private Task WaitUntilCutOffAsync() =>
         _cluster.WaitUntilAsync("the till has no leader", async () =>
             (await Till.StatusAsync())?.GetProperty("leader").ValueKind == JsonValueKind.Null
@@ -287,7 +290,16 @@ public sealed class OfflineTests : IAsyncDisposable
 
     private async Task<string> ReadAsync(string sql)
     {
-        var answer = await Till.PostAsync(JsonSerializer.Serialize(new { command = "query", query = sql, consistency = "tentative" }));
+        var answer = await Till.PostAsync(
+            JsonSerializer.Serialize(
+                new
+                {
+                    command = "query",
+                    query = sql,
+                    consistency = "tentative",
+                }
+            )
+        );
         answer.IsOk.Should().BeTrue(answer.Text);
         return answer.Rows;
     }

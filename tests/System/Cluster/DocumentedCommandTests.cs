@@ -16,6 +16,7 @@ public sealed class DocumentedCommandTests : IDisposable
         "docs/http-api.md",
         "docs/transactions.md",
         "docs/changes.md",
+        "docs/offline.md",
         "docs/sql.md",
         "docs/consistency.md",
         "docs/clients/curl.md",

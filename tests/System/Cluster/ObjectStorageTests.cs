@@ -121,10 +121,11 @@ public sealed class ObjectStorageTests : IAsyncLifetime
         (await ProblemsAsync())
             .Should()
             .SatisfyRespectively(
-                backups => backups.Should().StartWith("Node 0 cannot back up to s3://bucket/backups: "),
+                backups =>
+                    backups.Should().StartWith("Node 0 cannot back up to s3://bucket/backups: ").And.Contain("s3://", Exactly.Once()),
                 archive => archive.Should().StartWith("Node 0 cannot archive to s3://bucket/log: ")
             );
-        (await cluster.Master.GetAsync("/backups")).Detail.Should().Contain("cannot be listed");
+        (await cluster.Master.GetAsync("/backups")).Detail.Should().Contain("cannot be listed").And.Contain("s3://", Exactly.Once());
 
         _server.Fault = _ => ObjectStoreFault.None;
         await cluster.WaitUntilAsync("both work again", async () => (await ProblemsAsync()).Length == 0);

@@ -2,17 +2,20 @@ using System.Formats.Tar;
 using System.Globalization;
 using System.IO.Compression;
 using System.Security.Cryptography;
+using System.Text.Json;
 using DistDb.Tests.Support;
 using Microsoft.Data.Sqlite;
 
 namespace DistDb.Tests.System.Cluster;
 
-/// <summary>Data folders and backups of earlier versions.</summary>
+/// <summary>Data folders, backups and archived logs of earlier versions.</summary>
 public sealed class UpgradeTests(ITestOutputHelper output)
 {
     /// <summary>Its data is written by the test. For a release, RELEASE_FIXTURE names the file that keeps it (CONTRIBUTING.md).</summary>
     private const string ThisVersion = "this version";
 
+    private const string BackupFolder = "backups";
+    private const string LogFolder = "log";
     private const string InsertUser = "INSERT INTO users (username, r, b) VALUES (?, random(), randomblob(100))";
 
     public static TheoryData<string> Releases => [ThisVersion, .. FixturesLike("release-*.tar.gz")];
@@ -33,6 +36,7 @@ public sealed class UpgradeTests(ITestOutputHelper output)
 
         await ExtractAsync(archive, cluster.Folder);
         var before = ContentHash.Of(cluster[0].DatabasePath);
+        await AssertRestorableAsync(cluster.Folder);
 
         // Set the clocks to the time of the last write, because idempotency keys expire after a day.
         var clock = Path.Combine(cluster.Folder, "clock");
@@ -56,6 +60,10 @@ public sealed class UpgradeTests(ITestOutputHelper output)
 
             (await cluster[1].ExecOnceAsync("user-50", InsertUser, "user 50")).Status.Should().Be(200);
             await AssertUsableAsync(cluster[1]);
+            await cluster.WaitUntilAsync("the outbox is submitted", async () =>
+                (await cluster[1].PostAsync("""{"command":"query","database":"till","query":"SELECT * FROM sales"}""")).Rows
+                == """[[1,"tea"]]"""
+            );
             await cluster.ConvergeAsync();
         }
         catch
@@ -110,11 +118,30 @@ public sealed class UpgradeTests(ITestOutputHelper output)
         (await master.ExecAsync("ALTER TABLE users ADD COLUMN later")).Status.Should().Be(200);
     }
 
+    /// <summary>The fixture's backup is older than its rows, so they must come from its archived log.</summary>
+    private static async Task AssertRestorableAsync(string folder)
+    {
+        var (backups, log) = (Path.Combine(folder, BackupFolder), Path.Combine(folder, LogFolder));
+        await using var restored = await ProcessCluster.StartAsync(nodeCount: 0, "--restore-from", backups, "--archive", log);
+        await AssertUsableAsync(restored.Master);
+    }
+
+    /// <summary>Writes the folders of three nodes, one of them with an outbox, a scheduled backup, and the archived log.</summary>
     private static async Task WriteFixtureAsync(string archive)
     {
-        await using var cluster = await ProcessCluster.StartAsync();
+        await using var cluster = await ProcessCluster.StartAsync(
+            2,
+            "--backup-to",
+            BackupFolder,
+            "--archive",
+            LogFolder,
+            "--archive-every",
+            "1s"
+        );
+        await cluster.WaitUntilAsync("there is a backup", () => cluster.Files.Any(file => Path.GetExtension(file) == ".tar"));
         string[] schema =
         [
+            "CREATE DATABASE till",
             "CREATE TABLE users (id INTEGER PRIMARY KEY, username TEXT UNIQUE, created_at DEFAULT CURRENT_TIMESTAMP, r REAL, b BLOB)",
             "CREATE VIRTUAL TABLE notes USING fts5(body)",
             "CREATE TABLE words (word TEXT PRIMARY KEY, n INTEGER NOT NULL DEFAULT 1) WITHOUT ROWID",
@@ -131,9 +158,18 @@ public sealed class UpgradeTests(ITestOutputHelper output)
         }
 
         (await cluster[1].ExecAsync("INSERT INTO notes (body) SELECT 'a note about ' || username FROM users")).Status.Should().Be(200);
-        (await cluster.Master.PostAsync("/cluster/promote", """{"id":1}""")).Status.Should().Be(200);
+        var create = """{"command":"exec","database":"till","query":"CREATE TABLE sales (id INTEGER PRIMARY KEY, article)"}""";
+        (await cluster.Master.PostAsync(create)).Status.Should().Be(200);
+        var promoted = await cluster.Master.PostAsync("/cluster/promote", """{"id":1}""");
+        await cluster.WaitUntilArchivedAsync(promoted.Index);
         await cluster.ConvergeAsync();
-        await Task.WhenAll(cluster.Nodes.Select(node => node.StopAsync()));
+        await Task.WhenAll(cluster[0].StopAsync(), cluster[1].StopAsync());
+        await cluster.WaitUntilAsync("node 2 has no leader", async () =>
+            (await cluster[2].StatusAsync())?.GetProperty("leader").ValueKind == JsonValueKind.Null
+        );
+        var sale = """{"command":"insert","database":"till","table":"sales","data":{"article":"tea"},"offline":true}""";
+        (await cluster[2].PostAsync(sale)).Status.Should().Be(202);
+        await cluster[2].StopAsync();
 
         await using var content = new GZipStream(new FileStream(archive, FileMode.CreateNew), CompressionLevel.SmallestSize);
         await TarFile.CreateFromDirectoryAsync(cluster.Folder, content, includeBaseDirectory: false);

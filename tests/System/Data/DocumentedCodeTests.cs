@@ -171,6 +171,23 @@ public sealed class DocumentedCodeTests : IClassFixture<SharedCluster>, IDisposa
         _folder.GetFileSystemInfos().Select(file => file.Name).Should().Equal("backup.db");
     }
 
+    [Fact]
+    public async Task Offline_example_works()
+    {
+        (await _cluster.Master.ExecAsync("CREATE TABLE sales (id TEXT PRIMARY KEY, article TEXT)")).IsOk.Should().BeTrue();
+        await _cluster.ConvergeAsync();
+
+        await using var source = new DistDbDataSource(Here("Servers=http://localhost:8081;Offline=true"));
+        source.Outbox.ConflictFound += (_, write) => Console.WriteLine($"{write.Sql} was rejected: {write.ConflictMessage}");
+
+        await using var connection = await source.OpenConnectionAsync();
+        await connection.ExecuteAsync("INSERT INTO sales VALUES (@id, @article)", new { id = Guid.NewGuid(), article = "tea" });
+        var waiting = await source.Outbox.GetWritesAsync();
+
+        waiting.Should().HaveCountLessThan(2);
+        (await connection.QuerySingleAsync<string>("SELECT article FROM sales")).Should().Be("tea");
+    }
+
     /// <summary>Replaces the addresses of an example with those of the test.</summary>
     private static string Here(string text) =>
         _addresses.Aggregate(text, (result, address) => result.Replace(address.Key, address.Value, StringComparison.Ordinal));

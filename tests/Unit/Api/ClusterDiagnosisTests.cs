@@ -46,8 +46,6 @@ public sealed class ClusterDiagnosisTests
     {
         var failure = new FailureStatus(_now, "Access denied", IsResolved: false);
         ShouldReport(_good, "backups", "Node 1 cannot back up to s3://bucket: Access denied.", n => WithBackups(n, failure));
-        var named = failure with { Reason = "s3://bucket: Access denied." };
-        ShouldReport(_good, "backups", "Node 1 cannot back up to s3://bucket: Access denied.", n => WithBackups(n, named));
         ShouldReport(_good, "archive", "Node 1 cannot archive to s3://log: Access denied.", n => WithArchive(n, failure));
 
         var resolved = failure with { IsResolved = true };

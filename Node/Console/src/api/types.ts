@@ -32,6 +32,8 @@ export type MissingNode = Schemas['MissingNode']
 export type StatementsAnswer = Schemas['StatementsAnswer']
 export type StatementTotals = Schemas['StatementTotals']
 export type PlanAnswer = Schemas['PlanAnswer']
+export type OutboxAnswer = Schemas['OutboxAnswer']
+export type OutboxWrite = Schemas['OutboxWrite']
 export type Problem = Schemas['Problem']
 export type ProblemCode = Schemas['ProblemCode']
 

@@ -17,6 +17,7 @@ const pages = {
   data: 'Data',
   activity: 'Activity',
   statements: 'Statements',
+  outbox: 'Outbox',
   operations: 'Operations',
   master: 'Master',
   backups: 'Backups',

@@ -51,6 +51,7 @@ const problemTitles: Record<string, string> = {
   certificates: 'A certificate expires',
   backups: 'Backups are failing',
   archive: 'The log archive is behind',
+  outbox: 'Offline writes are not committed',
 }
 
 /** A headline for the problem that a check has found. */

@@ -35,8 +35,8 @@ export function useGet<T>(path: string, version = 0, base?: string): Fetched<T> 
 }
 
 /** Like `useGet`, but sends the request again a while after each response. */
-export function usePoll<T>(path: string, intervalMs: number): Fetched<T> {
-  const fetched = useGet<T>(path)
+export function usePoll<T>(path: string, intervalMs: number, base?: string): Fetched<T> {
+  const fetched = useGet<T>(path, 0, base)
   const { isLoading, reload } = fetched
   useEffect(() => {
     const handle = isLoading ? undefined : setTimeout(reload, intervalMs)

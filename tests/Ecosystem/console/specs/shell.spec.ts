@@ -6,6 +6,7 @@ const pages = [
   'data',
   'activity',
   'statements',
+  'outbox',
   'operations',
   'master',
   'data/main?show=new',

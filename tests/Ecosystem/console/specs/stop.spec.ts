@@ -30,7 +30,7 @@ for (const { kind, statement, message } of [
 
 test('if it is too late to cancel a write, Stop shows its result and skips the remaining statements', async ({ page, cluster }) => {
   await cluster.exec('CREATE TABLE stopped_late (n)')
-  // A commit is too short to stop during it, so the test holds the write back and answers in place of the node.
+  // A commit is too short to stop during it, so the test delays the write and fakes the node's responses.
   let release: (() => Promise<void>) | undefined
   let key: string | undefined
   await page.route('**/query', async route => {

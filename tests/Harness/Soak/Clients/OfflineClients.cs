@@ -23,11 +23,7 @@ internal sealed class OfflineClients(SoakContext context)
 
     /// <summary>Creates their tables. Sales have no key, so that one can be applied twice.</summary>
     public static IReadOnlyList<string> Schema { get; } =
-    [
-        "CREATE TABLE sales (number)",
-        "CREATE TABLE account AS SELECT 0 AS balance",
-        "CREATE TABLE names (name TEXT PRIMARY KEY)",
-    ];
+    ["CREATE TABLE sales (number)", "CREATE TABLE account AS SELECT 0 AS balance", "CREATE TABLE names (name TEXT PRIMARY KEY)"];
 
     private ProcessCluster Cluster => context.Arena.Cluster;
 
@@ -43,7 +39,11 @@ internal sealed class OfflineClients(SoakContext context)
         var counts = applied.CountBy(number => number).ToDictionary();
         Report(FindingKind.Doubled, "applied twice", counts.Where(count => count.Value > 1).Select(count => count.Key));
         Report(FindingKind.Lost, "lost", _answers.Where(a => a.Value.IsAccepted && !counts.ContainsKey(a.Key)).Select(a => a.Key));
-        Report(FindingKind.Phantom, "applied after an error", _answers.Where(a => !a.Value.IsAccepted && counts.ContainsKey(a.Key)).Select(a => a.Key));
+        Report(
+            FindingKind.Phantom,
+            "applied after an error",
+            _answers.Where(a => !a.Value.IsAccepted && counts.ContainsKey(a.Key)).Select(a => a.Key)
+        );
         foreach (var own in applied.Where(_answers.ContainsKey).GroupBy(number => _answers[number].Node))
         {
             Report(FindingKind.NotLinearizable, "overtaken", own.Zip(own.Skip(1)).Where(p => p.First > p.Second).Select(p => p.Second));
@@ -96,7 +96,13 @@ internal sealed class OfflineClients(SoakContext context)
         ];
         foreach (var node in nodes)
         {
-            foreach (var body in new[] { Body("UPDATE account SET balance = balance + ?", 100), Body("INSERT INTO names VALUES (?)", name, name + node.Id) })
+            foreach (
+                var body in new[]
+                {
+                    Body("UPDATE account SET balance = balance + ?", 100),
+                    Body("INSERT INTO names VALUES (?)", name, name + node.Id),
+                }
+            )
             {
                 var answer = await node.PostAsync(body);
                 answer.Status.Should().Be(202, answer.Text);

@@ -120,7 +120,13 @@ function Row({ item, blockedCount, onCancel }: { item: ActivityItem; blockedCoun
         <span className="activity-id">{item.id}</span>
       </Table.Td>
       <Table.Td ta="right">
-        <Button variant="default" size="compact-xs" disabled={item.state === 'committing'} onClick={onCancel} aria-label={`Cancel ${item.id}`}>
+        <Button
+          variant="default"
+          size="compact-xs"
+          disabled={item.state === 'committing'}
+          onClick={onCancel}
+          aria-label={`Cancel ${item.id}`}
+        >
           Cancel
         </Button>
       </Table.Td>

@@ -111,7 +111,7 @@ function PlanDialog({ totals, onClose }: { totals: StatementTotals; onClose: () 
   const scanned = `So far, a call has scanned ${formatInteger(Math.round(totals.scanned_rows / totals.calls))} rows on average.`
   const advice = answer?.index
     ? 'With this index, SQLite would search instead.'
-    : answer?.plan.some(step => /\bSCAN (?!CONSTANT ROW)| USING AUTOMATIC /.test(step))
+    : answer?.scans
       ? 'No index was found that avoids it.'
       : 'The current plan has no scan.'
   return (

@@ -10,6 +10,7 @@ import { hrefOf } from '../../state/route'
 /** The pages with the details of a check. */
 const links: Record<string, { label: string; href: string }> = {
   writes: { label: 'Open Activity', href: hrefOf('activity') },
+  outbox: { label: 'Open Outbox', href: hrefOf('outbox') },
   backups: { label: 'Open Backups', href: hrefOf('backups') },
   archive: { label: 'Open Backups', href: hrefOf('backups') },
   data: { label: 'Open Verification', href: hrefOf('master', 'verification') },

@@ -8,10 +8,12 @@ import { DataGrid } from '../../components/grid/DataGrid'
 import type { CellPosition } from '../../components/grid/selection'
 import { ResultTools } from '../../components/ResultTools'
 import type { Result } from '../../components/sqlValues'
+import { isSchemaChange } from '../../components/statements'
 import { useStored } from '../../components/useStored'
 import { ValueDialog } from '../../components/ValueDialog'
 import { formatInteger, formatMs, rowsText } from '../../format'
 import { useConnectionState, useNodes } from '../../state/cluster'
+import { hrefOf } from '../../state/route'
 import { useSession } from '../../state/session'
 import { rowsMax } from '../../api/readAnswer'
 import { QueryPlan } from './QueryPlan'
@@ -25,13 +27,15 @@ interface RunViewProps {
   onResume: (base: string | null) => void
   /** Makes a node the master, and sends the remaining statements again. */
   onPromote: (id: number) => Promise<void>
+  /** Changes to the offline mode, and sends the remaining statements again. */
+  onGoOffline: () => void
   onStop: () => void
   /** Selects a statement in the editor. */
   onShow: (statement: StatementRun) => void
 }
 
 /** The results of a run. */
-export function RunView({ run, onResume, onPromote, onStop, onShow }: RunViewProps) {
+export function RunView({ run, onStop, ...actions }: RunViewProps) {
   const [chosen, setChosen] = useState<number | null>(null)
   const shown = chosen !== null && chosen < run.statements.length ? chosen : mostTelling(run)
   const statement = run.statements[shown]!
@@ -43,7 +47,7 @@ export function RunView({ run, onResume, onPromote, onStop, onShow }: RunViewPro
         <Done run={run} statement={statement} outcome={outcome} />
       ) : outcome.kind === 'failed' ? (
         <div className="sql-result-body" style={{ padding: '0.75rem' }}>
-          <Failure run={run} statement={statement} error={outcome.error} onResume={onResume} onPromote={onPromote} onShow={onShow} />
+          <Failure run={run} statement={statement} error={outcome.error} {...actions} />
         </div>
       ) : outcome.kind === 'running' || outcome.kind === 'waiting' ? (
         <Center className="sql-result-body">
@@ -85,13 +89,13 @@ function Done({ run, statement, outcome }: DoneProps) {
   const [isChart, setChart] = useState(false)
   const [isPlanShown, setPlanShown] = useStored('distdb.sql.plan', false, value => typeof value === 'boolean')
   const { result, rowsAffected, lastInsertId, cut } = outcome
-  const { node, index, elapsedMs } = statement.answered!
+  const { node, index, elapsedMs, isTentative } = statement.answered!
   const facts = [
     rowsAffected !== null && (result === null || rowsAffected > 0) && `${rowsText(rowsAffected)} changed`,
     result && rowsText(result.rows.length),
     rowsAffected !== null && rowsAffected > 0 && lastInsertId !== null && lastInsertId !== 0 && `last insert id ${lastInsertId}`,
     elapsedMs !== null && formatMs(elapsedMs),
-    `log index ${formatInteger(index)}`,
+    isTentative ? 'in the outbox' : `log index ${formatInteger(index)}`,
     run.isSentToMaster ? `sent to the master, node ${node}` : `node ${node}`,
   ].filter(fact => fact)
   return (
@@ -134,7 +138,13 @@ function Done({ run, statement, outcome }: DoneProps) {
           )
         ) : (
           <EmptyState title={rowsAffected === 0 ? 'Statement executed' : `${rowsText(rowsAffected ?? 0)} changed`}>
-            Committed on a majority of the nodes.
+            {isTentative ? (
+              <>
+                Not committed yet. It waits in the <a href={hrefOf('outbox', String(node))}>outbox of node {node}</a>.
+              </>
+            ) : (
+              'Committed on a majority of the nodes.'
+            )}
           </EmptyState>
         )}
         {isPlanShown && <QueryPlan statement={statement} target={run.target} />}
@@ -163,12 +173,12 @@ function Rows({ result }: { result: Result }) {
   )
 }
 
-interface FailureProps extends Pick<RunViewProps, 'run' | 'onResume' | 'onPromote' | 'onShow'> {
+interface FailureProps extends Pick<RunViewProps, 'run' | 'onResume' | 'onPromote' | 'onGoOffline' | 'onShow'> {
   statement: StatementRun
   error: unknown
 }
 
-function Failure({ run, statement, error, onResume, onPromote, onShow }: FailureProps) {
+function Failure({ run, statement, error, onResume, onPromote, onGoOffline, onShow }: FailureProps) {
   const session = useSession()
   const nodes = useNodes()
   const [isPromoting, setPromoting] = useState(false)
@@ -186,7 +196,8 @@ function Failure({ run, statement, error, onResume, onPromote, onShow }: Failure
         <>
           {doneCount > 0 && (
             <Text size="sm" mb={6}>
-              {doneCount === 1 ? 'The previous statement was' : `The previous ${doneCount} statements were`} committed.
+              {doneCount === 1 ? 'The previous statement was' : `The previous ${doneCount} statements were`}{' '}
+              {run.statements.some(s => s.answered?.isTentative) ? 'accepted' : 'committed'}.
             </Text>
           )}
           <Group gap="xs">
@@ -204,6 +215,9 @@ function Failure({ run, statement, error, onResume, onPromote, onShow }: Failure
               >
                 Make node {node.id} the master and run there
               </Button>
+            )}
+            {code === 'no_quorum' && run.target.consistency !== 'tentative' && !isSchemaChange(statement.statement.text) && (
+              <Button onClick={onGoOffline}>Run in offline mode</Button>
             )}
             {mayBeDone && (
               <Button variant="default" onClick={() => onResume(error instanceof UnreachableError ? null : run.target.base)}>

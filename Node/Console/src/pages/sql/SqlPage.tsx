@@ -124,7 +124,9 @@ export default function SqlPage() {
       description={
         session.access?.role === 'read'
           ? 'Your token is read-only.'
-          : 'Reads run on the selected node. Writes are replicated to all nodes.'
+          : current.consistency === 'tentative'
+            ? "Without a majority, writes wait in the node's outbox. Reads include them."
+            : 'Reads run on the selected node. Writes are replicated to all nodes.'
       }
     >
       <div className="sql-page" data-idle={run === undefined || undefined}>
@@ -220,6 +222,10 @@ export default function SqlPage() {
               onPromote={async id => {
                 await connection.request<PromoteAnswer>('/cluster/promote', { method: 'POST', body: { id } })
                 await start(current.id, resumed(run, run.target))
+              }}
+              onGoOffline={() => {
+                change(current.id, { consistency: 'tentative' })
+                void start(current.id, resumed(run, { ...run.target, consistency: 'tentative' }))
               }}
               onResume={base => void start(current.id, resumed(run, { ...run.target, base }))}
             />

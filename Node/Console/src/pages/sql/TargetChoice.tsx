@@ -45,8 +45,9 @@ export function TargetChoice({ tab, databases, onChange }: TargetChoiceProps) {
         data={[
           { value: 'local', label: 'Local reads' },
           { value: 'strong', label: 'Strong reads' },
+          { value: 'tentative', label: 'Offline mode' },
         ]}
-        onChange={value => onChange({ consistency: value === 'strong' ? 'strong' : 'local' })}
+        onChange={value => onChange({ consistency: value === 'strong' || value === 'tentative' ? value : 'local' })}
       />
     </>
   )

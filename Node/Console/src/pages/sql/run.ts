@@ -6,7 +6,8 @@ import { readAnswer, type Answer } from '../../api/readAnswer'
 import type { Parameters } from './parameters'
 import { isSchemaChange, type StatementText } from '../../components/statements'
 
-export type Consistency = 'local' | 'strong'
+/** With `tentative`, writes may wait in the node's outbox, and reads see them. */
+export type Consistency = 'local' | 'strong' | 'tentative'
 
 /** The destination of statements. */
 export interface Target {
@@ -36,6 +37,8 @@ export interface Answered {
   readonly index: number
   /** The execution time on the node. Null if the response is incomplete. */
   readonly elapsedMs: number | null
+  /** True if it is a write that waits in the node's outbox. */
+  readonly isTentative: boolean
 }
 
 export interface StatementRun {
@@ -166,10 +169,13 @@ export async function execute(connection: Connection, run: Run, control: RunCont
 }
 
 function send(connection: Connection, target: Target, id: string, command: object, signal: AbortSignal): Promise<Answer> {
-  const { database, consistency, base } = target
+  const { database, consistency } = target
+  const offline = consistency === 'tentative' || undefined
+  // Another node would not know that the write is in an outbox, so there is no failover.
+  const base = target.base ?? (offline ? connection.state.base : null)
   return connection.request<Answer>('/query', {
     method: 'POST',
-    body: { ...command, database, id, consistency, timeout_ms: longTimeoutMs },
+    body: { ...command, database, id, consistency, offline, timeout_ms: longTimeoutMs },
     isLong: true,
     signal,
     read: response => readAnswer(response),
@@ -189,8 +195,9 @@ function outcomeOf(answer: { columns?: string[]; types?: (string | null)[]; rows
   }
 }
 
-function answeredOf({ node, index, elapsed_ms }: Answer): Answered {
-  return { node, index, elapsedMs: Number.isNaN(elapsed_ms) ? null : elapsed_ms }
+function answeredOf(answer: Answer): Answered {
+  const { node, index, elapsed_ms } = answer
+  return { node, index, elapsedMs: Number.isNaN(elapsed_ms) ? null : elapsed_ms, isTentative: 'tentative' in answer && 'id' in answer }
 }
 
 /** The index of the statement that caused a transaction to fail, or null if the error applies to all of them. */

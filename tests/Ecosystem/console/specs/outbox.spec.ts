@@ -1,0 +1,48 @@
+import { Cluster } from '../cluster.ts'
+import { expect, expectAccessible, expectToFit, open, test as base } from '../fixtures.ts'
+
+const test = base.extend<{ pair: Cluster }>({
+  pair: async ({}, use) => {
+    const cluster = await Cluster.start(2, { DISTDB_TIMEOUT: '3s' })
+    await use(cluster)
+    await cluster.stop()
+  },
+})
+
+test('without a majority, the SQL page offers the offline mode, and the Outbox page resolves conflicts', async ({ page, pair }) => {
+  test.slow()
+  await pair.exec('CREATE TABLE t (id INTEGER PRIMARY KEY, name)')
+  await expect.poll(async () => (await pair.get(1, '/databases')).text).toContain('"name":"t"')
+  await open(page, pair.url(1), 'sql')
+  await pair.kill(0)
+  await expect.poll(async () => (await pair.get(1, '/status')).text).toContain('"leader":null')
+
+  const results = page.getByRole('region', { name: 'Results' })
+  await page.getByRole('textbox', { name: 'SQL' }).fill("INSERT INTO t (name) VALUES ('ann');\nINSERT INTO t VALUES (9, 'bob')")
+  await page.getByRole('button', { name: 'Run all' }).click()
+  await results.getByRole('button', { name: 'Run in offline mode' }).click()
+  await results.getByRole('link', { name: 'outbox of node 1' }).click()
+  const rows = page.getByRole('region', { name: 'Offline writes' }).getByRole('row')
+  await expect(rows).toContainText(['State', /waiting.*ann/, /waiting.*bob/])
+
+  await pair.withoutOutbox(1, async () => {
+    pair.startNode(0)
+    await pair.whenReady(0)
+    await pair.exec("INSERT INTO t (name) VALUES ('other')")
+  })
+  await page.goto(`${pair.url(0)}/#/outbox`)
+  await page.getByRole('link', { name: 'Node 1 has offline writes' }).click()
+  await expect(rows).toContainText(['State', /conflict.*got the key 2/, /blocked.*bob/])
+  await expectAccessible(page)
+  await expectToFit(page)
+
+  await rows.last().getByRole('button', { name: 'Discard' }).click()
+  await page.getByRole('dialog').getByRole('button', { name: 'Discard' }).click()
+  await expect(rows).toHaveCount(2)
+  await page.getByRole('button', { name: 'Retry' }).click()
+  await expect(page.getByRole('dialog')).toContainText('"last_insert_id":1')
+  await page.getByRole('checkbox', { name: 'Accept other keys' }).check()
+  await page.getByRole('dialog').getByRole('button', { name: 'Retry' }).click()
+  await expect(page.getByText('The outbox of node 1 is empty')).toBeVisible()
+  expect((await pair.send({ command: 'query', query: 'SELECT name FROM t', consistency: 'strong' })).rows).toEqual([['other'], ['ann']])
+})
