@@ -5,9 +5,11 @@ namespace DistDb.Node.Replication;
 /// <param name="IsResolved">Whether the target has worked since then.</param>
 internal sealed record TargetFailure(DateTimeOffset At, string Reason, bool IsResolved = false)
 {
-    /// <summary>The reason in an error, for a sentence that names the target. The errors of object stores begin with it.</summary>
+    /// <summary>The reason in an error, for a sentence that names the target. Object stores begin with the target or its bucket.</summary>
     public static string ReasonOf(string target, string error) =>
-        (error.StartsWith($"{target}: ", StringComparison.Ordinal) ? error[(target.Length + 2)..] : error).TrimEnd('.');
+        (error.Split(": ", 2) is [var place, var reason] && target.StartsWith(place, StringComparison.Ordinal) ? reason : error).TrimEnd(
+            '.'
+        );
 
     /// <summary>Returns the failure as resolved, or null for null.</summary>
     public static TargetFailure? Resolve(TargetFailure? failure) => failure is null ? null : failure with { IsResolved = true };

@@ -31,6 +31,15 @@ internal sealed class RandomCommands(int seed)
             Statements = operation is null ? [.. Many(3, Statement)] : [],
             Operation = operation,
             Interactive = Next(4) == 0 ? new(new(Bytes(16)), Long(), (ulong)Long()) : null,
+            Offline =
+                Next(4) == 0
+                    ? new(new(Bytes(16)), Long(), Long(), Long())
+                    {
+                        After = Long(),
+                        TimeMs = Next(2) == 0 ? null : Next(1000),
+                        Seed = (ulong)Long(),
+                    }
+                    : null,
             WithoutForeignKeys = Next(4) == 0,
             Role = Role(),
         };
@@ -65,7 +74,10 @@ internal sealed class RandomCommands(int seed)
             Next(2) == 0
                 ? StatementParameters.FromPositional([.. Many(4, Value)])
                 : StatementParameters.FromNamed(Many(4, Text).Distinct().Select(name => KeyValuePair.Create("p" + name, Value())))
-        );
+        )
+        {
+            ExpectedKeys = Next(4) == 0 ? new(Next(2) == 0 ? null : Long(), Many(3, Value).ToArray()) : null,
+        };
 
     public IReadOnlyList<StatementResult> Results() =>
         [.. Many(3, () => new StatementResult(Long(), Long(), Next(2) == 0 ? null : Rows()))];

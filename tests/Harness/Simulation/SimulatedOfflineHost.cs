@@ -54,6 +54,7 @@ internal sealed class SimulatedOfflineHost : IOfflineHost
     public void Write(WriteCommand write)
     {
         var timeout = VirtualTime.DurationOf(_world.Random.NextInt64(VirtualClock.Tick, 4 * _world.Parameters.ElectionTimeoutMax));
+        _world.Writes.OnSent(write, _node.OutboxStore.Load().Where(earlier => earlier.Database == write.Database));
         RequestCount++;
         _process.When(
             () => _writer.WriteAsync(write, timeout, tokenHash: default, memory: null),

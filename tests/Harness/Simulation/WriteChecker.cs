@@ -76,13 +76,17 @@ internal sealed class WriteChecker
             ?.Receipts
         ?? SimulatedReceipts.Empty;
 
+    /// <summary>A client has sent an offline write, which must not overtake the earlier ones in its node's outbox.</summary>
+    public void OnSent(WriteCommand write, IEnumerable<OfflineWrite> earlier) =>
+        TicketOf(write).Earlier = [.. earlier.Select(other => TicketOf(other.Command))];
+
     /// <summary>An outbox has stored a new write, a conflict, or a retry.</summary>
     /// <param name="write">The write.</param>
     /// <param name="earlier">The writes before it in its queue.</param>
     public void OnKept(OfflineWrite write, IEnumerable<OfflineWrite> earlier)
     {
         var ticket = TicketOf(write.Command);
-        ticket.Earlier ??= [.. earlier.Select(other => TicketOf(other.Command))];
+        ticket.EarlierInOutbox ??= [.. earlier.Select(other => TicketOf(other.Command))];
         ticket.WasRejected |= write.Conflict is not null;
         ticket.Result = write.Conflict is null ? null : _rejected;
         Compare(ticket);
@@ -133,12 +137,11 @@ internal sealed class WriteChecker
                 var before = _lastApplied.GetValueOrDefault(process);
                 Check(!ticket.IsQueued || before < write.Id.Sequence, "Queued writes keep their order", $"{write.Id} follows {before}");
                 Check(
-                    write.Offline?.TimeMs is null
-                        || ticket.Earlier!.TrueForAll(earlier =>
-                            earlier.AppliedAt is not null
-                            || earlier.IsDiscarded
-                            || (earlier.WasRejected && ContinuesAfterConflict(write.Id.Node))
-                        ),
+                    (write.Offline?.TimeMs is null ? ticket.Earlier : ticket.EarlierInOutbox!).TrueForAll(earlier =>
+                        earlier.AppliedAt is not null
+                        || earlier.IsDiscarded
+                        || (earlier.WasRejected && ContinuesAfterConflict(write.Id.Node))
+                    ),
                     "An outbox keeps its order",
                     $"{write.Id} overtakes an earlier write"
                 );
@@ -153,7 +156,11 @@ internal sealed class WriteChecker
     public void OnAnswered(WriteCommand write, WriteResult result)
     {
         var ticket = TicketOf(write);
-        Check(result is WriteResult.Tentative == ticket.Earlier is not null, "Answers are true", $"the outbox does not match {result}");
+        Check(
+            result is WriteResult.Tentative == ticket.EarlierInOutbox is not null,
+            "Answers are true",
+            $"the outbox does not match {result}"
+        );
         ticket.Result = result is WriteResult.Tentative ? ticket.Result : result;
         AcknowledgedCount += result is WriteResult.Done ? 1 : 0;
         Compare(ticket);
@@ -205,8 +212,11 @@ internal sealed class WriteChecker
 
         public WriteResult? Result { get; set; }
 
-        /// <summary>The writes before it in an outbox; null if it was never in one.</summary>
-        public List<Ticket>? Earlier { get; set; }
+        /// <summary>The offline writes that were in the outbox when its client sent it.</summary>
+        public List<Ticket> Earlier { get; set; } = [];
+
+        /// <summary>The writes before it when it was added to the outbox; null if it never was.</summary>
+        public List<Ticket>? EarlierInOutbox { get; set; }
 
         /// <summary>Whether it is or was a conflict.</summary>
         public bool WasRejected { get; set; }

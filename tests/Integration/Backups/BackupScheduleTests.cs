@@ -38,6 +38,26 @@ public sealed class BackupScheduleTests : IDisposable
     public void Dispose() => _place.Delete(recursive: true);
 
     [Fact]
+    public async Task A_later_backup_of_another_node_resolves_a_failure()
+    {
+        _exception = new IOException("The disk is full.");
+        using var failing = await StartAsync();
+        await UntilWaitingAsync(1);
+        _exception = null;
+        _time.Advance(_minute);
+        using (await StartAsync())
+        {
+            await Wait.UntilAsync("the other node has made a backup", () => Names.Length == 1);
+        }
+
+        // The next backup is due, but this node cannot make it.
+        _isReady = false;
+        _time.Advance(2 * _hour);
+
+        await Wait.UntilAsync("the failure is resolved", () => failing.LastFailure is { IsResolved: true });
+    }
+
+    [Fact]
     public async Task Unexpected_exception_is_logged_and_the_backup_is_tried_again()
     {
         _exception = new FormatException("unexpected");

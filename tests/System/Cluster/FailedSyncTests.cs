@@ -115,6 +115,27 @@ public sealed class FailedSyncTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Node_stops_if_its_outbox_is_not_synced()
+    {
+        const string Write = """{"command":"exec","query":"INSERT INTO t VALUES (1)","offline":true}""";
+        await using var cluster = ProcessCluster.Create(1, _ => [], _ => Faulty);
+        cluster.StartAll();
+        await cluster.WaitUntilReadyAsync();
+        (await cluster.Master.ExecAsync("CREATE TABLE t (a)")).IsOk.Should().BeTrue();
+        cluster[1].Kill();
+        (await cluster.Master.PostAsync(Write)).Status.Should().Be(202);
+        Arm("*/outbox.db-wal");
+
+        // The node may answer, or stop first.
+        Answer? answer = null;
+        await Record.ExceptionAsync(async () => answer = await cluster.Master.PostAsync(Write));
+
+        (answer is null || answer.Code == "outcome_unknown").Should().BeTrue(answer?.Text);
+        (await cluster.Master.WaitForExitAsync()).Should().Be(1);
+        cluster.Master.Log.Should().Contain("outbox.db").And.Contain("start the node again").And.NotContain("   at ");
+    }
+
+    [Fact]
     public async Task Snapshot_that_is_not_synced_is_transferred_again()
     {
         await using var cluster = ProcessCluster.Create(2, _ => ["--log-tail", "10"], id => id == 2 ? Faulty : []);

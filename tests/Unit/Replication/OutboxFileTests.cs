@@ -1,0 +1,82 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Replication.Offline;
+
+namespace DistDb.Tests.Unit.Replication;
+
+/// <summary>An outbox in its file, without a cluster.</summary>
+public sealed class OutboxFileTests : IDisposable
+{
+    private static readonly Failure _violation = new(
+        FailureCode.Constraint,
+        "UNIQUE constraint failed",
+        SqliteCode: 2067,
+        StatementIndex: 1
+    );
+
+    private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("distdb-outbox-");
+
+    private string FilePath => Path.Combine(_folder.FullName, "outbox.db");
+
+    public void Dispose() => _folder.Delete(recursive: true);
+
+    [Fact]
+    public void A_blocked_write_that_may_be_executed_can_be_discarded_only_after_a_fence()
+    {
+        using var outbox = Open();
+        var late = Begin(outbox, "late");
+        Reject(outbox, Begin(outbox, "conflict"));
+        outbox.TryAdd(late, isInDoubt: true).Should().BeTrue();
+
+        outbox.Discard("main", "late")!.Code.Should().Be(FailureCode.Conflict);
+        var fence = outbox.BeginRound("main")!;
+        outbox.Discard("main", "late")!.Code.Should().Be(FailureCode.Conflict);
+        outbox.Reconcile(fence, ReceiptsOf(fence), DateTimeOffset.UnixEpoch).Should().BeEmpty("it is blocked");
+        outbox.EndRound("main", [], rejected: null, obstacle: null);
+
+        outbox.FindDue().Should().BeEmpty();
+        outbox.Discard("main", "late").Should().BeNull();
+    }
+
+    [Fact]
+    public void Conflicts_and_the_id_survive_a_restart_and_numbers_are_not_reused()
+    {
+        OfflineWrite first;
+        using (var before = Open())
+        {
+            Reject(before, first = Begin(before, "conflict"));
+        }
+
+        using var outbox = Open();
+
+        outbox.Find("main", "conflict")!.Conflict.Should().Be(new OfflineConflict(_violation, DateTimeOffset.UnixEpoch));
+        outbox.Totals.Should().Be(new OutboxTotals(WaitingCount: 0, ConflictCount: 1, first.Bytes));
+        var (next, isFirst) = outbox.Begin("main");
+        (next.Outbox, next.Number > first.Number, isFirst).Should().Be((first.Command.Offline!.Outbox, true, false));
+        outbox.Begin("other").IsFirst.Should().BeTrue();
+    }
+
+    [Fact]
+    public void A_damaged_file_is_reported_and_kept()
+    {
+        File.WriteAllText(FilePath, new string('x', 8192));
+
+        FluentActions.Invoking(Open).Should().Throw<StorageFailedException>().WithMessage("*move it aside*");
+        new FileInfo(FilePath).Length.Should().Be(8192);
+    }
+
+    private static OfflineWrite Begin(Outbox outbox, string id) =>
+        new(id, new() { Offline = outbox.Begin("main").Context with { TimeMs = 1 } }, []);
+
+    private static void Reject(Outbox outbox, OfflineWrite write)
+    {
+        outbox.TryAdd(write, isInDoubt: false).Should().BeTrue();
+        var fence = outbox.BeginRound("main")!;
+        var sent = outbox.Reconcile(fence, ReceiptsOf(fence), DateTimeOffset.UnixEpoch).Single();
+        outbox.EndRound("main", [], sent with { Conflict = new(_violation, DateTimeOffset.UnixEpoch) }, obstacle: null);
+    }
+
+    private static OutboxReceipts ReceiptsOf(WriteCommand fence) => new(fence.Offline!.Epoch, fence.Offline.Settled, new HashSet<long>());
+
+    private Outbox Open() => new(new OutboxFile(FilePath), new());
+}
