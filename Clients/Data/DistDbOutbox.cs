@@ -75,6 +75,21 @@ public sealed class DistDbOutbox
     public Task DiscardAsync(string id, CancellationToken cancellationToken = default) =>
         ChangeAsync($"/outbox/discard?id={Uri.EscapeDataString(id)}", cancellationToken);
 
+    /// <summary>
+    /// Like <see cref="RetryAsync"/> for all conflicts. The writes behind them also get the token, and may get other keys.
+    /// </summary>
+    /// <param name="acceptKeys">Whether they may get other keys than the application was told.</param>
+    /// <param name="cancellationToken">Cancels the request.</param>
+    /// <exception cref="DistDbException">There is no conflict, or the request failed.</exception>
+    public Task RetryAllAsync(bool acceptKeys = false, CancellationToken cancellationToken = default) =>
+        ChangeAsync($"/outbox/retry?all=true&accept_keys={(acceptKeys ? "true" : "false")}", cancellationToken);
+
+    /// <summary>Deletes all conflicts, and the writes that they block.</summary>
+    /// <param name="cancellationToken">Cancels the request.</param>
+    /// <exception cref="DistDbException">There is no conflict, or the request failed.</exception>
+    public Task DiscardAllAsync(CancellationToken cancellationToken = default) =>
+        ChangeAsync("/outbox/discard?all=true", cancellationToken);
+
     internal void StopWatching()
     {
         lock (_lock)

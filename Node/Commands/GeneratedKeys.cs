@@ -10,6 +10,14 @@ internal sealed record GeneratedKeys(long? Rowid, IReadOnlyList<SqlValue> Return
     private const int DescribedValuesMax = 10;
     private const int DescribedLengthMax = 50;
 
+    /// <summary>The error for a repetition whose keys can no longer be compared.</summary>
+    public static Failure Expired { get; } =
+        new(
+            FailureCode.UnexpectedKeys,
+            "The write was already executed by an earlier request with the same id, whose keys are no longer known. They may differ "
+                + "from those that its client was told. Check them, and discard the write."
+        );
+
     /// <summary>Whether it has inserted a row whose rowid is not a column, and so no key.</summary>
     public bool HasHiddenRowid { get; init; }
 

@@ -20,7 +20,8 @@ namespace DistDb.Node.Commands;
 ///            flags: byte (1 transaction, 2 key, 4 operation, 8 client, 16 token, 32 interactive, 64 more, 128 without foreign keys),
 ///            [more: byte (TokenRole, default admin; plus 16 offline)], [key: text], [client: text], [token: text],
 ///            [interactive: id: 16 bytes, time: signed, seed: 8 bytes], [offline], operation | count, count x statement
-/// offline    outbox: 16 bytes, number: signed, epoch: signed, settled: signed, after: signed, time: signed (-1 for none), seed: 8 bytes
+/// offline    outbox: 16 bytes, number: signed, epoch: signed, settled: signed, after: signed, seen: signed, is repetition: bool,
+///            time: signed (-1 for none), seed: 8 bytes
 /// operation  kind: byte, then
 ///             1 promote: node: signed
 ///             2 compare: databases: count, count x text, checks indexes: bool
@@ -509,6 +510,8 @@ internal static class LogCommandCodec
         writer.WriteSigned(offline.Epoch);
         writer.WriteSigned(offline.Settled);
         writer.WriteSigned(offline.After);
+        writer.WriteSigned(offline.Seen);
+        writer.WriteBool(offline.IsRepetition);
         writer.WriteSigned(offline.TimeMs ?? -1);
         writer.WriteFixed64(offline.Seed);
     }
@@ -517,6 +520,8 @@ internal static class LogCommandCodec
         new(new(reader.ReadRaw(16)), reader.ReadSigned(), reader.ReadSigned(), reader.ReadSigned())
         {
             After = reader.ReadSigned(),
+            Seen = reader.ReadSigned(),
+            IsRepetition = reader.ReadBool(),
             TimeMs = reader.ReadSigned() is >= 0 and var timeMs ? timeMs : null,
             Seed = reader.ReadFixed64(),
         };

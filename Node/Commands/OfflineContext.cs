@@ -19,7 +19,16 @@ internal sealed record OfflineContext(Guid Outbox, long Number, long Epoch, long
     /// <summary>The write that must have been executed before this one; 0 for none.</summary>
     public long After { get; init; }
 
-    /// <summary>The value of <c>'now'</c>, in milliseconds since 1970 UTC; null for the entry's time, if it was never tentative.</summary>
+    /// <summary>
+    /// Its node's replica includes all executed writes with lower numbers. Until then, the receipt of a first attempt with an idempotency
+    /// key outlasts <see cref="Settled"/>, because its client may repeat it as another write.
+    /// </summary>
+    public long Seen { get; init; }
+
+    /// <summary>Whether such a receipt shows that it was executed. The leader then only looks up its idempotency key.</summary>
+    public bool IsRepetition { get; init; }
+
+    /// <summary>The value of <c>'now'</c>, in milliseconds since 1970 UTC; null for the entry's time, in a first attempt.</summary>
     public long? TimeMs { get; init; }
 
     /// <summary>The seed of <c>random()</c> and <c>randomblob()</c>.</summary>
@@ -32,5 +41,12 @@ internal sealed record OfflineContext(Guid Outbox, long Number, long Epoch, long
     /// <param name="settled">The highest <see cref="Settled"/> of its writes there.</param>
     /// <param name="hasReceipt">Whether the database has the receipt of a number.</param>
     public bool IsAccepted(long fence, long settled, Func<long, bool> hasReceipt) =>
-        IsFence || (Epoch >= fence && Number >= settled && !hasReceipt(Number) && (After == 0 || hasReceipt(After)));
+        IsFence
+        || (
+            // Without the fence of its round, a submission has reached another database of the same name.
+            (TimeMs is null ? Epoch >= fence : Epoch == fence)
+            && Number >= settled
+            && !hasReceipt(Number)
+            && (After == 0 || hasReceipt(After))
+        );
 }

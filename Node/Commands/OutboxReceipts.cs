@@ -2,20 +2,32 @@ using DistDb.Data.Core;
 
 namespace DistDb.Node.Commands;
 
+/// <summary>Shows that an offline write was executed.</summary>
+/// <param name="Request">For a first attempt with an idempotency key, the hash of key and statements; otherwise 0.</param>
+/// <param name="TimeMs">The time of its entry, in milliseconds since 1970 UTC.</param>
+internal readonly record struct Receipt(long Number, long Request, long TimeMs);
+
 /// <summary>What a database knows about an outbox: the result of a fence (<see cref="OfflineContext"/>).</summary>
 /// <param name="Fence">The highest epoch of its fences.</param>
-/// <param name="Settled">The receipts of lower numbers were deleted.</param>
-/// <param name="Numbers">The writes from there on that were executed.</param>
-internal sealed record OutboxReceipts(long Fence, long Settled, IReadOnlySet<long> Numbers)
+/// <param name="Settled">The receipts of lower numbers may have been deleted.</param>
+/// <param name="All">The others.</param>
+internal sealed record OutboxReceipts(long Fence, long Settled, IReadOnlyList<Receipt> All)
 {
     /// <summary>Reverses <see cref="ToResult"/>.</summary>
     public static OutboxReceipts Of(StatementResult result)
     {
-        long[] values = [.. result.Rows!.Rows.Select(row => row[0].Integer)];
-        return new(values[0], values[1], values[2..].ToHashSet());
+        var rows = result.Rows!.Rows;
+        return new(
+            rows[0][0].Integer,
+            rows[0][1].Integer,
+            [.. rows.Skip(1).Select(r => new Receipt(r[0].Integer, r[1].Integer, r[2].Integer))]
+        );
     }
 
-    /// <summary>Converts it to the result of a write: one column with the fence, the settled number, and the numbers.</summary>
-    public StatementResult ToResult() =>
-        new(0, 0, new(["number"], ["INTEGER"], [.. Numbers.Prepend(Settled).Prepend(Fence).Select(n => new[] { SqlValue.From(n) })]));
+    /// <summary>Converts it to the result of a write: a row with the fence and the settled number, and one for each receipt.</summary>
+    public StatementResult ToResult()
+    {
+        var rows = All.Prepend(new(Fence, Settled, 0)).Select(r => Array.ConvertAll([r.Number, r.Request, r.TimeMs], SqlValue.From));
+        return new(0, 0, new(["number", "request", "time_ms"], ["INTEGER", "INTEGER", "INTEGER"], [.. rows]));
+    }
 }

@@ -172,6 +172,9 @@ internal sealed unsafe class Connection : IDisposable
     /// <summary>Set when a row was written in which FTS3 and FTS4 store their setting <c>automerge</c>.</summary>
     public bool AutomergeWasSet { get; set; }
 
+    /// <summary>The row to watch during the current statement, or null.</summary>
+    public WatchedRow? WatchedRow { get; set; }
+
     /// <summary>Set when a client creates a temporary table, until <see cref="DeleteTemporaryFile"/>.</summary>
     public bool HasUsedTemporaryTables { get; set; }
 

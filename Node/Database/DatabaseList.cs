@@ -12,6 +12,7 @@ internal sealed class DatabaseList
 {
     private readonly ConcurrentDictionary<string, long> _positions = [];
     private readonly ConcurrentDictionary<string, long> _synced = [];
+    private volatile ImmutableDictionary<string, long> _created = [];
     private volatile ImmutableSortedSet<string> _names = [];
     private volatile ImmutableHashSet<string> _withoutForeignKeys = [];
 
@@ -26,6 +27,9 @@ internal sealed class DatabaseList
 
     /// <summary>Whether a database enforces foreign keys.</summary>
     public bool HasForeignKeys(string name) => !_withoutForeignKeys.Contains(name);
+
+    /// <inheritdoc cref="RegisteredDatabase.Created"/>
+    public long CreationOf(string name) => _created.GetValueOrDefault(name);
 
     /// <summary>The last entry that a file is known to include.</summary>
     public long PositionOf(string name) => _positions.GetValueOrDefault(name);
@@ -44,14 +48,16 @@ internal sealed class DatabaseList
     {
         _positions.Clear();
         _synced.Clear();
+        _created = databases.Where(d => !d.IsDropped).ToImmutableDictionary(d => d.Name, d => d.Created);
         _names = [.. databases.Where(d => !d.IsDropped).Select(d => d.Name)];
         _withoutForeignKeys = [.. databases.Where(d => !d.IsDropped && !d.ForeignKeys).Select(d => d.Name)];
     }
 
-    /// <summary>Stores the setting of a database that is being created. <see cref="Add"/> follows once it is committed.</summary>
-    public void SetForeignKeys(string name, bool isEnforced)
+    /// <summary>Describes a database that an entry is creating. <see cref="Add"/> follows once it is committed.</summary>
+    public void Prepare(string name, bool foreignKeys, long entry)
     {
-        if (!isEnforced)
+        _created = _created.SetItem(name, entry);
+        if (!foreignKeys)
         {
             _withoutForeignKeys = _withoutForeignKeys.Add(name);
         }
@@ -64,6 +70,7 @@ internal sealed class DatabaseList
     public void Remove(string name)
     {
         _names = _names.Remove(name);
+        _created = _created.Remove(name);
         _positions.TryRemove(name, out _);
         _synced.TryRemove(name, out _);
         _withoutForeignKeys = _withoutForeignKeys.Remove(name);

@@ -7,7 +7,7 @@ internal sealed class DatabaseRegistry(Connection connection) : IDisposable
     private const int DroppedMax = 1000;
 
     private readonly InternalStatement _read = connection.CreateInternal(
-        "SELECT name, dropped IS NOT NULL, foreign_keys FROM _distdb_databases ORDER BY name"
+        "SELECT name, dropped IS NOT NULL, foreign_keys, created FROM _distdb_databases ORDER BY name"
     );
 
     private readonly InternalStatement _find = connection.CreateInternal(
@@ -15,7 +15,7 @@ internal sealed class DatabaseRegistry(Connection connection) : IDisposable
     );
 
     private readonly InternalStatement _add = connection.CreateInternal(
-        "INSERT OR REPLACE INTO _distdb_databases(name, dropped, foreign_keys) VALUES (?1, NULL, ?2)"
+        "INSERT OR REPLACE INTO _distdb_databases(name, dropped, foreign_keys, created) VALUES (?1, NULL, ?2, ?3)"
     );
 
     private readonly InternalStatement _drop = connection.CreateInternal("UPDATE _distdb_databases SET dropped = ?2 WHERE name = ?1");
@@ -33,7 +33,7 @@ internal sealed class DatabaseRegistry(Connection connection) : IDisposable
         List<RegisteredDatabase> databases = [];
         while (_read.Step())
         {
-            databases.Add(new(_read.Text(0), _read.Integer(1) != 0, _read.Integer(2) != 0));
+            databases.Add(new(_read.Text(0), _read.Integer(1) != 0, _read.Integer(2) != 0, _read.Integer(3)));
         }
 
         _read.Reset();
@@ -49,7 +49,7 @@ internal sealed class DatabaseRegistry(Connection connection) : IDisposable
     }
 
     /// <summary>Adds a database that an entry creates.</summary>
-    public void Add(string name, bool foreignKeys) => _add.Bind(1, name).Bind(2, foreignKeys ? 1 : 0).Run();
+    public void Add(string name, bool foreignKeys, long entry) => _add.Bind(1, name).Bind(2, foreignKeys ? 1 : 0).Bind(3, entry).Run();
 
     /// <summary>Marks a database as dropped by an entry.</summary>
     public void Drop(string name, long entry)

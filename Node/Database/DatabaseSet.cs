@@ -115,6 +115,9 @@ internal sealed class DatabaseSet : IDisposable
     /// <summary>Whether a database enforces foreign keys, which is decided when it is created. Thread safe.</summary>
     public bool HasForeignKeys(string name) => _list.HasForeignKeys(name);
 
+    /// <summary>The entry that has created a database; 0 for <c>main</c>, or if it does not exist. Thread safe.</summary>
+    public long CreationOf(string name) => _list.CreationOf(name);
+
     /// <summary>
     /// Why clients cannot write to a database, as a sentence; null if they can, or if the database is not open. Thread safe.
     /// </summary>
@@ -504,7 +507,7 @@ internal sealed class DatabaseSet : IDisposable
     private void CreateFile(string name, bool foreignKeys, EntryContext entry)
     {
         _snapshots.Preserve(name, entry.Index, entry.TimeMs);
-        _list.SetForeignKeys(name, foreignKeys);
+        _list.Prepare(name, foreignKeys, entry.Index);
         _databases.Create(name, entry);
         _list.SetPosition(name, entry.Index);
     }

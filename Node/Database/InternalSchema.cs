@@ -55,7 +55,14 @@ internal static class InternalSchema
         "INSERT OR IGNORE INTO _distdb_changes_state VALUES (1, NULL)",
         // Offline writes; see ReceiptStore.
         "CREATE TABLE IF NOT EXISTS _distdb_outboxes(id BLOB PRIMARY KEY, fence INTEGER NOT NULL, settled INTEGER NOT NULL) WITHOUT ROWID",
-        "CREATE TABLE IF NOT EXISTS _distdb_receipts(outbox BLOB, number INTEGER, PRIMARY KEY (outbox, number)) WITHOUT ROWID",
+        """
+            CREATE TABLE IF NOT EXISTS _distdb_receipts(
+                outbox BLOB,
+                number INTEGER,
+                request INTEGER NOT NULL,
+                time_ms INTEGER NOT NULL,
+                PRIMARY KEY (outbox, number)) WITHOUT ROWID
+            """,
     ];
 
     /// <summary>

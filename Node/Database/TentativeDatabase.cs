@@ -56,7 +56,7 @@ internal sealed class TentativeDatabase : IDisposable
     public WriteOutcome Execute(WriteCommand write, TimeSpan limit, Func<WriteOutcome.Succeeded, bool> keep, CancellationToken interruption)
     {
         Begin(write);
-        var outcome = Run(write, ordinal: 0, limit, interruption);
+        var outcome = Run(write, ordinal: 0, limit, findsKeys: true, interruption);
         if (outcome is WriteOutcome.Succeeded succeeded && keep(succeeded with { Results = HideRowids(succeeded.Results) }))
         {
             Writer.Commit();
@@ -117,7 +117,7 @@ internal sealed class TentativeDatabase : IDisposable
         Begin(writes[0].Write);
         foreach (var (ordinal, (write, limit)) in writes.Index())
         {
-            _ = Run(write, ordinal, limit, cancellationToken);
+            _ = Run(write, ordinal, limit, findsKeys: false, cancellationToken);
             cancellationToken.ThrowIfCancellationRequested();
             if (Writer.TransactionLost)
             {
@@ -132,15 +132,14 @@ internal sealed class TentativeDatabase : IDisposable
 
     private void Begin(WriteCommand first) => Writer.Begin(new(Writer.AppliedIndex + 1, first.Offline!.TimeMs!.Value, 0));
 
-    /// <summary>Fences concern the cluster, and the copy keeps all receipts.</summary>
-    private WriteOutcome Run(WriteCommand write, int ordinal, TimeSpan limit, CancellationToken interruption) =>
-        Writer.Execute(
-            write with
-            {
-                Offline = write.Offline! with { Epoch = long.MaxValue, Settled = 0 },
-            },
-            ordinal,
-            new(MayChangeSchema: false, write.Role, DatabaseOptions.RememberedBytesMax) { Interruption = interruption },
-            limit
-        );
+    private WriteOutcome Run(WriteCommand write, int ordinal, TimeSpan limit, bool findsKeys, CancellationToken interruption)
+    {
+        var rights = new WriteRights(MayChangeSchema: false, write.Role, DatabaseOptions.RememberedBytesMax)
+        {
+            IsTentative = true,
+            FindsKeys = findsKeys,
+            Interruption = interruption,
+        };
+        return Writer.Execute(write, ordinal, rights, limit);
+    }
 }

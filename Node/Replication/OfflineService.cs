@@ -48,6 +48,11 @@ internal sealed class OfflineService : IOfflineHost, IDisposable
 
     bool IOfflineHost.IsUpToDate => _isUpToDate;
 
+    /// <summary>Why this node serves no clients, or null.</summary>
+    public Failure? Refusal => _replica.Availability.Refusal();
+
+    public string IdOf(string database) => $"{_replica.Writes.Applied.ClusterId:N}/{_replica.Databases.CreationOf(database)}";
+
     /// <summary>Called every few dozen milliseconds.</summary>
     /// <param name="isUpToDate">Whether this node knows a leader, and has nearly caught up.</param>
     /// <exception cref="StorageFailedException">The outbox cannot be written: the node must stop.</exception>

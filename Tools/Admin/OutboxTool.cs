@@ -12,8 +12,19 @@ internal static class OutboxTool
     public static Command Create()
     {
         var retry = new Option<string>("--retry") { Description = "Submit this conflict again, with your token", HelpName = "id" };
-        var acceptsKeys = new Option<bool>("--accept-keys") { Description = "With --retry: accept other keys than its client was told" };
+        var retryAll = new Option<bool>("--retry-all")
+        {
+            Description = "The same for all conflicts of a database, and the writes behind them",
+        };
+        var acceptsKeys = new Option<bool>("--accept-keys")
+        {
+            Description = "Let them get other keys than their clients were told. Writes that contain the old keys are not changed",
+        };
         var discard = new Option<string>("--discard") { Description = "Delete this conflict, or this write behind one", HelpName = "id" };
+        var discardAll = new Option<bool>("--discard-all")
+        {
+            Description = "Delete all conflicts of a database, and the writes they block",
+        };
         var database = new Option<string>("--database")
         {
             Description = "The database [default: all for the list, otherwise main]",
@@ -35,21 +46,21 @@ internal static class OutboxTool
         )
         {
             retry,
+            retryAll,
             acceptsKeys,
             discard,
+            discardAll,
             database,
             limit,
         };
         command.Validators.Add(result =>
         {
-            if (
-                result.GetResult(retry) is null
-                    ? result.GetResult(acceptsKeys) is { Implicit: false }
-                    : result.GetResult(discard) is not null
-            )
+            if (CountOf(retry, retryAll, discard, discardAll) > 1 || CountOf(acceptsKeys) > CountOf(retry, retryAll))
             {
-                result.AddError("--retry and --discard cannot be combined, and --accept-keys needs --retry.");
+                result.AddError("Use only one of --retry, --retry-all, --discard and --discard-all; --accept-keys needs a retry.");
             }
+
+            int CountOf(params Option[] options) => options.Count(option => result.GetResult(option) is { Implicit: false });
         });
         connection.AddTo(command, hasTable: true);
         command.SetTool(
@@ -59,17 +70,21 @@ internal static class OutboxTool
                 using var client = settings.Connect();
                 var node = settings.Urls is [var first, ..] ? first : settings.NodeAt(0);
                 var scope = parsed.GetValue(database) is { } name ? $"&database={Uri.EscapeDataString(name)}" : "";
-                if ((parsed.GetValue(retry) ?? parsed.GetValue(discard)) is not { } id)
+                var id = parsed.GetValue(retry) ?? parsed.GetValue(discard);
+                if (id is null && !parsed.GetValue(retryAll) && !parsed.GetValue(discardAll))
                 {
                     Show(await client.GetOutboxAsync(node, $"limit={parsed.GetValue(limit)}{scope}", cancellation), settings, output);
                     return ExitCode.Success;
                 }
 
-                var isRetry = parsed.GetValue(retry) is not null;
-                var parameters = $"id={Uri.EscapeDataString(id)}{scope}{(parsed.GetValue(acceptsKeys) ? "&accept_keys=true" : "")}";
+                var isRetry = parsed.GetValue(retry) is not null || parsed.GetValue(retryAll);
+                var parameters = (id is null ? "all=true" : $"id={Uri.EscapeDataString(id)}") + scope;
+                parameters += parsed.GetValue(acceptsKeys) ? "&accept_keys=true" : "";
                 await client.ChangeOutboxAsync(node, isRetry ? "retry" : "discard", parameters, cancellation);
                 await (settings.Json || settings.Csv ? TextWriter.Null : output).WriteLineAsync(
-                    isRetry ? $"{id} will be submitted again. If it fails, it is listed as a conflict." : $"Discarded {id}."
+                    !isRetry ? "Discarded."
+                    : parsed.GetValue(acceptsKeys) ? "Retrying with any keys. Check the rows that refer to the old ones."
+                    : "Retrying. A write that fails is listed as a conflict again."
                 );
                 return ExitCode.Success;
             }

@@ -36,6 +36,8 @@ internal sealed class RandomCommands(int seed)
                     ? new(new(Bytes(16)), Long(), Long(), Long())
                     {
                         After = Long(),
+                        Seen = Long(),
+                        IsRepetition = Next(2) == 0,
                         TimeMs = Next(2) == 0 ? null : Next(1000),
                         Seed = (ulong)Long(),
                     }

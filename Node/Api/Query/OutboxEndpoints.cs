@@ -29,7 +29,7 @@ internal static class OutboxEndpoints
     private static IResult List(HttpContext context, ClusterNode node, Gates gates)
     {
         using var slot = gates.Requests.Enter(context);
-        var parameters = ReadParameters(context, "database", "id", "state", "limit");
+        var parameters = ReadParameters(context, node, "database", "id", "state", "limit");
         var database = parameters.ContainsKey("database") ? DatabaseOf(context, parameters) : null;
         var (id, state) = (parameters.GetValueOrDefault("id"), parameters.GetValueOrDefault("state"));
         var limit = DefaultLimit;
@@ -64,20 +64,16 @@ internal static class OutboxEndpoints
 
     private static IResult Retry(HttpContext context, ClusterNode node)
     {
-        var parameters = ReadParameters(context, "database", "id", "accept_keys");
-        var acceptsKeys = parameters.GetValueOrDefault("accept_keys") switch
-        {
-            null or "false" => false,
-            "true" => true,
-            _ => throw Bad("\"accept_keys\" must be true or false"),
-        };
+        var parameters = ReadParameters(context, node, "database", "id", "all", "accept_keys");
+        var (database, acceptsKeys) = (DatabaseOf(context, parameters), IsSet(parameters, "accept_keys"));
         var access = ClientAccess.Of(context);
-        return Answer(node.Offline.Outbox.Retry(DatabaseOf(context, parameters), IdOf(parameters), Change));
+        return Answer(node.Offline.Outbox.Retry(database, IdOf(parameters), Change));
 
-        // The write's own token may be the cause of the conflict.
+        // The write's own token or database may be the cause of the conflict.
         OfflineWrite Change(OfflineWrite write) =>
             write with
             {
+                DatabaseId = node.Offline.IdOf(database),
                 TokenHash = access.Token?.Hash ?? default,
                 Command = write.Command with
                 {
@@ -91,23 +87,37 @@ internal static class OutboxEndpoints
 
     private static IResult Discard(HttpContext context, ClusterNode node)
     {
-        var parameters = ReadParameters(context, "database", "id");
+        var parameters = ReadParameters(context, node, "database", "id", "all");
         return Answer(node.Offline.Outbox.Discard(DatabaseOf(context, parameters), IdOf(parameters)));
     }
 
     private static IResult Answer(Failure? failure) => failure is null ? Results.NoContent() : Problem.ToResult(failure);
 
-    private static Dictionary<string, string> ReadParameters(HttpContext context, params string[] known) =>
-        context.Request.Query.ToDictionary(
-            parameter => parameter.Key,
-            parameter =>
-                known.Contains(parameter.Key) && parameter.Value is [{ } value]
-                    ? value
-                    : throw Bad($"The parameter \"{parameter.Key}\" is unknown or repeated; the parameters are {string.Join(", ", known)}")
-        );
+    /// <summary>Also rejects the request if this node has no data, and so cannot know whether the client needs a token.</summary>
+    private static Dictionary<string, string> ReadParameters(HttpContext context, ClusterNode node, params string[] known) =>
+        node.Tokens is null && !ClientAccess.Of(context).IsApplication && node.Offline.Refusal is { } refusal
+            ? throw new RequestRejectedException(refusal)
+            : context.Request.Query.ToDictionary(
+                parameter => parameter.Key,
+                parameter =>
+                    known.Contains(parameter.Key) && parameter.Value is [{ } value]
+                        ? value
+                        : throw Bad($"The parameter \"{parameter.Key}\" is unknown or repeated; use {string.Join(", ", known)}")
+            );
 
-    private static string IdOf(Dictionary<string, string> parameters) =>
-        parameters.GetValueOrDefault("id") ?? throw Bad("The parameter \"id\" is missing; GET /outbox lists the ids");
+    private static bool IsSet(Dictionary<string, string> parameters, string name) =>
+        parameters.GetValueOrDefault(name) switch
+        {
+            null or "false" => false,
+            "true" => true,
+            _ => throw Bad($"\"{name}\" must be true or false"),
+        };
+
+    /// <summary>Null for all writes of the database.</summary>
+    private static string? IdOf(Dictionary<string, string> parameters) =>
+        parameters.GetValueOrDefault("id") is var id && IsSet(parameters, "all") == id is null
+            ? id
+            : throw Bad("The request needs either \"id\", which GET /outbox lists, or all=true");
 
     private static string DatabaseOf(HttpContext context, Dictionary<string, string> parameters)
     {

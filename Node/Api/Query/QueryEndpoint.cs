@@ -77,7 +77,7 @@ internal sealed class QueryEndpoint(
                 FailureCode.NoSuchWrite,
                 $"Node {node.Id} does not know the write \"{id}\" in the database \"{database}\" (?database=). Ask the node that "
                     + $"accepted it; it keeps results for {QueuedWrites.KeptFor.TotalMinutes} minutes, or until it restarts. A write "
-                    + "that you sent with an \"id\" can be sent again: it is executed only once."
+                    + "that you sent with an \"id\" can be sent again: it is executed only once. GET /outbox lists offline writes."
             );
         await AnswerAsync(context, write).ConfigureAwait(false);
     }

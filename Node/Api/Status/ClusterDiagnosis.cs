@@ -123,8 +123,8 @@ internal static class ClusterDiagnosis
                 n =>
                     n.Outbox is { } o ? $"has offline writes that are not committed: {o.Waiting} waiting, {o.Conflicts} in conflict" : null,
                 "No offline writes are waiting.",
-                "They exist only on that node until it reaches a majority. Retry or discard conflicts on its Outbox page, or with "
-                    + "distdb outbox --url."
+                "They exist only on that node. It submits waiting writes by itself; retry or discard conflicts on the Outbox page, or "
+                    + "with distdb outbox --url."
             ),
         ];
     }

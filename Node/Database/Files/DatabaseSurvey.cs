@@ -38,7 +38,7 @@ internal sealed class DatabaseSurvey(DatabaseCache databases, DatabaseList list,
 
         Note(DatabaseName.Cluster, (cluster.AppliedIndex, cluster.AppliedTimeMs));
         var files = Directory.EnumerateFiles(databases.Folder).Select(Path.GetFileName).ToHashSet();
-        foreach (var (name, isDropped, _) in registered)
+        foreach (var (name, isDropped, _, _) in registered)
         {
             var file = name + DatabaseFile.Extension;
             if (isDropped && files.Overlaps([file, file + "-wal", file + "-shm"]))

@@ -11,6 +11,7 @@ internal static unsafe class ConnectionCallbacks
     private const long ReservedRowid = long.MaxValue;
     private const long AutomergeRowid = 2;
     private const int ActionDelete = 9;
+    private const int ActionUpdate = 23;
 
     /// <summary>
     /// Installs the callbacks. Called once for each connection, because installing the authorizer again would invalidate all prepared
@@ -67,6 +68,11 @@ internal static unsafe class ConnectionCallbacks
     [UnmanagedCallersOnly]
     private static void RowChanged(nint context, int action, byte* schema, byte* table, long rowid)
     {
+        if (action == ActionUpdate && Target(context).WatchedRow is { } row && row.Rowid == rowid)
+        {
+            row.IsUpdated |= Sqlite3.Text(table) == row.Table;
+        }
+
         if (rowid == ReservedRowid && action != ActionDelete)
         {
             Target(context).ReservedRowidUsed = true;

@@ -17,8 +17,9 @@ internal sealed class ClusterState(Connection connection) : IDisposable
         // The members in the log's format, so that snapshots contain them.
         "CREATE TABLE IF NOT EXISTS _distdb_membership(id INTEGER PRIMARY KEY CHECK (id = 1), members BLOB NOT NULL)",
         // See DatabaseRegistry.
-        "CREATE TABLE IF NOT EXISTS _distdb_databases(name TEXT PRIMARY KEY, dropped INTEGER, foreign_keys INTEGER NOT NULL) WITHOUT ROWID",
-        "INSERT OR IGNORE INTO _distdb_databases VALUES ('history_query', NULL, 1), ('main', NULL, 1)",
+        "CREATE TABLE IF NOT EXISTS _distdb_databases(name TEXT PRIMARY KEY, dropped INTEGER, foreign_keys INTEGER NOT NULL, "
+            + "created INTEGER NOT NULL) WITHOUT ROWID",
+        "INSERT OR IGNORE INTO _distdb_databases VALUES ('history_query', NULL, 1, 0), ('main', NULL, 1, 0)",
         // The SQLite that executes entries from "since" on, and the previous one; see SqliteSelector.
         "CREATE TABLE IF NOT EXISTS _distdb_sqlite(id INTEGER PRIMARY KEY CHECK (id = 1), library TEXT NOT NULL, "
             + "since INTEGER NOT NULL, previous TEXT)",

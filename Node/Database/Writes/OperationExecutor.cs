@@ -40,7 +40,7 @@ internal sealed class OperationExecutor(ClusterState state)
             case LoadDatabaseOperation { Name: var name, Staging: var staging, ForeignKeys: var foreignKeys }:
                 if (!state.Registry.Contains(name))
                 {
-                    state.Registry.Add(name, foreignKeys);
+                    state.Registry.Add(name, foreignKeys, entry.Index);
                 }
 
                 state.Registry.Drop(staging, entry.Index);
@@ -48,7 +48,7 @@ internal sealed class OperationExecutor(ClusterState state)
             case CreateDatabaseOperation { Name: var name, IfNotExists: var isOptional, ForeignKeys: var foreignKeys }:
                 if (!state.Registry.Contains(name))
                 {
-                    state.Registry.Add(name, foreignKeys);
+                    state.Registry.Add(name, foreignKeys, entry.Index);
                     return null;
                 }
 

@@ -1,3 +1,6 @@
+using System.Buffers.Binary;
+using System.Security.Cryptography;
+using System.Text;
 using DistDb.Node.Commands;
 
 namespace DistDb.Node.Database.Writes;
@@ -15,11 +18,28 @@ internal sealed class ReceiptStore(Connection connection) : IDisposable
     );
 
     private readonly InternalStatement _list = connection.CreateInternal(
-        "SELECT number FROM _distdb_receipts WHERE outbox = ?1 AND number BETWEEN ?2 AND ?3"
+        "SELECT number, request, time_ms FROM _distdb_receipts WHERE outbox = ?1 AND number BETWEEN ?2 AND ?3"
     );
 
-    private readonly InternalStatement _add = connection.CreateInternal("INSERT OR IGNORE INTO _distdb_receipts VALUES (?1, ?2)");
-    private readonly InternalStatement _trim = connection.CreateInternal("DELETE FROM _distdb_receipts WHERE outbox = ?1 AND number < ?2");
+    private readonly InternalStatement _add = connection.CreateInternal("INSERT OR IGNORE INTO _distdb_receipts VALUES (?1, ?2, ?3, ?4)");
+    private readonly InternalStatement _trim = connection.CreateInternal(
+        "DELETE FROM _distdb_receipts WHERE outbox = ?1 AND number < ?2 AND (request = 0 OR number < ?3)"
+    );
+
+    /// <summary>The <see cref="Receipt.Request"/> of a write; 0 if it has no idempotency key.</summary>
+    public static long RequestOf(WriteCommand write) =>
+        write.IdempotencyKey is { } key
+            ? BinaryPrimitives.ReadInt64LittleEndian(
+                SHA256.HashData([.. IdempotencyStore.Fingerprint(write), .. Encoding.UTF8.GetBytes(key)])
+            )
+            : 0;
+
+    /// <summary>Whether a write was executed, or has left its outbox for another reason.</summary>
+    public bool IsDecided(OfflineContext write)
+    {
+        var outbox = write.Outbox.ToByteArray();
+        return write.Number < ReadOutbox(outbox).Settled || List(outbox, write.Number, write.Number).Count > 0;
+    }
 
     /// <summary>Whether a write may be executed. Only the leader asks, because a replay from a backup has no receipts.</summary>
     public bool Accepts(OfflineContext write)
@@ -30,14 +50,15 @@ internal sealed class ReceiptStore(Connection connection) : IDisposable
     }
 
     /// <summary>Records a fence, or a write that has succeeded.</summary>
-    public void Store(OfflineContext write)
+    public void Store(WriteCommand command, EntryContext entry)
     {
+        var write = command.Offline!;
         var outbox = write.Outbox.ToByteArray();
         _storeOutbox.Bind(1, outbox).Bind(2, write.IsFence ? write.Epoch : 0).Bind(3, write.Settled).Run();
-        _trim.Bind(1, outbox).Bind(2, write.Settled).Run();
+        _trim.Bind(1, outbox).Bind(2, write.Settled).Bind(3, write.Seen).Run();
         if (!write.IsFence)
         {
-            _add.Bind(1, outbox).Bind(2, write.Number).Run();
+            _add.Bind(1, outbox).Bind(2, write.Number).Bind(3, write.TimeMs is null ? RequestOf(command) : 0).Bind(4, entry.TimeMs).Run();
         }
     }
 
@@ -64,15 +85,15 @@ internal sealed class ReceiptStore(Connection connection) : IDisposable
         return state;
     }
 
-    private HashSet<long> List(byte[] outbox, long first, long last)
+    private List<Receipt> List(byte[] outbox, long first, long last)
     {
-        HashSet<long> numbers = [];
+        List<Receipt> receipts = [];
         _list.Bind(1, outbox).Bind(2, first).Bind(3, last);
         while (_list.Step())
         {
-            numbers.Add(_list.Integer(0));
+            receipts.Add(new(_list.Integer(0), _list.Integer(1), _list.Integer(2)));
         }
 
-        return numbers;
+        return receipts;
     }
 }

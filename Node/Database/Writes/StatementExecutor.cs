@@ -50,9 +50,6 @@ internal sealed class StatementExecutor(
     /// <summary>Whether the write's statements only read, delete or drop. Their triggers may do more.</summary>
     public bool OnlyDeletes { get; private set; }
 
-    /// <summary>Whether the results of the write's inserts get their <see cref="StatementResult.Keys"/>.</summary>
-    public bool FindsKeys { get; set; }
-
     /// <inheritdoc cref="StatementRunner.KeptBytesLeft"/>
     public long KeptBytesLeft => _runner.KeptBytesLeft;
 
@@ -72,7 +69,6 @@ internal sealed class StatementExecutor(
     /// <summary>Ends the statements of a write, and with them their settings and limits.</summary>
     public void End()
     {
-        FindsKeys = false;
         settings.Reset();
         connection.Limit.Clear();
     }
@@ -137,6 +133,8 @@ internal sealed class StatementExecutor(
         }
 
         var kind = prepared.Kind;
+        var inserted = kind == StatementKind.RowWrite && prepared.Summary.Operation == "INSERT" ? prepared.Summary.Table : null;
+        connection.WatchedRow = inserted is not null && statement.ExpectedKeys?.Rowid is { } told ? new(inserted, told) : null;
         long? schemaVersion;
         AlterTableCheck? alterTable;
         _summaries.Add(prepared.Summary);
@@ -201,9 +199,9 @@ internal sealed class StatementExecutor(
             prepared.Release();
         }
 
-        if (FindsKeys && kind == StatementKind.RowWrite && prepared.Summary is { Operation: "INSERT", Table: { } target })
+        if (inserted is not null && (rights.FindsKeys || statement.ExpectedKeys is not null))
         {
-            result = result with { Keys = FindKeys(target, result) };
+            result = result with { Keys = FindKeys(inserted, result, rights) };
         }
 
         if (!kind.ChangesSchema())
@@ -285,10 +283,11 @@ internal sealed class StatementExecutor(
         }
     }
 
-    private GeneratedKeys FindKeys(string table, StatementResult result)
+    private GeneratedKeys FindKeys(string table, StatementResult result, WriteRights rights)
     {
-        var rowid = connection.Counters.InsertedRowid;
-        var isHidden = rowid is not null && connection.ReadTexts(FindRowidKey, table).Count == 0;
+        // An upsert may update the row that it has inserted tentatively, if another node has created that in the meantime.
+        var rowid = connection.Counters.InsertedRowid ?? (connection.WatchedRow is { IsUpdated: true } row ? row.Rowid : null);
+        var isHidden = rights.FindsKeys && rowid is not null && connection.ReadTexts(FindRowidKey, table).Count == 0;
         return new(isHidden ? null : rowid, GeneratedKeys.ValuesOf(result)) { HasHiddenRowid = isHidden };
     }
 

@@ -37,12 +37,12 @@ internal sealed class WriteExecutor(
                 : ExecuteOperation(entry, command, operation, ordinal, rights);
         }
 
-        if (command.Offline is { IsFence: true } fence)
+        if (command.Offline is { IsFence: true })
         {
-            return ExecuteFence(entry, fence, ordinal);
+            return ExecuteFence(entry, command, ordinal);
         }
 
-        if (command.Offline is { } offline && !_receipts.Accepts(offline))
+        if (command.Offline is { } offline && (rights.IsTentative ? _receipts.IsDecided(offline) : !_receipts.Accepts(offline)))
         {
             return new WriteOutcome.Failed(OfflineContext.Superseded);
         }
@@ -67,6 +67,13 @@ internal sealed class WriteExecutor(
                 : known;
         }
 
+        if (command.Offline is { IsRepetition: true })
+        {
+            return command.Statements.Any(statement => statement.ExpectedKeys is not null)
+                ? new WriteOutcome.Failed(GeneratedKeys.Expired)
+                : new WriteOutcome.Duplicate([], Index: 0);
+        }
+
         try
         {
             return ExecuteStatements(entry, command, ordinal, rights, limit);
@@ -88,9 +95,9 @@ internal sealed class WriteExecutor(
                 : new WriteOutcome.Succeeded([], write.Effect);
         }
 
-        if (command.Offline is { IsFence: true } fence)
+        if (command.Offline is { IsFence: true })
         {
-            return ExecuteFence(entry, fence, ordinal);
+            return ExecuteFence(entry, command, ordinal);
         }
 
         try
@@ -122,15 +129,10 @@ internal sealed class WriteExecutor(
             ? NoMemorySetApart(size)
             : GeneratedKeys.Compare(command, results, "It was already executed with these keys, by another request with the same id.");
 
-    /// <summary>Stores a write's receipt if it is offline, and its results if it has an idempotency key.</summary>
+    /// <summary>Stores a write's results if it has an idempotency key.</summary>
     /// <returns>Why the write must fail, or null.</returns>
     private Failure? Remember(EntryContext entry, WriteCommand command, StatementResult[] results, long bytesMax = long.MaxValue)
     {
-        if (command.Offline is { } offline)
-        {
-            _receipts.Store(offline);
-        }
-
         if (command.IdempotencyKey is null)
         {
             return null;
@@ -175,12 +177,12 @@ internal sealed class WriteExecutor(
         return new WriteOutcome.Succeeded([], default);
     }
 
-    private WriteOutcome.Succeeded ExecuteFence(EntryContext entry, OfflineContext fence, int ordinal)
+    private WriteOutcome.Succeeded ExecuteFence(EntryContext entry, WriteCommand fence, int ordinal)
     {
         savepoint.Begin(entry, ordinal);
-        _receipts.Store(fence);
+        _receipts.Store(fence, entry);
         savepoint.Release(entry);
-        return new([_receipts.Read(fence.Outbox).ToResult()], default);
+        return new([_receipts.Read(fence.Offline!.Outbox).ToResult()], default);
     }
 
     private WriteOutcome ExecuteStatements(EntryContext entry, WriteCommand command, int ordinal, WriteRights rights, TimeSpan limit)
@@ -189,11 +191,11 @@ internal sealed class WriteExecutor(
         savepoint.Begin(entry, ordinal, command);
         statements.SetLimits(limit, resultBytesMax, rights);
         var results = new StatementResult[command.Statements.Count];
-        var findsKeys = command.Offline?.TimeMs is not null;
-        var collectRows = command.Interactive is null && (!rights.DiscardsRows || command.IdempotencyKey is not null || findsKeys);
-        var failure = RunStatements(command, rights, collectRows, findsKeys, results)
+        var hasKeys = command.Offline?.TimeMs is not null;
+        var collectRows = command.Interactive is null && (!rights.DiscardsRows || command.IdempotencyKey is not null || hasKeys);
+        var failure = RunStatements(command, rights, collectRows, results)
             ?? (statements.KeptBytesLeft < 0 ? NoMemorySetApart(rights.ResultBytesMax - statements.KeptBytesLeft) : null)
-            ?? (findsKeys ? GeneratedKeys.Compare(command, results, "Nothing was changed.") : null);
+            ?? (hasKeys ? GeneratedKeys.Compare(command, results, "Nothing was changed.") : null);
         if (failure is not null)
         {
             savepoint.Rollback();
@@ -217,6 +219,11 @@ internal sealed class WriteExecutor(
             return new WriteOutcome.Failed(tooLarge);
         }
 
+        if (command.Offline is not null && !rights.IsTentative)
+        {
+            _receipts.Store(command, entry);
+        }
+
         savepoint.Release(entry);
         return new WriteOutcome.Succeeded(results, effect) { Summary = statements.Summary, OnlyReads = statements.OnlyReads };
     }
@@ -235,7 +242,7 @@ internal sealed class WriteExecutor(
 
         // The stored result for an idempotency key includes the rows.
         collectRows |= command.IdempotencyKey is not null;
-        var failure = RunStatements(command, new(MayChangeSchema: true), collectRows, findsKeys: false, results);
+        var failure = RunStatements(command, new(MayChangeSchema: true), collectRows, results);
         if (failure is not null)
         {
             savepoint.Rollback();
@@ -244,16 +251,20 @@ internal sealed class WriteExecutor(
 
         var effect = Observe(results);
         _ = Remember(entry, command, command.Interactive is null ? results : []);
+        if (command.Offline is not null)
+        {
+            _receipts.Store(command, entry);
+        }
+
         savepoint.Release(entry);
         return new WriteOutcome.Succeeded(results, effect);
     }
 
     /// <summary>Executes a write's statements in order, up to the first that fails.</summary>
-    private Failure? RunStatements(WriteCommand command, WriteRights rights, bool collectRows, bool findsKeys, StatementResult[] results)
+    private Failure? RunStatements(WriteCommand command, WriteRights rights, bool collectRows, StatementResult[] results)
     {
         interactive.ClearSavepoints();
         statements.Begin(command.WithoutForeignKeys);
-        statements.FindsKeys = findsKeys;
         var dependent = DependentStatements.Of(command, statements);
         try
         {

@@ -12,6 +12,12 @@ internal readonly record struct WriteRights(bool MayChangeSchema, TokenRole Role
     /// </summary>
     public WriteEffect? Expected { get; init; }
 
+    /// <summary>Whether it is executed on a tentative copy, where fences do not apply, and it leaves no receipt.</summary>
+    public bool IsTentative { get; init; }
+
+    /// <summary>Whether the results of all its inserts get their <see cref="StatementResult.Keys"/>.</summary>
+    public bool FindsKeys { get; init; }
+
     /// <summary>Ends its time limit early.</summary>
     public CancellationToken Interruption { get; init; }
 

@@ -16,6 +16,9 @@ internal interface IOfflineHost
     /// <summary>Returns a seed for the random numbers of a write.</summary>
     ulong CreateSeed();
 
+    /// <summary>Distinguishes a database from earlier ones with its name, and from those of other clusters.</summary>
+    string IdOf(string database);
+
     /// <summary>Replicates a write.</summary>
     /// <param name="memory">Memory reservation for the result rows; null for no limit.</param>
     /// <param name="abandoned">Ends the wait with what is known about the write.</param>

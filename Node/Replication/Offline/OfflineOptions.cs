@@ -12,6 +12,9 @@ internal sealed record OfflineOptions
     /// <summary>A node is cut off if it has not known a leader for this long. Default 1 s, which is enough for an election.</summary>
     public TimeSpan LeaderlessMax { get; init; } = TimeSpan.FromSeconds(1);
 
+    /// <summary>How long a write waits for the last batch of the outbox, so that it need not go behind it. Default 2 s.</summary>
+    public TimeSpan DrainWaitMax { get; init; } = TimeSpan.FromSeconds(2);
+
     /// <summary>The pause after a submission that has made no progress. Default 500 ms.</summary>
     public TimeSpan RetryInterval { get; init; } = TimeSpan.FromMilliseconds(500);
 

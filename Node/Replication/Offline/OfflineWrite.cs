@@ -1,4 +1,6 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Database.Writes;
 using DistDb.Node.Raft;
 
 namespace DistDb.Node.Replication.Offline;
@@ -24,6 +26,12 @@ internal sealed record OfflineWrite(string Id, WriteCommand Command, IReadOnlyLi
     /// <summary>SHA-256 of its client's token; empty if there was none.</summary>
     public ReadOnlyMemory<byte> TokenHash { get; init; }
 
+    /// <inheritdoc cref="IOfflineHost.IdOf"/>
+    public string DatabaseId { get; init; } = "";
+
+    /// <inheritdoc cref="ReceiptStore.RequestOf"/>
+    public long Request { get; } = ReceiptStore.RequestOf(Command);
+
     /// <summary>Why the cluster has rejected it; null while it waits.</summary>
     public OfflineConflict? Conflict { get; init; }
 
@@ -37,6 +45,20 @@ internal sealed record OfflineWrite(string Id, WriteCommand Command, IReadOnlyLi
 
     /// <summary>Its approximate size in memory.</summary>
     public long Bytes => OverheadBytes + WriteSize.Of(Command.Statements) + Results.Sum(WriteSize.Of);
+
+    /// <summary>Whether its client was told keys.</summary>
+    public bool HasKeys => Command.Statements.Any(statement => statement.ExpectedKeys is not null);
+
+    /// <summary>Whether a first attempt with the same <see cref="Request"/> was recent enough for its idempotency key to count.</summary>
+    public bool Repeats(Receipt attempt) =>
+        Command.Offline!.TimeMs - attempt.TimeMs < (long)DatabaseOptions.RequestRetention.TotalMilliseconds;
+
+    /// <summary>Returns it with another context.</summary>
+    public OfflineWrite With(Func<OfflineContext, OfflineContext> change) =>
+        this with
+        {
+            Command = Command with { Offline = change(Command.Offline!) },
+        };
 }
 
 /// <summary>The rejection of a write from the outbox.</summary>

@@ -15,6 +15,8 @@ internal sealed class OfflineWriter(Outbox outbox, IOfflineHost host, OfflineOpt
 {
     private const ConfigureAwaitOptions InContext = ConfigureAwaitOptions.ContinueOnCapturedContext;
 
+    private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(10);
+
     private static readonly WriteResult.NotDone _schemaChange = new(
         new(
             FailureCode.NoQuorum,
@@ -117,12 +119,26 @@ internal sealed class OfflineWriter(Outbox outbox, IOfflineHost host, OfflineOpt
         }
     }
 
+    /// <summary>
+    /// Under steady load, each write would otherwise find the one before it in the outbox, and none would be committed at once.
+    /// </summary>
+    private async Task WaitUntilEmptyAsync(string database)
+    {
+        var deadline = time.DeadlineAfter(options.DrainWaitMax);
+        while (host.IsUpToDate && outbox.IsNearlyEmpty(database) && !deadline.HasPassed)
+        {
+            await Task.Delay(_pollInterval, time).ConfigureAwait(InContext);
+        }
+    }
+
     private async Task<WriteResult> ExecuteAsync(Request request)
     {
         var (database, timeMs) = (request.Write.Database, Math.Max(0, time.GetUtcNow().ToUnixTimeMilliseconds()));
+        await WaitUntilEmptyAsync(database).ConfigureAwait(InContext);
+        var databaseId = host.IdOf(database);
         var (context, isFirst) = outbox.Begin(database);
         var write = request.Write with { Offline = context with { Seed = host.CreateSeed() } };
-        var isAdded = false;
+        var (isAdded, isApplied) = (false, false);
         WriteResult? doubt = null;
         WriteResult result;
         try
@@ -135,6 +151,7 @@ internal sealed class OfflineWriter(Outbox outbox, IOfflineHost host, OfflineOpt
                 var code = (result as WriteResult.NotDone)?.Failure.Code;
                 if (code is not (FailureCode.NoQuorum or FailureCode.NotReady or FailureCode.OutcomeUnknown))
                 {
+                    isApplied = result is WriteResult.Done { IsDuplicate: false };
                     return result;
                 }
 
@@ -148,7 +165,7 @@ internal sealed class OfflineWriter(Outbox outbox, IOfflineHost host, OfflineOpt
         {
             if (!isAdded)
             {
-                outbox.Abandon(database, context.Number);
+                outbox.End(database, context, isApplied);
             }
         }
 
@@ -174,19 +191,20 @@ internal sealed class OfflineWriter(Outbox outbox, IOfflineHost host, OfflineOpt
             [
                 .. write.Statements.Zip(tentative.Results, (s, r) => r.Keys is { IsEmpty: false } ? s with { ExpectedKeys = r.Keys } : s),
             ];
-            if (doubt is not null && statements.Any(statement => statement.ExpectedKeys is not null))
-            {
-                // The leader may have executed it with other keys than the client would be told.
-                return doubt;
-            }
-
             var id = write.IdempotencyKey ?? Guid.NewGuid().ToString("N");
             var kept = new OfflineWrite(id, write with { Statements = statements }, tentative.Results)
             {
                 Index = tentative.Index,
                 Timeout = request.Timeout,
                 TokenHash = request.TokenHash,
+                DatabaseId = databaseId,
             };
+            if (doubt is not null && kept.HasKeys)
+            {
+                // The leader may have executed it with other keys than the client would be told.
+                return doubt;
+            }
+
             try
             {
                 isAdded = outbox.TryAdd(kept, isInDoubt: doubt is not null);

@@ -14,7 +14,8 @@ namespace DistDb.Node.Replication.Offline;
 /// <item>The fence returns the receipts, so the outbox knows which of its writes were executed. It sends the others, once.</item>
 /// <item>A receipt is deleted only after its write has left the disk (<see cref="OfflineContext.Settled"/>).</item>
 /// </list>
-/// <para>Each write names the one before it, so none overtakes a write that has failed.</para>
+/// <para>Each write names the one before it, so none overtakes a write that has failed. If a client repeats a first attempt whose outcome
+/// it has not learned, the receipt of that attempt identifies the repetition (<see cref="OfflineContext.Seen"/>).</para>
 /// </summary>
 internal sealed class Outbox : IDisposable
 {
@@ -31,6 +32,9 @@ internal sealed class Outbox : IDisposable
     private readonly OfflineOptions _options;
     private readonly WaitingWrites _size;
     private readonly SortedDictionary<string, Queue> _queues = new(StringComparer.Ordinal);
+
+    // For each database, the OfflineContext.Seen of a write that begins now.
+    private readonly Dictionary<string, long> _seen = [];
     private (Guid Id, long Next)? _numbers;
     private long _lastPosition;
     private volatile ExceptionDispatchInfo? _failure;
@@ -55,7 +59,7 @@ internal sealed class Outbox : IDisposable
     /// <summary>The totals of all databases. Reading them never waits for the disk.</summary>
     public OutboxTotals Totals { get; private set; } = new(0, 0, 0);
 
-    /// <summary>Begins an offline write. It ends with <see cref="TryAdd"/> or <see cref="Abandon"/>.</summary>
+    /// <summary>Begins an offline write. It ends with <see cref="TryAdd"/> or <see cref="End"/>.</summary>
     /// <returns>Its context, and whether it may be sent to the leader at once, because nothing must precede it.</returns>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public (OfflineContext Context, bool IsFirst) Begin(string database)
@@ -64,8 +68,10 @@ internal sealed class Outbox : IDisposable
         {
             var (id, number) = Draw();
             var queue = QueueOf(database);
-            queue.Unsettled.Add(number);
-            return (new(id, number, number, queue.Unsettled.Min), queue.WaitingCount == 0 && !IsBlocked(queue));
+            queue.Unsettled.Add(number, _seen.GetValueOrDefault(database));
+            var (settled, seen) = queue.Unsettled.First();
+            var isFirst = queue.WaitingCount == 0 && !IsBlocked(queue);
+            return (new(id, number, number, settled) { Seen = isFirst ? seen : 0 }, isFirst);
         }
     }
 
@@ -89,14 +95,20 @@ internal sealed class Outbox : IDisposable
     }
 
     /// <summary>Ends a write that has begun and was not added.</summary>
-    public void Abandon(string database, long number)
+    /// <param name="isApplied">Whether this node has applied it, and with it all earlier entries of its database.</param>
+    public void End(string database, OfflineContext write, bool isApplied)
     {
         lock (_lock)
         {
+            if (isApplied)
+            {
+                _seen[database] = Math.Max(_seen.GetValueOrDefault(database), write.Settled);
+            }
+
             // After a failure, it may be on disk.
             if (_failure is null)
             {
-                _queues[database].Unsettled.Remove(number);
+                _queues[database].Unsettled.Remove(write.Number);
                 RemoveIfUnused(database);
             }
         }
@@ -111,12 +123,23 @@ internal sealed class Outbox : IDisposable
         }
     }
 
-    /// <summary>Whether a database has writes that are no conflicts.</summary>
-    public bool HasWaiting(string database)
+    /// <summary>The number of a database's writes that are no conflicts.</summary>
+    public int CountWaiting(string database)
     {
         lock (_lock)
         {
-            return _queues.GetValueOrDefault(database)?.WaitingCount > 0;
+            return _queues.GetValueOrDefault(database)?.WaitingCount ?? 0;
+        }
+    }
+
+    /// <summary>Whether a database has waiting writes that one round will probably commit.</summary>
+    public bool IsNearlyEmpty(string database)
+    {
+        lock (_lock)
+        {
+            return _queues.GetValueOrDefault(database) is { WaitingCount: > 0, Obstacle: null } queue
+                && queue.WaitingCount <= _options.BatchWritesMax
+                && !IsBlocked(queue);
         }
     }
 
@@ -134,49 +157,61 @@ internal sealed class Outbox : IDisposable
         }
     }
 
-    /// <summary>Makes a conflict wait again, in its old place.</summary>
+    /// <summary>Makes conflicts wait again, in their old places.</summary>
+    /// <param name="id">One conflict; null for all of the database. Then the writes behind them are changed too.</param>
     /// <param name="change">Returns the write to submit, for example with another token.</param>
     /// <returns>Why that is not possible, or null.</returns>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public Failure? Retry(string database, string id, Func<OfflineWrite, OfflineWrite> change)
+    public Failure? Retry(string database, string? id, Func<OfflineWrite, OfflineWrite> change)
     {
         lock (_lock)
         {
-            if (Find(database, id) is not { Conflict: not null } write)
-            {
-                return Refuse(database, id, "is not a conflict. Nothing was done; it is submitted automatically.");
-            }
-
-            // Its old number is settled.
-            write = change(write);
-            var command = write.Command with { Offline = write.Command.Offline! with { Number = Draw().Number } };
-            Change([write with { Command = command, Conflict = null }], []);
-            Rearranged?.Invoke(database);
-            return null;
-        }
-    }
-
-    /// <summary>Deletes a write that was certainly not executed: a conflict, or one that waits behind a conflict.</summary>
-    /// <returns>Why that is not possible, or null.</returns>
-    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public Failure? Discard(string database, string id)
-    {
-        lock (_lock)
-        {
-            if (
-                Find(database, id) is not { } write
-                || (write.Conflict is null && _queues[database] is var queue && (!IsBlocked(queue) || queue.HasDoubts || queue.IsSending))
-            )
+            var writes = Select(database, id);
+            if (Array.TrueForAll(writes, write => write.Conflict is null))
             {
                 return Refuse(
+                    writes,
                     database,
                     id,
-                    "may be on its way to the cluster. Nothing was done; only conflicts can be discarded, and the writes behind them "
-                        + "once this node has reached a majority. To undo a write, send another one."
+                    "There is no conflict to retry. Nothing was done; waiting writes are submitted automatically."
                 );
             }
 
-            Change([], [write]);
+            Change([.. writes.Select(change).Select(write => write.Conflict is null ? write : Renumber(write))], []);
+            Rearranged?.Invoke(database);
+            return null;
+        }
+
+        // The number of a conflict is settled.
+        OfflineWrite Renumber(OfflineWrite write) =>
+            write.With(context => context with { Number = Draw().Number }) with
+            {
+                Conflict = null,
+            };
+    }
+
+    /// <summary>Deletes writes that were certainly not executed: conflicts, and those that wait behind one.</summary>
+    /// <param name="id">One write; null for all such writes of the database.</param>
+    /// <returns>Why that is not possible, or null.</returns>
+    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
+    public Failure? Discard(string database, string? id)
+    {
+        lock (_lock)
+        {
+            var (selected, queue) = (Select(database, id), _queues.GetValueOrDefault(database));
+            OfflineWrite[] writes = [.. selected.Where(write => write.Conflict is not null || IsBlocked(queue!))];
+            if (writes.Length == 0 || ((queue!.HasDoubts || queue.IsSending) && Array.Exists(writes, write => write.Conflict is null)))
+            {
+                return Refuse(
+                    selected,
+                    database,
+                    id,
+                    "Waiting writes may be on their way to the cluster. Nothing was done; only conflicts can be discarded, and the writes "
+                        + "behind them once this node has reached a majority. To undo a write, send another one."
+                );
+            }
+
+            Change([], writes);
             RemoveIfUnused(database);
             Rearranged?.Invoke(database);
             return null;
@@ -217,7 +252,7 @@ internal sealed class Outbox : IDisposable
 
             var (id, epoch) = Draw();
             (queue.IsSending, queue.HasDoubts) = (true, false);
-            return new() { Database = database, Offline = new(id, Number: 0, epoch, queue.Unsettled.Min) };
+            return new() { Database = database, Offline = new(id, Number: 0, epoch, queue.Unsettled.First().Key) };
         }
     }
 
@@ -240,12 +275,28 @@ internal sealed class Outbox : IDisposable
                 queue.HasDoubts = true;
             }
 
-            OfflineWrite[] waiting = [.. queue.Writes.Values.Where(write => write.Conflict is null)];
-            Settle(
-                fence.Database,
-                [.. waiting.Where(write => receipts.Numbers.Contains(write.Number))],
-                [.. waiting.Where(write => write.Number < receipts.Settled).Select(write => write with { Conflict = new(_forgotten, now) })]
-            );
+            var numbers = receipts.All.Select(receipt => receipt.Number).ToHashSet();
+            var attempts = receipts.All.Where(receipt => receipt.Request != 0).ToLookup(receipt => receipt.Request);
+            List<OfflineWrite> committed = [];
+            List<OfflineWrite> changed = [];
+            foreach (var write in queue.Writes.Values.Where(write => write.Conflict is null))
+            {
+                var isRepetition = attempts[write.Request].Any(write.Repeats);
+                if (numbers.Contains(write.Number) || (isRepetition && !write.HasKeys))
+                {
+                    committed.Add(write);
+                }
+                else if (write.Number < receipts.Settled)
+                {
+                    changed.Add(write with { Conflict = new(_forgotten, now) });
+                }
+                else if (isRepetition && !write.Command.Offline!.IsRepetition)
+                {
+                    changed.Add(write.With(own => own with { IsRepetition = true }));
+                }
+            }
+
+            Settle(fence.Database, [.. committed], [.. changed]);
             return IsBlocked(queue) || queue.HasDoubts ? [] : CreateBatch(queue, context.Epoch);
         }
     }
@@ -294,7 +345,7 @@ internal sealed class Outbox : IDisposable
     private List<OfflineWrite> CreateBatch(Queue queue, long epoch)
     {
         List<OfflineWrite> batch = [];
-        long bytes = 0;
+        var (bytes, settled) = (0L, queue.Unsettled.FirstOrDefault().Key);
         foreach (var write in queue.Writes.Values.Where(write => write.Conflict is null).Take(_options.BatchWritesMax))
         {
             if ((bytes += write.Bytes) > BatchBytesMax && batch.Count > 0)
@@ -303,19 +354,18 @@ internal sealed class Outbox : IDisposable
             }
 
             var after = batch is [.., var last] ? last.Number : 0;
-            var context = write.Command.Offline! with { Epoch = epoch, Settled = queue.Unsettled.Min, After = after };
-            batch.Add(write with { Command = write.Command with { Offline = context } });
+            batch.Add(write.With(context => context with { Epoch = epoch, Settled = settled, After = after, Seen = 0 }));
         }
 
         return batch;
     }
 
-    private void Settle(string database, OfflineWrite[] committed, OfflineWrite[] conflicts)
+    private void Settle(string database, OfflineWrite[] committed, OfflineWrite[] changed)
     {
-        if (committed.Length + conflicts.Length > 0)
+        if (committed.Length + changed.Length > 0)
         {
-            Change(conflicts, committed);
-            if (conflicts.Length > 0 || _queues[database].WaitingCount == 0)
+            Change(changed, committed);
+            if (changed.Length > 0 || _queues[database].WaitingCount == 0)
             {
                 Rearranged?.Invoke(database);
             }
@@ -351,7 +401,7 @@ internal sealed class Outbox : IDisposable
         queue.ById.Add(write.Id, write);
         if (write.Conflict is null)
         {
-            queue.Unsettled.Add(write.Number);
+            queue.Unsettled[write.Number] = 0;
         }
 
         _lastPosition = Math.Max(_lastPosition, write.Position);
@@ -388,14 +438,19 @@ internal sealed class Outbox : IDisposable
         return (id, number);
     }
 
-    private Failure Refuse(string database, string id, string reason) =>
-        Find(database, id) is null
-            ? new(
+    private OfflineWrite[] Select(string database, string? id) =>
+        id is null ? [.. _queues.GetValueOrDefault(database)?.Writes.Values.AsEnumerable() ?? []]
+        : Find(database, id) is { } write ? [write]
+        : [];
+
+    private static Failure Refuse(OfflineWrite[] selected, string database, string? id, string reason) =>
+        selected.Length > 0
+            ? new(FailureCode.Conflict, reason)
+            : new(
                 FailureCode.NoSuchWrite,
-                $"This node's outbox has no write \"{id}\" to the database \"{database}\"; it may have been committed or discarded. "
-                    + "Nothing was done."
-            )
-            : new(FailureCode.Conflict, $"The write \"{id}\" {reason}");
+                $"This node's outbox has no write {(id is null ? "" : $"\"{id}\" ")}to the database \"{database}\"; it may have been "
+                    + "committed or discarded. Nothing was done."
+            );
 
     private bool IsBlocked(Queue queue) => !_options.ContinuesAfterConflict && queue.Writes.Count > queue.WaitingCount;
 
@@ -419,8 +474,8 @@ internal sealed class Outbox : IDisposable
 
         public Dictionary<string, OfflineWrite> ById { get; } = [];
 
-        /// <summary>The numbers of the waiting writes, and of those that have only begun.</summary>
-        public SortedSet<long> Unsettled { get; } = [];
+        /// <summary>The numbers of the waiting writes, and of those that have only begun, with what the replica had seen then.</summary>
+        public SortedDictionary<long, long> Unsettled { get; } = [];
 
         /// <summary>The writes that are no conflicts.</summary>
         public int WaitingCount { get; set; }

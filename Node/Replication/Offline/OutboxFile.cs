@@ -12,7 +12,7 @@ namespace DistDb.Node.Replication.Offline;
 /// The outbox in a SQLite file, which is created for the first offline write. Not thread safe.
 /// <code>
 /// outbox  id, first number of the last reservation
-/// writes  position, id, command (LogCommandCodec), results (ResultCodec), entry, timeout in ms, token hash,
+/// writes  position, id, command (LogCommandCodec), results (ResultCodec), entry, timeout in ms, token hash, id of the database,
 ///         and for a conflict: its time in ms, FailureCode, detail, SQLite's code, statement
 /// </code>
 /// </summary>
@@ -28,7 +28,7 @@ internal sealed class OutboxFile(string path) : IOutboxStore
         CREATE TABLE outbox(id BLOB NOT NULL, first_number INTEGER NOT NULL);
         CREATE TABLE writes(
             position INTEGER PRIMARY KEY, id TEXT NOT NULL, command BLOB NOT NULL, results BLOB NOT NULL, entry INTEGER NOT NULL,
-            timeout_ms INTEGER NOT NULL, token_hash BLOB NOT NULL,
+            timeout_ms INTEGER NOT NULL, token_hash BLOB NOT NULL, database_id TEXT NOT NULL,
             conflict_ms INTEGER, code INTEGER, detail TEXT, sqlite_code INTEGER, statement INTEGER);
         """;
 
@@ -55,7 +55,7 @@ internal sealed class OutboxFile(string path) : IOutboxStore
             Run(connection, "BEGIN IMMEDIATE");
             foreach (var write in saved)
             {
-                Run(connection, "REPLACE INTO writes VALUES ($0, $1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11)", ToRow(write));
+                Run(connection, "REPLACE INTO writes VALUES ($0, $1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12)", ToRow(write));
             }
 
             foreach (var write in deleted)
@@ -87,6 +87,7 @@ internal sealed class OutboxFile(string path) : IOutboxStore
             write.Index.Value,
             (long)write.Timeout.TotalMilliseconds,
             write.TokenHash.ToArray(),
+            write.DatabaseId,
             write.Conflict?.Time.ToUnixTimeMilliseconds(),
             (int?)failure?.Code,
             failure?.Detail,
@@ -104,11 +105,12 @@ internal sealed class OutboxFile(string path) : IOutboxStore
             Index = new(row.GetInt64(4)),
             Timeout = TimeSpan.FromMilliseconds(row.GetInt64(5)),
             TokenHash = (byte[])row[6],
-            Conflict = row.IsDBNull(7)
+            DatabaseId = row.GetString(7),
+            Conflict = row.IsDBNull(8)
                 ? null
                 : new(
-                    new((FailureCode)row.GetInt32(8), row.GetString(9), (int?)(row[10] as long?), (int?)(row[11] as long?)),
-                    DateTimeOffset.FromUnixTimeMilliseconds(row.GetInt64(7))
+                    new((FailureCode)row.GetInt32(9), row.GetString(10), (int?)(row[11] as long?), (int?)(row[12] as long?)),
+                    DateTimeOffset.FromUnixTimeMilliseconds(row.GetInt64(8))
                 ),
         };
     }

@@ -24,6 +24,12 @@ internal sealed partial class OutboxSubmitter(
     /// <summary>The batches of this many databases leave most of the pending writes to clients.</summary>
     private const int RoundsMax = 8;
 
+    private static readonly Failure _replaced = new(
+        FailureCode.NoSuchDatabase,
+        "The write was accepted for an earlier database with this name, or before the cluster was recovered or started from a backup. "
+            + "Check whether the data already has it before you retry it."
+    );
+
     private readonly Dictionary<string, Task> _rounds = [];
 
     // The database whose round has begun last. They take turns in the order of their names.
@@ -94,14 +100,14 @@ internal sealed partial class OutboxSubmitter(
         }
     }
 
-    /// <summary>Sends a batch, up to a write whose token is no longer valid.</summary>
+    /// <summary>Sends a batch, up to a write whose database or token is no longer the same.</summary>
     /// <returns>The writes before the first that has failed, and that one with its error.</returns>
     private async Task<(List<OfflineWrite> Committed, OfflineWrite? Failed, Failure? Failure)> SendAsync(List<OfflineWrite> batch)
     {
         List<Task<WriteResult>> answers = [];
         foreach (var write in batch)
         {
-            if (host.Authorize(write) is { } refusal)
+            if ((write.DatabaseId == host.IdOf(write.Database) ? host.Authorize(write) : _replaced) is { } refusal)
             {
                 answers.Add(Task.FromResult<WriteResult>(new WriteResult.NotDone(refusal)));
                 break;

@@ -31,7 +31,10 @@ internal sealed class TentativeCopies(
     /// <summary>A database of this size is copied in a few dozen milliseconds, so its copy is never outdated.</summary>
     private const long SmallBytesMax = 32 << 20;
 
-    /// <summary>The copy of a larger one may be outdated for this many times as long as it took to make.</summary>
+    /// <summary>The same for this many writes in the outbox.</summary>
+    private const int FewWritesMax = 1000;
+
+    /// <summary>A copy with more may be outdated for this many times as long as it took to make.</summary>
     private const int ReuseFactor = 10;
 
     // Also the lock for the properties of the slots.
@@ -58,7 +61,7 @@ internal sealed class TentativeCopies(
         CancellationToken cancellationToken
     )
     {
-        if (!outbox.HasWaiting(database))
+        if (outbox.CountWaiting(database) == 0)
         {
             return (null, position.AppliedOf(database), null);
         }
@@ -147,7 +150,7 @@ internal sealed class TentativeCopies(
         switch (outcome)
         {
             case WriteOutcome.Duplicate { Index: var index, Results: var results } when index <= copy.CopiedIndex:
-                return new WriteResult.Done(new(index), results);
+                return new WriteResult.Done(new(index), results) { IsDuplicate = true };
             case WriteOutcome.Failed { Failure: { ResultBytes: null } failure }:
                 return new WriteResult.NotDone(failure);
             case WriteOutcome.Failed:
@@ -252,8 +255,8 @@ internal sealed class TentativeCopies(
         bool MayLag(Copy copy) =>
             copy.Index >= minIndex
             && !copy.ReusedUntil.HasPassed
-            && databases.ByteCount(database) > SmallBytesMax
-            && outbox.HasWaiting(database);
+            && outbox.CountWaiting(database) is > 0 and var count
+            && (count > FewWritesMax || databases.ByteCount(database) > SmallBytesMax);
 
         void Leave()
         {

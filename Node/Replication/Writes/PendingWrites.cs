@@ -277,7 +277,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
 
     /// <summary>The leader reports that the write was already done earlier, under the same idempotency key.</summary>
     public void Duplicate(WriteId id, Term term, LogIndex index, IReadOnlyList<StatementResult> results) =>
-        Complete(id, term, new WriteResult.Done(index, results));
+        Complete(id, term, new WriteResult.Done(index, results) { IsDuplicate = true });
 
     /// <summary>This node was the leader and dropped a write before it was proposed. If it is its own, it counts as never sent.</summary>
     public void Dropped(WriteId id, Term term)

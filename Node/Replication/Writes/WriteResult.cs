@@ -8,7 +8,11 @@ internal abstract record WriteResult
 {
     /// <summary>The write is committed, and applied on this node.</summary>
     /// <param name="Results">One for each statement.</param>
-    public sealed record Done(LogIndex Index, IReadOnlyList<StatementResult> Results) : WriteResult;
+    public sealed record Done(LogIndex Index, IReadOnlyList<StatementResult> Results) : WriteResult
+    {
+        /// <summary>Whether an earlier write with the same idempotency key has these results.</summary>
+        public bool IsDuplicate { get; init; }
+    }
 
     /// <summary>An offline write was executed only on this node's tentative copy of its database.</summary>
     /// <param name="Id">Its id in the outbox; null if it is not there, because it only reads.</param>

@@ -32,6 +32,7 @@ internal sealed class SimulatedOfflineHost : IOfflineHost
             OutboxBytesMax = 30_000,
             ContinuesAfterConflict = WriteChecker.ContinuesAfterConflict(node.Id.Value),
             LeaderlessMax = election * world.Random.NextDouble(),
+            DrainWaitMax = election * world.Random.NextDouble(),
             RetryInterval = election / 10,
             BatchWritesMax = world.Random.Next(4, 16),
         };
@@ -72,6 +73,8 @@ internal sealed class SimulatedOfflineHost : IOfflineHost
         _submitter.Sweep();
         foreach (var write in _outbox.List(_ => true).SelectMany(queue => queue.Writes))
         {
+            var id = _world.Random.Next(8) == 0 ? null : write.Id;
+
             // The outbox must refuse what is not safe.
             switch (
                 _world.Random.Next(
@@ -83,17 +86,19 @@ internal sealed class SimulatedOfflineHost : IOfflineHost
             {
                 case 0:
                     _node.OutboxStore.IsDiscarding = true;
-                    _ = _outbox.Discard(write.Database, write.Id);
+                    _ = _outbox.Discard(write.Database, id);
                     _node.OutboxStore.IsDiscarding = false;
                     break;
                 case 1:
-                    _ = _outbox.Retry(write.Database, write.Id, same => same);
+                    _ = _outbox.Retry(write.Database, id, same => same);
                     break;
             }
         }
     }
 
     public ulong CreateSeed() => 0;
+
+    public string IdOf(string database) => database;
 
     public Task<WriteResult> WriteAsync(WriteCommand write, TimeSpan timeout, MemoryReservation? memory, CancellationToken abandoned) =>
         _pending.SubmitAsync(write, _process.Time.DeadlineAfter(timeout), abandoned: abandoned);

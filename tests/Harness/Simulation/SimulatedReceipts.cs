@@ -6,14 +6,15 @@ namespace DistDb.Tests.Harness.Simulation;
 /// <summary>The receipts of a simulated database at one entry. Immutable.</summary>
 internal sealed record SimulatedReceipts(ImmutableDictionary<Guid, OutboxReceipts> ByOutbox)
 {
-    private static readonly OutboxReceipts _none = new(0, 0, ImmutableHashSet<long>.Empty);
+    private static readonly OutboxReceipts _none = new(0, 0, []);
 
     public static SimulatedReceipts Empty { get; } = new([]);
 
     public OutboxReceipts this[Guid outbox] => ByOutbox.GetValueOrDefault(outbox, _none);
 
     public bool Accepts(OfflineContext write) =>
-        this[write.Outbox] is var known && write.IsAccepted(known.Fence, known.Settled, known.Numbers.Contains);
+        this[write.Outbox] is var known
+        && write.IsAccepted(known.Fence, known.Settled, number => known.All.Any(receipt => receipt.Number == number));
 
     /// <summary>The receipts after a fence or a write.</summary>
     public SimulatedReceipts After(OfflineContext write)
@@ -25,7 +26,7 @@ internal sealed record SimulatedReceipts(ImmutableDictionary<Guid, OutboxReceipt
                 new(
                     Math.Max(known.Fence, write.IsFence ? write.Epoch : 0),
                     Math.Max(known.Settled, write.Settled),
-                    known.Numbers.Append(write.Number).Where(number => number >= write.Settled).ToHashSet()
+                    [.. known.All.Append(new(write.Number, 0, 0)).Where(receipt => receipt.Number >= write.Settled)]
                 )
             )
         );

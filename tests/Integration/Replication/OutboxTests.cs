@@ -31,16 +31,62 @@ public sealed class OutboxTests
         (await cluster.TokensAsync(2, isStrong: true)).Should().Equal("once");
     }
 
-    [Fact]
-    public async Task A_write_in_doubt_never_gets_tentative_keys()
+    /// <summary>A write in doubt gets no tentative keys, so its client repeats it.</summary>
+    [Theory]
+    [InlineData(false, false, 0)]
+    [InlineData(true, false, 1)]
+    [InlineData(true, true, 0)]
+    public async Task A_repetition_is_recognized_even_if_its_id_has_expired(bool expires, bool crashes, int conflictCount)
     {
-        await using var cluster = await InProcessCluster.StartAsync();
-        cluster.Network.CutOff(2);
+        var clock = new ShiftedTime();
+        await using var cluster = await InProcessCluster.StartAsync(_ => InProcessCluster.Options with { TimeProvider = clock });
+        var sql = $"INSERT INTO w(token) VALUES ('once'){(crashes ? "" : " RETURNING token")}";
+        var deafness = cluster.Network.Drop(letter => letter.To == 2);
+        var first = WriteAsync(cluster, sql, timeout: crashes ? InProcessCluster.Options.RequestTimeout : _timeout, id: "pay");
+        await Wait.UntilAsync("the leader has it", async () => (await cluster.TokensAsync(0)).Count == 1);
+        if (crashes)
+        {
+            await cluster.CrashAsync(2);
+            await cluster.StartAsync(2);
+        }
 
-        var result = await WriteAsync(cluster, "INSERT INTO w(token) VALUES ('x') RETURNING rowid");
+        (await first).Should().BeOfType<WriteResult.NotDone>().Which.Failure.Code.Should().Be(FailureCode.OutcomeUnknown);
+        var silence = cluster.Network.Drop(letter => letter.From == 2);
+        await cluster.CrashAsync(2);
+        await cluster.StartAsync(2);
+        (await WriteAsync(cluster, sql, id: "pay")).Should().BeOfType<WriteResult.Tentative>();
+        await cluster.CrashAsync(2);
+        await cluster.CrashAsync(1);
+        await cluster.CrashAsync(0);
+        clock.Shift = expires ? TimeSpan.FromHours(25) : TimeSpan.Zero;
+        await cluster.StartAsync(0);
+        await cluster.StartAsync(1);
+        await cluster.ElectAsync(0);
+        deafness.Dispose();
+        silence.Dispose();
+        await cluster.StartAsync(2);
 
-        result.Should().BeOfType<WriteResult.NotDone>().Which.Failure.Code.Should().Be(FailureCode.OutcomeUnknown);
-        cluster[2].Offline.Outbox.Totals.WaitingCount.Should().Be(0);
+        await DrainAsync(cluster, conflictCount);
+        (await cluster.TokensAsync(2, isStrong: true)).Should().Equal("once");
+    }
+
+    [Fact]
+    public async Task Writes_are_committed_at_once_again_under_steady_load()
+    {
+        await using var cluster = await InProcessCluster.StartAsync(_ =>
+            InProcessCluster.Options with
+            {
+                Offline = new() { DrainWaitMax = InProcessCluster.Options.RequestTimeout },
+            }
+        );
+        var delay = cluster.Network.Hold(letter => letter is { From: 2, Message: ForwardedWrite });
+        (await WriteAsync(cluster, "INSERT INTO w(token) VALUES ('first')")).Should().BeOfType<WriteResult.Tentative>();
+
+        var second = WriteAsync(cluster, "INSERT INTO w(token) VALUES ('second')", timeout: InProcessCluster.Options.RequestTimeout);
+        delay.Dispose();
+
+        (await second).Should().BeOfType<WriteResult.Done>();
+        (await cluster.TokensAsync(2)).Should().BeEquivalentTo("first", "second");
     }
 
     [Fact]
@@ -98,7 +144,7 @@ public sealed class OutboxTests
         await using var cluster = await InProcessCluster.StartAsync(_ =>
             InProcessCluster.Options with
             {
-                Offline = new() { BatchWritesMax = 7 },
+                Offline = new() { BatchWritesMax = 7, DrainWaitMax = TimeSpan.Zero },
             }
         );
         var delay = cluster.Network.Hold(letter => letter is { From: 2, Message: ForwardedWrite });
@@ -112,7 +158,7 @@ public sealed class OutboxTests
         bool isWaiting;
         do
         {
-            isWaiting = cluster[2].Offline.Outbox.HasWaiting("main");
+            isWaiting = cluster[2].Offline.Outbox.CountWaiting("main") > 0;
             var read = await cluster[2]
                 .Reads.QueryAsync(
                     "main",
@@ -127,12 +173,19 @@ public sealed class OutboxTests
         (await cluster.TokensAsync(0, isStrong: true)).Should().HaveCount(Count);
     }
 
-    private static Task<WriteResult> WriteAsync(InProcessCluster cluster, string sql, byte[]? tokenHash = null, TimeSpan? timeout = null) =>
+    private static Task<WriteResult> WriteAsync(
+        InProcessCluster cluster,
+        string sql,
+        byte[]? tokenHash = null,
+        TimeSpan? timeout = null,
+        string? id = null
+    ) =>
         cluster[2]
             .Offline.Writer.WriteAsync(
                 new()
                 {
                     Statements = [InProcessCluster.Sql(sql) with { Counters = SessionCounters.Unknown }],
+                    IdempotencyKey = id,
                     Client = "127.0.0.1",
                     Token = tokenHash is null ? null : "till",
                 },
@@ -141,11 +194,11 @@ public sealed class OutboxTests
                 memory: null
             );
 
-    private static Task DrainAsync(InProcessCluster cluster, int conflictCount) =>
-        cluster.UntilAsync(
-            () => cluster[2].Offline.Outbox.Totals is { WaitingCount: 0 } totals && totals.ConflictCount == conflictCount,
-            "no write waits"
-        );
+    private static async Task DrainAsync(InProcessCluster cluster, int conflictCount)
+    {
+        await cluster.UntilAsync(() => cluster[2].Offline.Outbox.Totals.WaitingCount == 0, "no write waits");
+        cluster[2].Offline.Outbox.Totals.ConflictCount.Should().Be(conflictCount);
+    }
 
     private static async Task<byte[]> CreateTokenAsync(InProcessCluster cluster, string name, long? lifetimeMs = null)
     {
@@ -153,5 +206,13 @@ public sealed class OutboxTests
         var create = new CreateTokenOperation(name, TokenRole.Admin, [], lifetimeMs, hash, MustBeFirst: false);
         (await cluster[0].ChangeTokensAsync(create, default)).Should().BeOfType<WriteResult.Done>();
         return hash;
+    }
+
+    /// <summary>Shifts the time of day, but no timers.</summary>
+    private sealed class ShiftedTime : TimeProvider
+    {
+        public TimeSpan Shift { get; set; }
+
+        public override DateTimeOffset GetUtcNow() => base.GetUtcNow() + Shift;
     }
 }

@@ -104,16 +104,26 @@ public sealed class OfflineTests : IAsyncDisposable
     public async Task Conflicts_can_be_passed_and_retried()
     {
         _cluster = await ProcessCluster.StartAsync(nodeCount: 1, "--continue-after-conflict");
-        await CreateAsync("CREATE TABLE t (id INTEGER PRIMARY KEY, name UNIQUE)", "CREATE TABLE tags (id TEXT PRIMARY KEY, n)");
+        await CreateAsync(
+            "CREATE TABLE t (id INTEGER PRIMARY KEY, name UNIQUE)",
+            "CREATE TABLE tags (id TEXT PRIMARY KEY, n)",
+            "CREATE TABLE totals (id INTEGER PRIMARY KEY, n)"
+        );
         _cluster.Master.Kill();
         await WaitUntilCutOffAsync();
         await AcceptAsync("INSERT INTO t (name) VALUES ('bob')", """{"id":"key"}""");
         await AcceptAsync("INSERT INTO t VALUES (50, 'ann')", """{"id":"name/1"}""");
         await AcceptAsync("INSERT INTO tags VALUES ('a', 1) ON CONFLICT DO UPDATE SET n = n + 1");
         await AcceptAsync("INSERT INTO tags VALUES ('b', 1)");
-        await InterfereAsync("INSERT INTO t (name) VALUES ('ann')", "INSERT INTO tags VALUES ('a', 5), ('c', 0)");
+        await AcceptAsync("INSERT INTO totals VALUES (1, 10) ON CONFLICT DO UPDATE SET n = n + 10");
+        await InterfereAsync(
+            "INSERT INTO t (name) VALUES ('ann')",
+            "INSERT INTO tags VALUES ('a', 5), ('c', 0)",
+            "INSERT INTO totals VALUES (1, 5)"
+        );
 
         await WaitForOutboxAsync(waiting: 0, conflicts: 2);
+        (await ReadAsync("SELECT * FROM totals")).Should().Be("[[1,15]]");
         (await ReadAsync("SELECT * FROM tags ORDER BY id")).Should().Be("""[["a",6],["b",1],["c",0]]""");
         (await WriteAsync("INSERT INTO t (name) VALUES ('bob')", """{"id":"key"}""")).Code.Should().Be("conflict");
         (await WriteAsync("UPDATE t SET name = 'anna'")).Status.Should().Be(200, "nothing waits");
@@ -145,7 +155,8 @@ public sealed class OfflineTests : IAsyncDisposable
         (answer.Code, count > 100).Should().Be(("overloaded", true), answer.Text);
         (await ReadAsync("SELECT count(*) FROM t")).Should().Be($"[[{count}]]");
         Till.Kill();
-        Till.Start("--rebuild");
+        await StartAloneAsync("--rebuild");
+        (await Till.GetAsync("/outbox")).Code.Should().Be("not_ready", "it cannot know whether clients need a token");
         await ReconnectAsync();
 
         (await _cluster.Master.StrongQueryAsync("SELECT count(*), sum(n = rowid - 1) FROM t")).Rows.Should().Be($"[[{count},{count}]]");
@@ -173,19 +184,40 @@ public sealed class OfflineTests : IAsyncDisposable
         (await Till.StrongQueryAsync("SELECT n FROM t")).Rows.Should().Be("[[1],[2]]");
     }
 
-    [Fact]
-    public async Task A_write_to_a_dropped_database_is_a_conflict()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Writes_to_a_dropped_database_are_conflicts(bool isCreatedAgain)
     {
         await StartAsync("CREATE DATABASE shop");
-        (await _cluster.Master.PostAsync("""{"command":"exec","query":"CREATE TABLE t (n)","database":"shop"}""")).IsOk.Should().BeTrue();
+        (await InShopAsync("CREATE TABLE t (n)")).IsOk.Should().BeTrue();
         await _cluster.ConvergeAsync();
         _cluster.Master.Kill();
         await AcceptAsync("INSERT INTO t VALUES (1)", """{"database":"shop"}""");
+        await AcceptAsync("INSERT INTO t VALUES (2)", """{"database":"shop"}""");
 
-        await InterfereAsync("DROP DATABASE shop");
+        await InterfereAsync(["DROP DATABASE shop", .. isCreatedAgain ? (string[])["CREATE DATABASE shop"] : []]);
 
-        (await WaitForOutboxAsync(waiting: 0, conflicts: 1)).ToString().Should().Contain("no_such_database");
-        (await WriteAsync("INSERT INTO t VALUES (1)", """{"database":"shop"}""")).Code.Should().Be("no_such_database");
+        (await WaitForOutboxAsync(waiting: 1, conflicts: 1)).ToString().Should().Contain("no_such_database");
+        (await InShopAsync("CREATE TABLE t (n)")).IsOk.Should().Be(isCreatedAgain);
+        await ToolAsync("--database", "shop", isCreatedAgain ? "--retry-all" : "--discard-all");
+        await WaitForOutboxAsync(0, 0);
+        if (isCreatedAgain)
+        {
+            (await InShopAsync("DELETE FROM t RETURNING n")).Rows.Should().Be("[[1],[2]]");
+        }
+
+        Task<Answer> InShopAsync(string sql) =>
+            _cluster.Master.PostAsync(
+                JsonSerializer.Serialize(
+                    new
+                    {
+                        command = "exec",
+                        query = sql,
+                        database = "shop",
+                    }
+                )
+            );
     }
 
     [Fact]
@@ -243,9 +275,9 @@ public sealed class OfflineTests : IAsyncDisposable
         await _cluster.RestartAsync(Till);
     }
 
-    private async Task StartAloneAsync()
+    private async Task StartAloneAsync(params string[] options)
     {
-        Till.Start();
+        Till.Start(options);
         await _cluster.WaitUntilAsync("the till responds", async () => await Till.StatusAsync() is not null);
     }
 
@@ -268,7 +300,8 @@ public sealed class OfflineTests : IAsyncDisposable
         await Wait.UntilAsync(
             $"{waiting} writes wait, and {conflicts} are conflicts",
             async () =>
-                (outbox = (await Till.GetAsync("/outbox")).Json).GetProperty("waiting").GetInt32() == waiting
+                (outbox = (await Till.GetAsync("/outbox")).Json).TryGetProperty("waiting", out var count)
+                && count.GetInt32() == waiting
                 && outbox.GetProperty("conflicts").GetInt32() == conflicts,
             () => $"{outbox}\n{_cluster.Logs}"
         );

@@ -60,6 +60,8 @@ public sealed class OfflineSaveTests
         (await source.Outbox.GetWritesAsync()).Select(write => write.IsBlocked).Should().Equal(false, true);
         await source.Outbox.RetryAsync(conflict.Id);
         await Wait.UntilAsync("it is reported again", () => conflicts.Count == 2);
+        await source.Outbox.RetryAllAsync();
+        await Wait.UntilAsync("it is reported again", () => conflicts.Count == 3);
         await source.Outbox.DiscardAsync(conflict.Id);
         await Wait.UntilAsync("the outbox is empty", async () => (await source.Outbox.GetWritesAsync()).Count == 0);
         (await cluster.Master.StrongQueryAsync("SELECT Name, Count, (SELECT count(*) FROM Line) FROM Stock ORDER BY Name"))

@@ -76,7 +76,7 @@ public sealed class OutboxFileTests : IDisposable
         outbox.EndRound("main", [], sent with { Conflict = new(_violation, DateTimeOffset.UnixEpoch) }, obstacle: null);
     }
 
-    private static OutboxReceipts ReceiptsOf(WriteCommand fence) => new(fence.Offline!.Epoch, fence.Offline.Settled, new HashSet<long>());
+    private static OutboxReceipts ReceiptsOf(WriteCommand fence) => new(fence.Offline!.Epoch, fence.Offline.Settled, []);
 
     private Outbox Open() => new(new OutboxFile(FilePath), new());
 }

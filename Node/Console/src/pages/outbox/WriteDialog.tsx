@@ -25,6 +25,7 @@ export function sqlOf(write: OutboxWrite): string {
 export function WriteDialog({ write, action, base, onDone, onClose }: WriteDialogProps) {
   const connection = useConnection()
   const [acceptsKeys, setAcceptsKeys] = useState(false)
+  const [isForAll, setForAll] = useState(false)
   if (action === 'Details') {
     return (
       <Modal opened onClose={onClose} title="Offline write" closeButtonProps={{ 'aria-label': 'Close' }}>
@@ -35,7 +36,8 @@ export function WriteDialog({ write, action, base, onDone, onClose }: WriteDialo
 
   const isRetry = action === 'Retry'
   const confirm = async () => {
-    const params = new URLSearchParams({ id: write.id, database: write.database, ...(acceptsKeys && { accept_keys: 'true' }) })
+    const params = new URLSearchParams({ database: write.database, ...(acceptsKeys && { accept_keys: 'true' }) })
+    params.set(isForAll ? 'all' : 'id', isForAll ? 'true' : write.id)
     await connection.request(`/outbox/${isRetry ? 'retry' : 'discard'}?${params}`, { method: 'POST', base })
     onDone()
   }
@@ -48,6 +50,11 @@ export function WriteDialog({ write, action, base, onDone, onClose }: WriteDialo
             : 'It is deleted, and never executed. If it is a conflict, the writes behind it continue: discard those that need it first.'}
         </Text>
         <Details write={write} />
+        <Checkbox
+          label={`Also all other conflicts of ${write.database}, and the writes behind them`}
+          checked={isForAll}
+          onChange={event => setForAll(event.currentTarget.checked)}
+        />
         {isRetry && write.conflict?.code === 'unexpected_keys' && (
           <Checkbox
             label="Accept other keys"
