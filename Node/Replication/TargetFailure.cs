@@ -6,10 +6,11 @@ namespace DistDb.Node.Replication;
 internal sealed record TargetFailure(DateTimeOffset At, string Reason, bool IsResolved = false)
 {
     /// <summary>The reason in an error, for a sentence that names the target. Object stores begin with the target or its bucket.</summary>
-    public static string ReasonOf(string target, string error) =>
-        (error.Split(": ", 2) is [var place, var reason] && target.StartsWith(place, StringComparison.Ordinal) ? reason : error).TrimEnd(
-            '.'
-        );
+    public static string ReasonOf(string target, string error)
+    {
+        var text = error.TrimEnd('.');
+        return text.Split(": ", 2) is [var place, var reason] && target.StartsWith(place, StringComparison.Ordinal) ? reason : text;
+    }
 
     /// <summary>Returns the failure as resolved, or null for null.</summary>
     public static TargetFailure? Resolve(TargetFailure? failure) => failure is null ? null : failure with { IsResolved = true };
