@@ -106,7 +106,7 @@ internal sealed class OfflineWriter(Outbox outbox, IOfflineHost host, OfflineOpt
             )
         : known.Conflict is { Failure.Detail: var reason }
             ? new WriteResult.NotDone(
-                new(FailureCode.Conflict, $"The write is a conflict in this node's outbox: {reason} Retry or discard it (GET /outbox).")
+                new(FailureCode.Conflict, $"The write is a conflict in this node's outbox; retry or discard it (GET /outbox). {reason}")
             )
         : new WriteResult.Tentative(known.Id, known.Index, known.Results);
 

@@ -89,7 +89,7 @@ internal sealed partial class OutboxSubmitter(
         if (failed is not null && !IsTemporary(failure!, isFirst: committed.Count == 0))
         {
             outbox.EndRound(database, committed, failed with { Conflict = new(failure!, time.GetUtcNow()) }, obstacle: null);
-            LogConflict(failed.Id, database, failure!.Detail);
+            LogConflict(failed.Id, database, failure!.Detail.TrimEnd('.'));
             return;
         }
 
@@ -131,7 +131,7 @@ internal sealed partial class OutboxSubmitter(
     [LoggerMessage(
         EventId = 442,
         Level = LogLevel.Warning,
-        Message = "The offline write \"{Id}\" to \"{Database}\" is a conflict: {Reason} Retry or discard it with distdb outbox."
+        Message = "The offline write \"{Id}\" to \"{Database}\" is a conflict: {Reason}. Retry or discard it with distdb outbox."
     )]
     private partial void LogConflict(string id, string database, string reason);
 }
