@@ -83,8 +83,8 @@ await check('drizzle-kit', async base => {
 
     // "push" compares the schema with the tables of the database, and "pull" describes them.
     await config('turso');
-    const tags = `export const tags = sqliteTable('tags', { name: text('name') });`;
-    await schema(`title: text('title').notNull(), likes: integer('likes')`, tags);
+    const firstTags = `export const tags = sqliteTable('tags', { name: text('name') });`;
+    await schema(`title: text('title').notNull(), likes: integer('likes')`, firstTags);
     assert.match(await kit('push', '--force'), /Changes applied/);
     assert.match(await kit('push', '--force'), /No changes detected/);
     await assertRow(db, 'posts', { id: 1, title: 'first', likes: null });
