@@ -85,7 +85,7 @@ spec:
                   matchLabels: { app: distdb }
       containers:
         - name: distdb
-          image: distdb:0.3.0-dev
+          image: distdb:0.3.0
           args: [node, "$(POD_INDEX)", "2"]
           envFrom:
             - secretRef: { name: distdb }

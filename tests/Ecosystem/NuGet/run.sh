@@ -20,8 +20,8 @@ XML
 dotnet new web -o "$work/App"
 cd "$work/App"
 add() { dotnet add package "$@" >"$work/add.log" || { cat "$work/add.log" >&2; exit 1; }; }
-add DistDb.EntityFrameworkCore --prerelease
-add DistDb.Hosting --prerelease
+add DistDb.EntityFrameworkCore
+add DistDb.Hosting
 add "Microsoft.EntityFrameworkCore.Design@$version"
 add "Microsoft.AspNetCore.Identity.EntityFrameworkCore@$version"
 dotnet tool install dotnet-ef --version "$version" --tool-path "$work/tools"
@@ -58,6 +58,6 @@ export AWS_ENDPOINT_URL_S3=http://127.0.0.1:1 AWS_REGION=test AWS_ACCESS_KEY_ID=
 if find bin -name 'AWSSDK*' | grep .; then exit 1; fi
 if dotnet run --no-build --no-launch-profile -- --node "$node" --backups s3://bucket >s3.log 2>&1; then exit 1; fi
 grep -q 'Add the package DistDb.S3' s3.log
-add DistDb.S3 --prerelease
+add DistDb.S3
 dotnet run --no-launch-profile -- --node "$node" --backups s3://bucket
 echo "The packages work."
