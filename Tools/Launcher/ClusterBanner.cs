@@ -8,12 +8,14 @@ internal static class ClusterBanner
 {
     private const string Sql = "SELECT sqlite_version()";
 
-    public static void WriteAddresses(TextWriter output, ClusterPlan plan)
+    /// <summary>Lists the nodes, with the ids of their processes for users who want to try a failure.</summary>
+    public static void WriteNodes(TextWriter output, ClusterPlan plan, IEnumerable<LaunchedNode> nodes)
     {
         output.WriteLine("The cluster is ready:");
-        foreach (var id in plan.Ids)
+        foreach (var node in nodes)
         {
-            output.WriteLine($"  {(id == 0 ? "master" : $"node {id}")}  {plan.UrlOf(id, "localhost")}");
+            var name = node.Id == 0 ? "master" : $"node {node.Id}";
+            output.WriteLine($"  {name}  {plan.UrlOf(node.Id, "localhost")}  process {node.Process.Id}");
         }
     }
 

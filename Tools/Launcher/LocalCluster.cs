@@ -42,7 +42,7 @@ internal sealed class LocalCluster(ClusterPlan plan, TextWriter output, TextWrit
             }
 
             await WaitUntilReadyAsync(stop);
-            ClusterBanner.WriteAddresses(output, plan);
+            ClusterBanner.WriteNodes(output, plan, _nodes);
             if (plan.Command.Length > 0)
             {
                 return await RunCommandAsync(stop);

@@ -177,7 +177,11 @@ public sealed class ClusterToolTests : IDisposable
             .Select(file => (file.Name, file.UnixFileMode))
             .Should()
             .BeEquivalentTo([("ca.pem", Private), ("node.pem", Private), ("node.key", Private)], "the key of the CA is not stored");
-        launcher.Output.Should().Contain($"  export DISTDB_CA={ca}\n").And.Contain($"  node 1  https://localhost:{_port + 1}\n");
+        var process = (await RunAsync("cat", Path.Combine(Data, "node-1", "node.lock"))).Trim();
+        launcher
+            .Output.Should()
+            .Contain($"  export DISTDB_CA={ca}\n")
+            .And.Contain($"  node 1  https://localhost:{_port + 1}  process {process}\n");
 
         await PostAsync($"https://localhost:{_port}", new { command = "exec", query = "CREATE TABLE t (a)" }, CertificateTrust.Read(ca));
         var example = launcher.Output.Split('\n').Single(line => line.StartsWith("  curl ", StringComparison.Ordinal));
