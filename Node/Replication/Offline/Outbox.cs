@@ -173,7 +173,8 @@ internal sealed class Outbox : IDisposable
                     writes,
                     database,
                     id,
-                    "There is no conflict to retry. Nothing was done; waiting writes are submitted automatically."
+                    "Only conflicts can be retried. Nothing was done; other writes are submitted automatically, unless a conflict "
+                        + "before them must be retried or discarded."
                 );
             }
 
@@ -448,8 +449,9 @@ internal sealed class Outbox : IDisposable
             ? new(FailureCode.Conflict, reason)
             : new(
                 FailureCode.NoSuchWrite,
-                $"This node's outbox has no write {(id is null ? "" : $"\"{id}\" ")}to the database \"{database}\"; it may have been "
-                    + "committed or discarded. Nothing was done."
+                $"This node's outbox has no write {(id is null ? "" : $"\"{id}\" ")}to the database \"{database}\". Nothing was "
+                    + "done. If it is for another database, name that with --database or ?database=. Otherwise, it may have been "
+                    + "committed or discarded."
             );
 
     private bool IsBlocked(Queue queue) => !_options.ContinuesAfterConflict && queue.Writes.Count > queue.WaitingCount;

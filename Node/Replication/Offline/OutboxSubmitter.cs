@@ -30,6 +30,11 @@ internal sealed partial class OutboxSubmitter(
             + "Check whether the data already has it before you retry it."
     );
 
+    private static readonly Failure _dropped = new(
+        FailureCode.NoSuchDatabase,
+        "The write's database was dropped. To keep the write, create or restore the database before you retry it."
+    );
+
     private readonly Dictionary<string, Task> _rounds = [];
 
     // The database whose round has begun last. They take turns in the order of their names.
@@ -83,7 +88,7 @@ internal sealed partial class OutboxSubmitter(
             : ([], null, ((WriteResult.NotDone)answer).Failure);
         if (failed is null && failure?.Code == FailureCode.NoSuchDatabase)
         {
-            failed = outbox.FindNext(database);
+            (failed, failure) = (outbox.FindNext(database), _dropped);
         }
 
         if (failed is not null && !IsTemporary(failure!, isFirst: committed.Count == 0))

@@ -184,6 +184,32 @@ public sealed class OfflineTests : IAsyncDisposable
         (await Till.StrongQueryAsync("SELECT n FROM t")).Rows.Should().Be("[[1],[2]]");
     }
 
+    [Fact]
+    public async Task A_restore_does_not_repeat_a_write_whose_commit_the_outbox_has_missed()
+    {
+        await StartAsync("CREATE TABLE t (n)");
+        _cluster.Master.Kill();
+        await AcceptAsync("INSERT INTO t VALUES (1)");
+        await Till.StopAsync();
+        var path = Path.Combine(Till.Folder, "outbox.db");
+        var old = await File.ReadAllBytesAsync(path);
+        Till.Start();
+        await ReconnectAsync();
+
+        var (exitCode, output) = await BashCommand.RunAsync(
+            _cluster.Folder,
+            "distdb backup main --to main.db && distdb restore main --from main.db --replace",
+            ("DISTDB_URL", $"{_cluster.Master.Address}")
+        );
+        exitCode.Should().Be(0, output);
+        await Till.StopAsync();
+        await File.WriteAllBytesAsync(path, old);
+        await _cluster.RestartAsync(Till);
+
+        await WaitForOutboxAsync(0, 0);
+        (await Till.StrongQueryAsync("SELECT n FROM t")).Rows.Should().Be("[[1]]");
+    }
+
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -198,7 +224,12 @@ public sealed class OfflineTests : IAsyncDisposable
 
         await InterfereAsync(["DROP DATABASE shop", .. isCreatedAgain ? (string[])["CREATE DATABASE shop"] : []]);
 
-        (await WaitForOutboxAsync(waiting: 1, conflicts: 1)).ToString().Should().Contain("no_such_database");
+        (await WaitForOutboxAsync(waiting: 1, conflicts: 1))
+            .ToString()
+            .Should()
+            .Contain("no_such_database")
+            .And.Contain("before you retry");
+        (await Till.PostAsync("/outbox/retry?all=true", "")).Detail.Should().Contain("--database");
         (await InShopAsync("CREATE TABLE t (n)")).IsOk.Should().Be(isCreatedAgain);
         await ToolAsync("--database", "shop", isCreatedAgain ? "--retry-all" : "--discard-all");
         await WaitForOutboxAsync(0, 0);
