@@ -7,6 +7,7 @@ using System.Text.Json;
 using Dapper;
 using DistDb.Data;
 using DistDb.Data.Core;
+using DistDb.Node.Tls;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.System.Cluster;
@@ -61,6 +62,25 @@ public sealed class TlsClusterTests(TlsClusterTests.TlsCluster shared) : IClassF
         var command = line.Replace("ca.pem", shared.Authority.CaPath, StringComparison.Ordinal)
             .Replace("8081", $"{shared.Cluster.BasePort + 1}", StringComparison.Ordinal);
         (await BashCommand.RunAsync(shared.Cluster.Folder, command)).Output.Should().Contain("[[1]]");
+    }
+
+    [Fact]
+    public async Task Documented_certificates_work()
+    {
+        var commands = File.ReadLines(Repository.PathOf("docs/security.md"))
+            .SkipWhile(line => !line.StartsWith("openssl req", StringComparison.Ordinal))
+            .TakeWhile(line => line != "```");
+        var folder = Directory.CreateDirectory(Path.Combine(shared.Cluster.Folder, "documented")).FullName;
+        var (exitCode, output) = await BashCommand.RunAsync(folder, string.Join('\n', ["set -e", .. commands]));
+        exitCode.Should().Be(0, output);
+
+        var ca = Path.Combine(folder, "ca.pem");
+        string[] options = ["--cert", Path.Combine(folder, "node.pem"), "--key", Path.Combine(folder, "node.key"), "--ca", ca];
+        await using var cluster = ProcessCluster.Create(1, _ => options, trust: CertificateTrust.Read(ca));
+        cluster.StartAll();
+        await cluster.WaitUntilReadyAsync();
+
+        (await cluster[1].StrongQueryAsync("SELECT 1")).Rows.Should().Be("[[1]]");
     }
 
     [Fact]
