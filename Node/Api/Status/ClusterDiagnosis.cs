@@ -46,7 +46,9 @@ internal static class ClusterDiagnosis
                 "nodes",
                 summary.IsGood,
                 summary.Text,
-                summary.IsGood ? null : "Start nodes that are down; the logs of the others have the reason."
+                summary.IsGood
+                    ? null
+                    : "Start nodes that are down. For one that is not ready, distdb health --url and its log have the reason."
             ),
             Writes(nodes),
             Check(
