@@ -120,8 +120,9 @@ internal sealed record ArchivePlan(string Database, long Index, long TimeMs, Lis
             throw new PointInTimeException(
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"The archive ends at {PointInTime.Describe(index, timeMs)}, before {target}.{idle} Choose an earlier "
-                        + $"point or \"last\", add the archives of other nodes, or wait until the next segments are complete."
+                    $"The archive ends at {PointInTime.Describe(index, timeMs)}, before {target}.{idle} For a recent point, "
+                        + $"try again in a minute (--archive-every). Otherwise, add the archives of other nodes, or choose an earlier "
+                        + $"point or \"last\"."
                 )
             );
         }

@@ -43,7 +43,7 @@ internal static class RestoreTool
             Examples:
               distdb restore main --from main.db --replace
               distdb restore --from s3://bucket/prefix --replace
-              distdb restore noon --from main.db --archive /var/lib/distdb/archive --at 2026-01-31T11:59:59Z
+              distdb restore noon --from main.db --archive /var/backups/distdb/log --at 2026-01-31T11:59:59Z
               distdb restore old_shop --source shop --from all.tar
             """
         )

@@ -6,7 +6,7 @@ namespace DistDb.Tests.System.Cluster;
 /// <summary>The commands in the documentation work exactly as written.</summary>
 public sealed class DocumentedCommandTests : IDisposable
 {
-    private const string Archive = "/var/lib/distdb/archive";
+    private const string Archive = "/var/backups/distdb/log";
     private const string Time = "2026-01-31T11:59:59Z";
     private const string TokenVariable = "export DISTDB_TOKEN=";
 
