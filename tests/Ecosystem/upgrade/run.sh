@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # Upgrades a cluster under load from an earlier version to this one, node by node, and downgrades it again.
 # Usage: tests/run.sh upgrade [REVISION]
-#   REVISION  the earlier version; default: the newest in tests/Fixtures/release-*.commit, or before the first release the last commit
+#   REVISION  the earlier version; default: the newest in tests/Fixtures/release-*.commit
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 
 release=$(find tests/Fixtures -name 'release-*.commit' | sort --version-sort | tail -n 1)
-revision=${1:-$([[ $release ]] && cat "$release" || echo HEAD)}
+revision=${1:-$(cat "$release")}
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 git log -1 --format='Building %h: %s' "$revision"
