@@ -1,8 +1,9 @@
 # Sourced by the suites for Docker and Kubernetes. Both change firewall rules, mounts and settings of the kernel, so they run in private
-# namespaces. Requires root, Debian, cgroup v1 and micromamba. Tools and images are kept in artifacts/containers.
+# namespaces. Requires root, Debian, cgroup v1 and micromamba.
 . tests/Support/need.sh
 
-cache=$PWD/artifacts/containers
+# Tools and images are kept outside the project, because the formatter also searches ignored folders, and did not finish with them.
+cache=${XDG_CACHE_HOME:-$HOME/.cache}/distdb-containers
 PATH=$cache/tools/bin:$PATH:/usr/sbin:/sbin
 controllers=(cpu cpuacct cpuset memory devices freezer blkio pids)
 
