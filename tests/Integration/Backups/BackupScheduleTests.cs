@@ -10,7 +10,7 @@ using Microsoft.Extensions.Logging.Testing;
 namespace DistDb.Tests.Integration.Backups;
 
 /// <summary>Scheduled backups.</summary>
-public sealed class BackupScheduleTests : IDisposable
+public sealed class BackupScheduleTests : IAsyncDisposable
 {
     private static readonly TimeSpan _hour = TimeSpan.FromHours(1);
     private static readonly TimeSpan _minute = TimeSpan.FromMinutes(1);
@@ -19,6 +19,7 @@ public sealed class BackupScheduleTests : IDisposable
     private readonly ManualTime _time = new();
     private readonly FakeLogger<BackupSchedule> _notes = new();
     private readonly List<long> _pruned = [];
+    private readonly List<BackupSchedule> _started = [];
     private bool _isReady = true;
     private bool _awaitsRestore;
     private Failure? _failure;
@@ -35,7 +36,12 @@ public sealed class BackupScheduleTests : IDisposable
             ? [.. Directory.GetFiles(Folder, "*.tar").Select(f => Path.GetFileName(f)!).Order(StringComparer.Ordinal)]
             : [];
 
-    public void Dispose() => _place.Delete(recursive: true);
+    public async ValueTask DisposeAsync()
+    {
+        // Disposing a schedule only cancels it, so it may still write to its folders.
+        await Task.WhenAll(_started.Select(schedule => schedule.StopAsync(CancellationToken.None)));
+        _place.Delete(recursive: true);
+    }
 
     [Fact]
     public async Task A_later_backup_of_another_node_resolves_a_failure()
@@ -338,6 +344,7 @@ public sealed class BackupScheduleTests : IDisposable
                 return Task.CompletedTask;
             },
         };
+        _started.Add(schedule);
         await schedule.StartAsync(CancellationToken.None);
         return schedule;
     }
