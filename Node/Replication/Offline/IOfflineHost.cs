@@ -16,7 +16,10 @@ internal interface IOfflineHost
     /// <summary>Returns a seed for the random numbers of a write.</summary>
     ulong CreateSeed();
 
-    /// <summary>Distinguishes a database from earlier ones with its name, and from those of other clusters.</summary>
+    /// <summary>
+    /// Distinguishes a database from earlier ones with its name, and from those of other clusters. It describes this node's replica, so it
+    /// also changes when that first gets the database.
+    /// </summary>
     string IdOf(string database);
 
     /// <summary>Replicates a write.</summary>

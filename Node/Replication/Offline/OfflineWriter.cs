@@ -135,7 +135,7 @@ internal sealed class OfflineWriter(Outbox outbox, IOfflineHost host, OfflineOpt
     {
         var (database, timeMs) = (request.Write.Database, Math.Max(0, time.GetUtcNow().ToUnixTimeMilliseconds()));
         await WaitUntilEmptyAsync(database).ConfigureAwait(InContext);
-        var databaseId = host.IdOf(database);
+        var idBeforeAttempt = host.IdOf(database);
         var (context, isFirst) = outbox.Begin(database);
         var write = request.Write with { Offline = context with { Seed = host.CreateSeed() } };
         var (isAdded, isApplied) = (false, false);
@@ -197,11 +197,11 @@ internal sealed class OfflineWriter(Outbox outbox, IOfflineHost host, OfflineOpt
                 Index = tentative.Index,
                 Timeout = request.Timeout,
                 TokenHash = request.TokenHash,
-                DatabaseId = databaseId,
+                DatabaseId = host.IdOf(database),
             };
-            if (doubt is not null && kept.HasKeys)
+            if (doubt is not null && (kept.HasKeys || kept.DatabaseId != idBeforeAttempt))
             {
-                // The leader may have executed it with other keys than the client would be told.
+                // The leader may have executed it with other keys than the client would be told, or in an earlier database of this name.
                 return doubt;
             }
 

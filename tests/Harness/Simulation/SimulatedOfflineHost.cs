@@ -23,6 +23,9 @@ internal sealed class SimulatedOfflineHost : IOfflineHost
     private readonly OfflineWriter _writer;
     private readonly OutboxSubmitter _submitter;
 
+    // Like a replica that waits for its first snapshot, it does not know the databases at first.
+    private bool _hasData;
+
     public SimulatedOfflineHost(SimulatedNode node, SimulatedProcess process, SimulatedWorld world, PendingWrites pending)
     {
         (_node, _process, _world, _pending) = (node, process, world, pending);
@@ -49,7 +52,7 @@ internal sealed class SimulatedOfflineHost : IOfflineHost
 
     public bool HasLeader => _node.Core!.Leader is not null;
 
-    public bool IsUpToDate => HasLeader;
+    public bool IsUpToDate => HasLeader && _hasData;
 
     /// <summary>Sends a client's write.</summary>
     public void Write(WriteCommand write)
@@ -69,6 +72,7 @@ internal sealed class SimulatedOfflineHost : IOfflineHost
 
     public void Sweep()
     {
+        _hasData = _hasData || _world.Random.Next(8) == 0;
         _writer.Sweep();
         _submitter.Sweep();
         foreach (var write in _outbox.List(_ => true).SelectMany(queue => queue.Writes))
@@ -98,7 +102,7 @@ internal sealed class SimulatedOfflineHost : IOfflineHost
 
     public ulong CreateSeed() => 0;
 
-    public string IdOf(string database) => database;
+    public string IdOf(string database) => _hasData ? database : "";
 
     public Task<WriteResult> WriteAsync(WriteCommand write, TimeSpan timeout, MemoryReservation? memory, CancellationToken abandoned) =>
         _pending.SubmitAsync(write, _process.Time.DeadlineAfter(timeout), abandoned: abandoned);
@@ -115,7 +119,7 @@ internal sealed class SimulatedOfflineHost : IOfflineHost
         // A copy may take long enough for the leader to return.
         var duration = _world.Random.NextInt64(1, _world.Random.Next(8) == 0 ? _world.Parameters.ElectionTimeoutMax : VirtualClock.Tick);
         await Task.Delay(VirtualTime.DurationOf(duration), _process.Time);
-        return _world.Random.Next(10) == 0
+        return !_hasData || _world.Random.Next(10) == 0
             ? new WriteResult.NotDone(new(FailureCode.Constraint, "It failed on the copy."))
             : keep(new(Id: null, default, []));
     }

@@ -85,6 +85,7 @@ internal sealed class WriteChecker
     /// <param name="earlier">The writes before it in its queue.</param>
     public void OnKept(OfflineWrite write, IEnumerable<OfflineWrite> earlier)
     {
+        Check(write.DatabaseId == write.Database, "An outbox knows the database of each write", $"{write.Number} is for another one");
         var ticket = TicketOf(write.Command);
         ticket.EarlierInOutbox ??= [.. earlier.Select(other => TicketOf(other.Command))];
         ticket.WasRejected |= write.Conflict is not null;

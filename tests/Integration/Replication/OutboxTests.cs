@@ -70,6 +70,26 @@ public sealed class OutboxTests
         (await cluster.TokensAsync(2, isStrong: true)).Should().Equal("once");
     }
 
+    /// <summary>The node cannot tell which database of that name the leader had at the first attempt.</summary>
+    [Fact]
+    public async Task A_write_in_doubt_is_not_kept_if_the_node_learns_of_its_database_later()
+    {
+        await using var cluster = await InProcessCluster.StartAsync();
+        var deafness = cluster.Network.Hold(letter => letter.To == 2);
+        var silence = cluster.Network.Drop(letter => letter is { From: 2, Message: ForwardedWrite });
+        (await cluster[0].Writes.SubmitAsync(new CreateDatabaseOperation("shop", false), default)).Should().BeOfType<WriteResult.Done>();
+        (await cluster[0].WriteAsync("shop", [InProcessCluster.Sql("CREATE TABLE t(n)")], false, null, default))
+            .Should()
+            .BeOfType<WriteResult.Done>();
+
+        var result = WriteAsync(cluster, "INSERT INTO t VALUES (1)", database: "shop");
+        await cluster.UntilAsync(() => silence.Count > 0, "the first attempt is lost");
+        deafness.Dispose();
+
+        (await result).Should().BeOfType<WriteResult.NotDone>().Which.Failure.Code.Should().Be(FailureCode.OutcomeUnknown);
+        cluster[2].Offline.Outbox.Totals.Bytes.Should().Be(0);
+    }
+
     [Fact]
     public async Task Writes_are_committed_at_once_again_under_steady_load()
     {
@@ -178,12 +198,14 @@ public sealed class OutboxTests
         string sql,
         byte[]? tokenHash = null,
         TimeSpan? timeout = null,
-        string? id = null
+        string? id = null,
+        string database = "main"
     ) =>
         cluster[2]
             .Offline.Writer.WriteAsync(
                 new()
                 {
+                    Database = database,
                     Statements = [InProcessCluster.Sql(sql) with { Counters = SessionCounters.Unknown }],
                     IdempotencyKey = id,
                     Client = "127.0.0.1",
