@@ -20,8 +20,9 @@ internal sealed class Arena : IAsyncDisposable
     private readonly Lock _lock = new();
     private readonly HashSet<int> _claimed = [];
 
-    // Nodes that have not responded since their last fault, are under repair, or do not vote.
+    // Nodes that have not responded since their last fault, or whose last status was not healthy.
     private readonly HashSet<int> _recovering = [];
+    private readonly NodeHealth _health = new();
     private readonly int[] _incarnations;
     private readonly ConcurrentDictionary<long, string> _activeFaults = [];
     private long _releaseCount;
@@ -141,10 +142,7 @@ internal sealed class Arena : IAsyncDisposable
         return null;
     }
 
-    /// <summary>
-    /// Checks which nodes without a fault are healthy. Must be called regularly. A node need not be ready, because that requires a leader,
-    /// and would hide the very pauses in which there is none.
-    /// </summary>
+    /// <summary>Checks which nodes without a fault are healthy. Must be called regularly.</summary>
     public Task CheckHealthAsync() => Task.WhenAll(Enumerable.Range(0, NodeCount).Select(CheckHealthAsync));
 
     /// <summary>Adds a fault to the log and to <see cref="ActiveFaults"/>.</summary>
@@ -313,23 +311,20 @@ internal sealed class Arena : IAsyncDisposable
         }
 
         // A node that hangs without a fault remains healthy, so that the pause is reported.
-        if (await Cluster[node].StatusAsync() is not { } status || !Has("suffrage"))
+        if (await Cluster[node].StatusAsync() is not { } status || !status.TryGetProperty("suffrage", out _))
         {
             return;
         }
 
-        var isHealthy = status.GetProperty("suffrage").GetString() == "voter" && Has("cluster_id") && !Has("repair");
         lock (_lock)
         {
             // Otherwise the status may be from before a fault.
             if (releaseCount == _releaseCount)
             {
-                _ = isHealthy ? _recovering.Remove(node) : _recovering.Add(node);
+                _ = _health.Observe(status) ? _recovering.Remove(node) : _recovering.Add(node);
                 NoteMajority();
             }
         }
-
-        bool Has(string name) => status.TryGetProperty(name, out var value) && value.ValueKind != JsonValueKind.Null;
     }
 
     private void ChangeFaults(Action change)
