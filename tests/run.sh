@@ -66,8 +66,12 @@ test_csharp() {
 
 # Uses the time in which the C# tests wait for nodes. The suites then find their builds and packages up to date.
 prepare_suites() {
-  local folder
   renice -n 10 -p "$BASHPID" >/dev/null
+  run_step "the builds of the suites" build_suites
+}
+
+build_suites() {
+  local folder
   for folder in tests/Ecosystem/EfCoreSpecification tests/Ecosystem/Aspire samples/todo; do
     dotnet build "$folder" -c Release --nologo -v quiet || return
   done
@@ -77,10 +81,22 @@ prepare_suites() {
   done
 }
 
+# Runs a command, and prints its output afterwards. If it fails, the summary repeats the end of that output.
+run_step() { # name command...
+  local output result=0
+  output=$(mktemp "$logs/output.XXXXXX")
+  echo "Running $1 ..."
+  # Not a pipe, whose reader would wait for any process that a failed command leaves behind.
+  "${@:2}" >"$output" 2>&1 || result=1
+  cat "$output"
+  ((result == 0)) || { echo "Failed: $1"; tail -n 80 "$output" | cut -c 1-400 | sed 's/^/  /'; } >>"$logs/failed"
+  return "$result"
+}
+
 run_suite() { # name required-programs arguments...
   # shellcheck disable=SC2086
   can_run "tests/run.sh $1" $2 || return 0
-  tests/run.sh "$1" "${@:3}" || { echo "tests/run.sh $1 failed." >&2; return 1; }
+  run_step "tests/run.sh $1" tests/run.sh "$1" "${@:3}"
 }
 
 test_console_and_windows() {
@@ -170,6 +186,7 @@ dotnet csharpier check . || {
 # Print the failures again at the end.
 sed -nE '/^  Failed /,/^(  (Passed|Skipped) |\[xUnit|Test Run )/{/^(  (Passed|Skipped) |\[xUnit|Test Run )/d;p}' "$log" |
   cut -c 1-400 | sed -n 1,300p
+[[ ! -e $logs/failed ]] || cat "$logs/failed"
 
 # The test runner prints the reason in the line after a skipped test.
 sed -nE '/^\[xUnit.* \[SKIP\]$/{n;s/^\[[^]]*\] *//p}' "$log" | sort | uniq -c |
