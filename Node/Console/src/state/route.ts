@@ -32,10 +32,12 @@ export function navigate(...parts: string[]): void {
 export function follow(href: string, isReplacing = false): void {
   if (isReplacing) {
     history.replaceState(null, '', href)
-    window.dispatchEvent(new HashChangeEvent('hashchange'))
   } else {
     window.location.hash = href
   }
+
+  // The browser's own event comes later, if at all. By then the user may have gone back, and would find a finished form still open.
+  window.dispatchEvent(new HashChangeEvent('hashchange'))
 }
 
 /** Typing does not change the URL for each character, because browsers limit how often a page may do that. */

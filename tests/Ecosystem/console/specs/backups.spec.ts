@@ -81,6 +81,18 @@ test('restores a listed backup and a point in time into new databases', async ({
   await restoreAs(page, 'latest', 8)
 })
 
+test('the dialog closes after a restore, even if the user returns before the browser reports the new URL', async ({ page }) => {
+  // Runs before the listeners of the page.
+  await page.addInitScript(() => addEventListener('hashchange', event => event.isTrusted && history.replaceState(null, '', '#/backups')))
+  await open(page, cluster.url(1), 'backups')
+  await page.getByRole('button', { name: 'Restore a point in time' }).click()
+  await page.getByText('End of archive').click()
+  await page.getByRole('button', { name: 'Restore', exact: true }).click()
+  await expect(page.getByText('Database "main_restored" restored')).toBeVisible()
+  await expect(page).toHaveURL(/#\/backups$/)
+  await expect(page.getByRole('dialog')).toHaveCount(0)
+})
+
 test('restores a database from the archive of all, and rejects damaged and encrypted files', async ({ page }) => {
   await cluster.send({ command: 'create_db', database: 'shop' })
   await cluster.send({ command: 'exec', database: 'shop', query: "CREATE TABLE t AS SELECT 'a lamp' AS a" })
