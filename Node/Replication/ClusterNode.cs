@@ -351,7 +351,8 @@ internal sealed class ClusterNode : BackgroundService
     /// <param name="status">The response of <c>GET /status</c> as UTF-8 JSON; peers return it in <see cref="PeerView.Report"/>.</param>
     public void Report(ReadOnlyMemory<byte> status)
     {
-        foreach (var peer in Peers)
+        // After it has lost its log, a node does not know its peers, which would keep showing its last report from before.
+        foreach (var peer in IsMember ? Peers : Peers.Union(_transport.NonMembers))
         {
             _transport.Send(peer, new NodeReport(Now.ToUnixTimeMilliseconds(), _replica.Health.Current.IsTrusted, status));
         }

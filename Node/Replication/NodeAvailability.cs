@@ -74,10 +74,30 @@ internal sealed class NodeAvailability(
             return "this node is stopping.";
         }
 
+        if (IsJoining && raft.Leadership.Leader is null)
+        {
+            return "this node waits for the other voters to add it, which needs a majority without it; see their health.";
+        }
+
         string[] missing = [.. directory.Peers.Where(p => !transport.StateOf(p).IsReachable).Select(p => $"node {p}")];
+        List<string> reasons = missing.Length == 0 ? [] : [$"this node cannot reach {string.Join(" and ", missing)}"];
+        NodeId[] voters = [.. directory.Membership.Voters];
+        NodeId[] withoutLog = [.. voters.Where(v => v != self && HasLostLog(v))];
+        reasons.AddRange(withoutLog.Select(v => $"node {v} has lost its log and cannot vote"));
         var cause = raft.Leadership.Leader is null ? "no leader could be elected" : "the leader did not respond in time";
-        return missing.Length == 0
-            ? $"{cause}, although all nodes can be reached."
-            : $"{cause}; this node cannot reach {string.Join(" and ", missing)}.";
+        var advice =
+            withoutLog.Length > 0 && voters.Length - withoutLog.Length <= voters.Length / 2
+                ? " The other voters are no majority, so continue with distdb recover."
+                : "";
+        return reasons.Count == 0 ? $"{cause}, although all nodes can be reached." : $"{cause}; {string.Join("; ", reasons)}.{advice}";
     }
+
+    /// <summary>
+    /// Whether a member has connected with a new, empty log, for example after <c>--rebuild</c>. Another log id alone does not prove it:
+    /// the member may have been added again while this node was away.
+    /// </summary>
+    private bool HasLostLog(NodeId peer) =>
+        directory.Membership.Find(peer) is { LogId: not 0 and var recorded }
+        && transport.StateOf(peer).Identity is { HasHistory: false, LogId: var current }
+        && current != recorded;
 }

@@ -19,7 +19,8 @@ internal sealed class JoinOptionGroup
     // Has no environment variable, because it is for one start only.
     private readonly Option<bool> _rebuild = new("--rebuild")
     {
-        Description = "Move this node's files aside and copy all data from the other nodes. Use once, after the files were damaged.",
+        Description =
+            "Move this node's files aside and copy all data from the other nodes, which must be a majority. Use once, after damage.",
     };
 
     private readonly Option<bool> _readReplica = SettingOption.Create(

@@ -35,15 +35,23 @@ internal static class Wait
         UntilAsync(condition, () => Task.FromResult(isTrue()), describe, limit);
 
     /// <summary>Waits until assertions hold. For logs, which a node writes some time after the effect that a test has seen.</summary>
-    public static Task ForAsync(Action assert)
+    public static Task ForAsync(Action assert) =>
+        ForAsync(() =>
+        {
+            assert();
+            return Task.CompletedTask;
+        });
+
+    /// <inheritdoc cref="ForAsync(Action)"/>
+    public static Task ForAsync(Func<Task> assert)
     {
         string[] failures = [];
-        return UntilAsync("the assertions hold", Holds, () => string.Join('\n', failures));
+        return UntilAsync("the assertions hold", HoldsAsync, () => string.Join('\n', failures));
 
-        bool Holds()
+        async Task<bool> HoldsAsync()
         {
             using var scope = new AssertionScope();
-            assert();
+            await assert();
             failures = scope.Discard();
             return failures.Length == 0;
         }

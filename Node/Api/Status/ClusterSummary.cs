@@ -19,6 +19,11 @@ internal sealed record ClusterSummary(
 
     public static ClusterSummary Of(ClusterStatus status)
     {
+        if (status.Nodes.Count == 0)
+        {
+            return new(status, [], $"Node {status.Node} is joining, and does not know the members yet. Ask another node.", IsGood: false);
+        }
+
         var nodes = status.Nodes.OrderBy(node => node.Id).Select(node => (node, HealthOf(node))).ToArray();
         var voters = nodes.Where(node => node.node.Suffrage == "voter").ToArray();
         var present = voters.Count(voter => voter.node.Reachable);

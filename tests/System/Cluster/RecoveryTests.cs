@@ -23,6 +23,37 @@ public sealed class RecoveryTests
         (await cluster[2].LocalQueryAsync("SELECT count(*) FROM t")).Rows.Should().Be("[[0]]");
     }
 
+    [Theory]
+    [InlineData(1, "The other voters are no majority, so continue with distdb recover")]
+    [InlineData(2, "cannot reach node 2")]
+    public async Task Nodes_report_a_voter_that_is_missing_because_it_has_lost_its_log(int nodeCount, string advice)
+    {
+        await using var cluster = await ProcessCluster.StartAsync(nodeCount, "--timeout", "2s");
+        await cluster.WaitUntilAsync("node 1 has reported", async () => (await RunAsync(cluster, "status")).Code == 0);
+        foreach (var node in cluster.Nodes.Skip(1))
+        {
+            node.Kill();
+        }
+
+        await cluster.WaitUntilAsync("there is no leader", async () => !await cluster[0].IsReadyAsync());
+        cluster[1].Start("--rebuild");
+        await cluster.WaitUntilAsync("it runs", async () => await cluster[1].StatusAsync() is not null);
+
+        await Wait.ForAsync(async () =>
+        {
+            var write = await cluster[0].ExecAsync("CREATE TABLE t (a)");
+            write.Detail.Should().Contain("node 1 has lost its log").And.Contain(advice);
+            write.Detail.Contains("recover", StringComparison.Ordinal).Should().Be(nodeCount == 1, "a missing node may return");
+            (await cluster[1].GetAsync("/health/ready")).Detail.Should().Contain("waits for the other voters to add it");
+            (await RunAsync(cluster, "status", "--url", cluster[1].Address.ToString()))
+                .Output.Should()
+                .Contain("does not know the members");
+            (await RunAsync(cluster, "doctor"))
+                .Output.Should()
+                .Contain("Node 1 is not ready", "its last report before the loss is outdated");
+        });
+    }
+
     [Fact]
     public async Task Survivor_can_start_a_new_cluster_that_the_other_nodes_join()
     {
