@@ -13,6 +13,8 @@ internal static partial class TokenEndpoints
     /// <summary>The name of the token that <c>POST /tokens/init</c> creates first.</summary>
     private const string FirstName = "admin";
 
+    private const string SecretAdvice = "use \"distdb token init --cluster-secret-file\" with the secret that the nodes have now.";
+
     private const int NameLengthMax = 64;
     private const int DatabasesMax = 100;
     private const long LifetimeMaxS = 100L * 365 * 24 * 60 * 60;
@@ -88,16 +90,14 @@ internal static partial class TokenEndpoints
             AccessMode.ByToken => Problem.ToResult(
                 new(
                     FailureCode.Conflict,
-                    "The cluster already has tokens. Nothing was done; create a token with an existing admin "
-                        + "token, or, if the admin tokens are lost, with the cluster secret: \"distdb token init "
-                        + "--cluster-secret-file\"."
+                    "The cluster already has tokens, and the request does not have the current cluster secret. Nothing was done; create "
+                        + $"a token with an admin token. If all of these are lost, {SecretAdvice}"
                 )
             ),
             AccessMode.Closed when LacksFirstToken(node) => Problem.ToResult(
                 new(
                     FailureCode.Unauthorized,
-                    "Other machines can reach this node, so the first token requires the cluster secret. Nothing was done; use "
-                        + "\"distdb token init --cluster-secret-file\"."
+                    $"Other machines can reach this node, so the first token requires the cluster secret. Nothing was done; {SecretAdvice}"
                 )
             ),
             _ => Problem.ToResult(
