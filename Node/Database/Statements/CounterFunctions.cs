@@ -127,7 +127,8 @@ internal sealed unsafe class CounterFunctions(Connection connection) : IDisposab
             sqlite,
             context,
             $"{function} is unknown: no earlier statement of this request {source}, and the request has no connection, or one whose last "
-                + $"write had an unknown outcome. Send both statements in one transaction, or use \"{field}\" of the earlier response."
+                + "write had an unknown outcome, or whose last row is tentative and has no INTEGER PRIMARY KEY. Send both statements in "
+                + $"one transaction, or use \"{field}\" of the earlier response."
         );
     }
 

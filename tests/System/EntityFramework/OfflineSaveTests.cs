@@ -85,7 +85,7 @@ public sealed class OfflineSaveTests
             .Awaiting(c => c.ExecuteScalarAsync("SELECT last_insert_rowid()"))
             .Should()
             .ThrowAsync<DistDbException>()
-            .WithMessage("*is unknown*");
+            .WithMessage("*is unknown*tentative and has no INTEGER PRIMARY KEY*");
     }
 
     [Fact]
