@@ -21,6 +21,7 @@ test('without a majority, the SQL page offers the offline mode, and the Outbox p
   await page.getByRole('textbox', { name: 'SQL' }).fill("INSERT INTO t (name) VALUES ('ann');\nINSERT INTO t VALUES (9, 'bob')")
   await page.getByRole('button', { name: 'Run all' }).click()
   await results.getByRole('button', { name: 'Run in offline mode' }).click()
+  await expect(results.getByRole('list', { name: 'Statements' }).getByRole('button')).toContainText(['in the outbox', 'in the outbox'])
   await results.getByRole('link', { name: 'outbox of node 1' }).click()
   const rows = page.getByRole('region', { name: 'Offline writes' }).getByRole('row')
   await expect(rows).toContainText(['State', /waiting.*ann/, /waiting.*bob/])

@@ -7,12 +7,12 @@ const healths: Partial<Record<Outcome['kind'], string>> = { done: 'good', failed
 export function RunList({ run, chosen, onChoose }: { run: Run; chosen: number; onChoose: (index: number) => void }) {
   return (
     <ul className="sql-run-list" aria-label="Statements">
-      {run.statements.map(({ statement, outcome }, i) => (
+      {run.statements.map(({ statement, outcome, answered }, i) => (
         <li key={i}>
           <button type="button" className="sql-run-item" aria-pressed={i === chosen} onClick={() => onChoose(i)}>
-            <span className="dot" data-health={healths[outcome.kind]} aria-hidden="true" />
+            <span className="dot" data-health={answered?.isTentative ? 'warn' : healths[outcome.kind]} aria-hidden="true" />
             <code>{statement.text.replace(/\s+/g, ' ')}</code>
-            <span>{describe(outcome)}</span>
+            <span>{describe(outcome) + (answered?.isTentative ? ', in the outbox' : '')}</span>
           </button>
         </li>
       ))}
