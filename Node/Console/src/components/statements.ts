@@ -85,10 +85,39 @@ export function statementAt(statements: readonly StatementText[], position: numb
   return statements.find(s => position <= s.end) ?? statements.at(-1)
 }
 
-/** The statements between BEGIN and COMMIT, which DistDb executes as one request. Null if there is no BEGIN and COMMIT. */
-export function withinTransaction<T extends { readonly text: string }>(statements: readonly T[]): T[] | null {
-  const [first, last] = [statements[0]?.text ?? '', statements.at(-1)?.text ?? '']
-  return statements.length > 2 && isBegin(first) && isCommit(last) ? statements.slice(1, -1) : null
+/** A statement of a script, or those between BEGIN and COMMIT, which DistDb executes as one request. */
+export interface ScriptPart {
+  readonly statements: readonly StatementText[]
+  readonly isTransaction: boolean
+}
+
+/** Divides a script into parts, none of which is empty. Returns the error message if BEGIN and COMMIT do not match. */
+export function partsOfScript(statements: readonly StatementText[]): ScriptPart[] | string {
+  const unfinished = 'BEGIN has no COMMIT, and the console cannot leave a transaction open.'
+  const parts: ScriptPart[] = []
+  let open: StatementText[] | null = null
+  for (const statement of statements) {
+    if (isBegin(statement.text)) {
+      if (open) {
+        return unfinished
+      }
+
+      open = []
+    } else if (isCommit(statement.text)) {
+      if (!open) {
+        return 'COMMIT has no BEGIN.'
+      }
+
+      parts.push({ statements: open, isTransaction: true })
+      open = null
+    } else if (open) {
+      open.push(statement)
+    } else {
+      parts.push({ statements: [statement], isTransaction: false })
+    }
+  }
+
+  return open ? unfinished : parts.filter(part => part.statements.length > 0)
 }
 
 /** True if a statement is a valid BEGIN. */

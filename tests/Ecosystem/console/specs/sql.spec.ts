@@ -121,6 +121,40 @@ test('rolls back all statements between BEGIN and COMMIT if one fails', async ({
   expect((await cluster.send({ command: 'query', query: "SELECT 1 FROM sql_items WHERE name = 'undone'" })).rows).toEqual([])
 })
 
+test('runs each part of a script between BEGIN and COMMIT as a transaction', async ({ page, cluster }) => {
+  const insert = (name: string | null) => `INSERT INTO sql_items(name) VALUES (${name === null ? 'NULL' : `'part ${name}'`})`
+  const script = [insert('a'), 'BEGIN', insert('b'), insert('c'), 'END', 'BEGIN', insert('d'), insert(null), 'COMMIT', insert('e')]
+  await open(page, cluster.url(0), 'sql')
+  await write(page, script.join(';\n'))
+  await page.keyboard.press('Control+Shift+Enter')
+  const outcomes = page.getByRole('list', { name: 'Statements' }).getByRole('button')
+  await expect(outcomes).toContainText(['1 row changed', '1 row changed', '1 row changed', 'rolled back', 'failed', 'not run'])
+  await expect(page.getByText('The previous 3 statements were committed.')).toBeVisible()
+  const query = "SELECT name FROM sql_items WHERE name LIKE 'part %'"
+  expect((await cluster.send({ command: 'query', query })).rows).toEqual([['part a'], ['part b'], ['part c']])
+
+  // Otherwise, a repetition would commit each statement separately.
+  await page.getByRole('button', { name: 'History', exact: true }).click()
+  await expect(page.getByRole('dialog')).toContainText(`${insert('a')}; BEGIN; ${insert('b')}`)
+})
+
+test('runs nothing of a script whose BEGIN and COMMIT do not match', async ({ page, cluster }) => {
+  const insert = "INSERT INTO sql_items(name) VALUES ('unmatched')"
+  for (const [script, error] of [
+    [`${insert}; BEGIN; ${insert}`, 'BEGIN has no COMMIT'],
+    [`${insert}; BEGIN; ${insert}; ROLLBACK; BEGIN; ${insert}; COMMIT`, 'BEGIN has no COMMIT'],
+    [`${insert}; COMMIT`, 'COMMIT has no BEGIN'],
+  ] as const) {
+    await open(page, cluster.url(0), 'sql')
+    await page.reload()
+    await write(page, script)
+    await page.keyboard.press('Control+Shift+Enter')
+    await expect(page.getByRole('alert')).toContainText(error)
+  }
+
+  expect((await cluster.send({ command: 'query', query: "SELECT 1 FROM sql_items WHERE name = 'unmatched'" })).rows).toEqual([])
+})
+
 test('asks for confirmation before a statement that affects a whole table, and shows the number of rows', async ({ page, cluster }) => {
   await cluster.exec('CREATE TABLE sql_risky (id INTEGER PRIMARY KEY, other TEXT)')
   await cluster.exec("INSERT INTO sql_risky VALUES (1, 'a'), (2, 'b'), (3, 'c')")

@@ -188,7 +188,7 @@ function Failure({ run, statement, error, onResume, onPromote, onGoOffline, onSh
   const isStopped = error instanceof DOMException && error.name === 'AbortError'
   // It is safe to send the statement again: the node executes each id only once.
   const mayBeDone = isStopped || code === 'outcome_unknown' || error instanceof UnreachableError
-  const doneCount = run.isTransaction ? 0 : run.statements.filter(s => s.outcome.kind === 'done').length
+  const doneCount = run.statements.filter(s => s.outcome.kind === 'done').length
   return (
     <ErrorAlert
       error={isStopped ? new Error('Stopped waiting for the result. A write may still be executed.') : error}

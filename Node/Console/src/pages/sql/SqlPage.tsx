@@ -25,7 +25,7 @@ import { RunView } from './RunView'
 import { SaveDialog } from './SaveDialog'
 import { SqlEditor } from './SqlEditor'
 import { StartPanel } from './StartPanel'
-import { splitStatements, withinTransaction, type StatementText } from '../../components/statements'
+import { partsOfScript, splitStatements, type StatementText } from '../../components/statements'
 import { TabBar } from './TabBar'
 import { TargetChoice } from './TargetChoice'
 import { useQueryLink } from './useQueryLink'
@@ -78,27 +78,33 @@ export default function SqlPage() {
   }, [current.id, otherDatabase])
 
   const start = (tabId: string, begun: Run) => startRun(connection, tabId, begun, session.can('schema'))
-  const runStatements = (statements: readonly StatementText[]) => {
-    if (statements.length === 0 || (run && isRunning(run))) {
+  const runStatements = (script: readonly StatementText[]) => {
+    if (run && isRunning(run)) {
       return
     }
 
-    const inner = withinTransaction(statements)
-    const values = (inner ?? statements).map(s => valuesFor(s.text, typedHere))
-    const params = values.filter(v => v !== null)
-    if (params.length < values.length) {
+    const parts = partsOfScript(script)
+    if (typeof parts === 'string') {
+      notifications.show({ color: 'red', message: `${parts} Nothing was executed.` })
+      return
+    }
+
+    const statements = parts.flatMap(part => part.statements)
+    if (statements.length === 0) {
+      return
+    }
+
+    const values = new Map(statements.map(s => [s, valuesFor(s.text, typedHere)]))
+    if ([...values.values()].includes(null)) {
       notifications.show({ color: 'red', message: 'Invalid parameter value. Nothing was executed.' })
       return
     }
 
     const base = current.node === null ? null : (nodes.find(n => n.id === current.node)?.origin ?? null)
     const { database, consistency } = current
-    const begun = newRun(inner ?? statements, params, inner !== null || (isTransaction && statements.length > 1), {
-      database,
-      base,
-      consistency,
-    })
-    const dangers = (inner ?? statements).map(s => dangerOf(s.text, database, databases)).filter(danger => danger !== null)
+    const sent = isTransaction && parts.length > 1 ? [{ statements, isTransaction }] : parts
+    const begun = newRun(sent, s => values.get(s) ?? undefined, { database, base, consistency })
+    const dangers = statements.map(s => dangerOf(s.text, database, databases)).filter(danger => danger !== null)
     if (dangers.length > 0) {
       if (view.current) {
         // Otherwise, suggestions that are still being computed would cover the dialog.

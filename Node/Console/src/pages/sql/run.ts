@@ -4,7 +4,7 @@ import { newId } from '../../components/newId'
 import { columnsOf, type Result } from '../../components/sqlValues'
 import { readAnswer, type Answer } from '../../api/readAnswer'
 import type { Parameters } from './parameters'
-import { isSchemaChange, type StatementText } from '../../components/statements'
+import { isSchemaChange, type ScriptPart, type StatementText } from '../../components/statements'
 
 /** With `tentative`, writes may wait in the node's outbox, and reads see them. */
 export type Consistency = 'local' | 'strong' | 'tentative'
@@ -47,6 +47,7 @@ export interface StatementRun {
   readonly params: Parameters | undefined
   /** The idempotency key, so that a repeated statement is executed only once. The statements of a transaction share it. */
   readonly id: string
+  readonly isInTransaction: boolean
   readonly outcome: Outcome
   readonly answered: Answered | null
 }
@@ -54,7 +55,6 @@ export interface StatementRun {
 /** Statements that were started together. */
 export interface Run {
   readonly target: Target
-  readonly isTransaction: boolean
   readonly statements: readonly StatementRun[]
   /** True if another node rejected a schema change, so that the statements were sent to the master. */
   readonly isSentToMaster?: boolean
@@ -70,23 +70,35 @@ export interface RunControl {
 
 /** Creates a run. No statement is sent yet. */
 export function newRun(
-  statements: readonly StatementText[],
-  params: readonly (Parameters | undefined)[],
-  isTransaction: boolean,
+  parts: readonly ScriptPart[],
+  paramsOf: (statement: StatementText) => Parameters | undefined,
   target: Target,
 ): Run {
-  const id = newId()
   return {
     target,
-    isTransaction,
-    statements: statements.map((statement, i) => ({
-      statement,
-      params: params[i],
-      id: isTransaction ? id : newId(),
-      outcome: { kind: 'waiting' },
-      answered: null,
-    })),
+    statements: parts.flatMap(({ statements, isTransaction }) => {
+      const id = newId()
+      return statements.map<StatementRun>(statement => ({
+        statement,
+        params: paramsOf(statement),
+        id,
+        isInTransaction: isTransaction,
+        outcome: { kind: 'waiting' },
+        answered: null,
+      }))
+    }),
   }
+}
+
+/** The SQL that repeats a run. */
+export function scriptOf({ statements }: Run): string {
+  return statements
+    .flatMap(({ statement, id, isInTransaction }, i) => [
+      ...(isInTransaction && statements[i - 1]?.id !== id ? ['BEGIN'] : []),
+      statement.text,
+      ...(isInTransaction && statements[i + 1]?.id !== id ? ['COMMIT'] : []),
+    ])
+    .join(';\n')
 }
 
 /** Resets all statements that are not done, to send them again with the same ids, so that none is executed twice. */
@@ -120,7 +132,7 @@ export function changesSchema(run: Run): boolean {
 }
 
 /**
- * Sends the waiting statements of a run: one after another until one fails, or all as a transaction.
+ * Sends the waiting statements and transactions of a run, one after another until one fails.
  * @param onChange Called with the new state of the run after each change.
  */
 export async function execute(connection: Connection, run: Run, control: RunControl, onChange: (run: Run) => void): Promise<Run> {
@@ -130,37 +142,24 @@ export async function execute(connection: Connection, run: Run, control: RunCont
     current = { ...current, statements: current.statements.map((s, i) => ({ ...s, ...change(s, i) })) }
     onChange(current)
   }
-  if (run.isTransaction) {
-    set(() => ({ outcome: { kind: 'running' } }))
-    try {
-      const transaction = run.statements.map(s => ({ query: s.statement.text, params: s.params }))
-      const answer = await send(connection, run.target, run.statements[0]!.id, { command: 'exec', transaction }, signal)
-      const results = 'results' in answer ? answer.results : []
-      set((_, i) => ({ outcome: outcomeOf(results[i]!), answered: answeredOf(answer) }))
-    } catch (error) {
-      const failed = failedStatementOf(error)
-      set((_, i) => ({ outcome: failed === null || failed === i ? { kind: 'failed', error } : { kind: 'undone' } }))
-    }
-
-    return current
-  }
-
-  for (const [index, { statement, params, id, outcome }] of run.statements.entries()) {
-    if (outcome.kind !== 'waiting') {
-      continue
-    }
-
+  for (const id of new Set(run.statements.filter(s => s.outcome.kind === 'waiting').map(s => s.id))) {
+    const first = run.statements.findIndex(s => s.id === id)
     if (control.isStopped) {
-      set((s, i) => (i >= index ? { outcome: { kind: 'skipped' } } : s))
+      set((s, i) => (i >= first ? { outcome: { kind: 'skipped' } } : s))
       break
     }
 
-    set((s, i) => (i === index ? { outcome: { kind: 'running' } } : s))
+    set(s => (s.id === id ? { outcome: { kind: 'running' } } : s))
+    const queries = run.statements.filter(s => s.id === id).map(s => ({ query: s.statement.text, params: s.params }))
+    const command = run.statements[first]!.isInTransaction ? { command: 'exec', transaction: queries } : { command: 'run', ...queries[0] }
     try {
-      const answer = await send(connection, run.target, id, { command: 'run', query: statement.text, params }, signal)
-      set((s, i) => (i === index ? { outcome: outcomeOf(answer), answered: answeredOf(answer) } : s))
+      const answer = await send(connection, run.target, id, command, signal)
+      const results = 'results' in answer ? answer.results : [answer]
+      set((s, i) => (s.id === id ? { outcome: outcomeOf(results[i - first]!), answered: answeredOf(answer) } : s))
     } catch (error) {
-      set((s, i) => (i === index ? { outcome: { kind: 'failed', error } } : i > index ? { outcome: { kind: 'skipped' } } : s))
+      const failed = failedStatementOf(error)
+      const outcomeAt = (i: number): Outcome => (failed === null || failed === i - first ? { kind: 'failed', error } : { kind: 'undone' })
+      set((s, i) => (s.id === id ? { outcome: outcomeAt(i) } : i > first ? { outcome: { kind: 'skipped' } } : s))
       break
     }
   }

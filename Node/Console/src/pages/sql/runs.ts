@@ -7,7 +7,7 @@ import { addToHistory } from '../../state/queryHistory'
 import { reloadSchema } from '../../state/schema'
 import { onSignOut } from '../../state/session'
 import { Store, useStore } from '../../state/store'
-import { changesSchema, execute, isRunning, isUnreachable, needsMaster, resumed, type Run, type RunControl } from './run'
+import { changesSchema, execute, isRunning, isUnreachable, needsMaster, resumed, scriptOf, type Run, type RunControl } from './run'
 
 // Runs belong to the browser tab, not to the SQL page, so they continue while the user is on another page.
 
@@ -69,7 +69,7 @@ export async function startRun(connection: Connection, tabId: string, begun: Run
   controls.delete(tabId)
   const failure = ended.statements.map(s => s.outcome).find(outcome => outcome.kind === 'failed')
   addToHistory({
-    text: ended.statements.map(s => s.statement.text).join(';\n'),
+    text: scriptOf(ended),
     database: ended.target.database,
     time: Date.now(),
     isGood: ended.statements.every(s => s.outcome.kind === 'done'),
