@@ -28,6 +28,15 @@ export function navigate(...parts: string[]): void {
   follow(hrefOf(...parts))
 }
 
+/** Waits for an action, and then opens the page that it returns, unless the user has gone elsewhere in the meantime. */
+export async function navigateAfter(action: () => Promise<string[]>): Promise<void> {
+  const { hash } = window.location
+  const parts = await action()
+  if (window.location.hash === hash) {
+    navigate(...parts)
+  }
+}
+
 /** Opens a link of this page. With `isReplacing`, the back button skips the current location. */
 export function follow(href: string, isReplacing = false): void {
   if (isReplacing) {

@@ -57,6 +57,22 @@ test('creates a table with a foreign key, adds a column and an index, and drops 
   await expect(page.getByRole('region', { name: 'Tables' })).not.toContainText('items')
 })
 
+test('stays on another page that the user opens while a table is created', async ({ page, cluster }) => {
+  await open(page, cluster.url(0), 'data/designed?show=new')
+  await page.getByRole('textbox', { name: 'Table', exact: true }).fill('slow')
+  await page.getByLabel('Name of column 2').fill('label')
+  await page.route('**/query', async route => {
+    if (route.request().postData()?.includes('CREATE TABLE')) {
+      await page.getByRole('link', { name: 'Activity' }).click()
+    }
+
+    await route.continue()
+  })
+  await page.getByRole('button', { name: 'Create table' }).click()
+  await expect(page.getByText('Table "slow" created')).toBeVisible()
+  await expect(page).toHaveURL(/#\/activity$/)
+})
+
 test('the form for a table fits a phone', async ({ page, cluster }) => {
   await page.setViewportSize({ width: 400, height: 800 })
   await page.goto(`${cluster.url(0)}/#/data/designed?show=new`)

@@ -8,7 +8,7 @@ import { formatTime } from '../../format'
 import { useAction } from '../../state/action'
 import { useConnection, useMasterOrigin } from '../../state/cluster'
 import { useDatabases } from '../../state/request'
-import { navigate } from '../../state/route'
+import { navigateAfter } from '../../state/route'
 import { showSchemaChange } from '../../state/schema'
 
 const points = [
@@ -30,29 +30,30 @@ export function RestoreDialog({ backup, onClose }: { backup: Backup | null; onCl
   const { isBusy, error, run } = useAction()
   const name = typedName ?? `${source}_restored`
   const isTaken = names.includes(name.toLowerCase())
+  const restore = async () => {
+    const what = backup
+      ? { backup: backup.name }
+      : { at: point === 'time' ? new Date(time).toISOString() : point === 'entry' ? entry : 'last' }
+    const { database, index, warnings } = await connection
+      .request<RestoreAnswer>('/backups/restore', {
+        method: 'POST',
+        ...(master !== null && { base: master }),
+        body: { database: name, source, ...what },
+        isLong: true,
+      })
+      .catch((e: unknown) => {
+        throw e instanceof UnreachableError
+          ? new FileError('Restore interrupted', `The master does not respond. "${name}" is either complete or missing. Check it.`)
+          : e
+      })
+    warnings?.forEach(message => notifications.show({ color: 'yellow', message, autoClose: false }))
+    await showSchemaChange(connection, database, index)
+    notifications.show({ color: 'green', message: `Database "${database}" restored` })
+    return ['data', database]
+  }
   const submit = async (event: FormEvent) => {
     event.preventDefault()
-    await run(async () => {
-      const what = backup
-        ? { backup: backup.name }
-        : { at: point === 'time' ? new Date(time).toISOString() : point === 'entry' ? entry : 'last' }
-      const { database, index, warnings } = await connection
-        .request<RestoreAnswer>('/backups/restore', {
-          method: 'POST',
-          ...(master !== null && { base: master }),
-          body: { database: name, source, ...what },
-          isLong: true,
-        })
-        .catch((e: unknown) => {
-          throw e instanceof UnreachableError
-            ? new FileError('Restore interrupted', `The master does not respond. "${name}" is either complete or missing. Check it.`)
-            : e
-        })
-      warnings?.forEach(message => notifications.show({ color: 'yellow', message, autoClose: false }))
-      await showSchemaChange(connection, database, index)
-      notifications.show({ color: 'green', message: `Database "${database}" restored` })
-      navigate('data', database)
-    })
+    await run(() => navigateAfter(restore))
   }
   return (
     <Modal

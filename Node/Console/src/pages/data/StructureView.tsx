@@ -6,7 +6,7 @@ import { ConfirmDialog } from '../../components/ConfirmDialog'
 import { ScrollTable } from '../../components/ScrollTable'
 import { quoteName } from '../../components/sqlValues'
 import { PlusIcon } from '../../icons'
-import { hrefOf, navigate } from '../../state/route'
+import { hrefOf, navigateAfter } from '../../state/route'
 import { useSession } from '../../state/session'
 import { useSchemaChange } from '../../state/useSchemaChange'
 import { AddColumnsDialog } from './designer/AddColumnsDialog'
@@ -119,10 +119,12 @@ export function StructureView({ database, table, tables, objects, foreignKeys }:
           action="Drop"
           isDangerous
           phrase={table.name}
-          onConfirm={async () => {
-            await change([`DROP ${kind.toUpperCase()} ${quoteName(table.name)}`])
-            navigate('data', database)
-          }}
+          onConfirm={() =>
+            navigateAfter(async () => {
+              await change([`DROP ${kind.toUpperCase()} ${quoteName(table.name)}`])
+              return ['data', database]
+            })
+          }
           onClose={() => setDialog(null)}
         >
           The {kind} {table.name} {kind === 'table' && 'and its rows '}will be deleted on all nodes. This cannot be undone.

@@ -5,7 +5,7 @@ import type { Database } from '../../../api/types'
 import { CodeBlock } from '../../../components/CodeBlock'
 import { ErrorAlert } from '../../../components/ErrorAlert'
 import { useAction } from '../../../state/action'
-import { navigate } from '../../../state/route'
+import { navigateAfter } from '../../../state/route'
 import { useSchemaChange } from '../../../state/useSchemaChange'
 import { ColumnsTable } from './ColumnsTable'
 import { createTableSql, newColumn, problemOf, type TableDraft } from './definitions'
@@ -25,11 +25,13 @@ export function TableDesigner({ database: { name: database, tables } }: { databa
   const problem = problemOf(draft)
   const create = (event: FormEvent) => {
     event.preventDefault()
-    void run(async () => {
-      await change([sql])
-      notifications.show({ message: `Table "${draft.name}" created` })
-      navigate('data', database, draft.name)
-    })
+    void run(() =>
+      navigateAfter(async () => {
+        await change([sql])
+        notifications.show({ message: `Table "${draft.name}" created` })
+        return ['data', database, draft.name]
+      }),
+    )
   }
   return (
     <form onSubmit={create}>
