@@ -160,10 +160,19 @@ internal static class LanesCommand
         }
 
         using var client = new ClusterClient(_limit);
-        var read = NodeRequest.Query("SELECT 1") with { Consistency = "strong", Timeout = _limit };
-        for (var id = 0; id < Peer.ComparedNodeCount; id++)
+        var read = NodeRequest.Query("SELECT 1") with { Consistency = "strong" };
+        var started = Stopwatch.GetTimestamp();
+        for (var id = 0; id < Peer.ComparedNodeCount; )
         {
-            await client.QueryAsync(peer.AddressOf(id), read, cancellation).ConfigureAwait(false);
+            try
+            {
+                await client.QueryAsync(peer.AddressOf(id), read, cancellation).ConfigureAwait(false);
+                id++;
+            }
+            catch (NodeProblemException e) when (e.Code == "timeout" && Stopwatch.GetElapsedTime(started) < _limit)
+            {
+                // The node is still applying the transaction. A read waits for that only until the node's --timeout.
+            }
         }
     }
 
