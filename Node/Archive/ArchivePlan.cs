@@ -19,7 +19,7 @@ internal sealed record ArchivePlan(string Database, long Index, long TimeMs, Lis
     public bool IsWanted(string staging) => Loads.Exists(l => l.Staging == staging);
 
     /// <summary>Reads the archive from a backup to the target.</summary>
-    /// <exception cref="PointInTimeException">The archive does not reach the target.</exception>
+    /// <exception cref="PointInTimeException">The archive does not reach the target, or the target is before the first write.</exception>
     public static ArchivePlan Make(ArchivedLog log, BackupDescription backup, PointInTimeTarget target, CancellationToken cancellationToken)
     {
         var (index, timeMs) = (backup.Index, backup.TimeMs);
@@ -76,6 +76,14 @@ internal sealed record ArchivePlan(string Database, long Index, long TimeMs, Lis
         if (!isReached)
         {
             RequireEnd(log, backup, index, timeMs, target);
+        }
+
+        // Only entries with writes have a time. Without one, the target may be any time before the cluster existed.
+        if (target.TimeMs is not null && timeMs == 0)
+        {
+            throw new PointInTimeException(
+                $"The backup's cluster has no writes up to {target}. Use an older backup, or choose a later point."
+            );
         }
 
         return new(backup.Database, index, timeMs, loads) { Added = added, Dropped = dropped };

@@ -144,6 +144,24 @@ public sealed class PointInTimeTests : IDisposable
     }
 
     [Fact]
+    public void Time_before_the_first_write_is_refused()
+    {
+        // This backup has no time, because only entries with writes have one.
+        var backup = BackUp("main");
+        _archiver.ConfirmedEnd = new(_cluster, _log.LastIndex.Value, _timeMs);
+        _archiver.Sweep(isLast: true);
+        var refusal = $"The backup's cluster has no writes up to {Time(_timeMs - 1)}. Use an older backup, or choose a later point.";
+        Refusal(backup, AtMs(_timeMs - 1)).Should().Be(refusal);
+
+        Sql("main", "CREATE TABLE t(a)");
+        _archiver.Sweep(isLast: true);
+
+        Refusal(backup, AtMs(_timeMs - 1)).Should().Be(refusal);
+        Rows(Rebuild(backup, AtMs(_timeMs)).Path).Should().Be(0);
+        Rebuild(backup, PointInTimeTarget.At(1)).Result.Index.Should().Be(1);
+    }
+
+    [Fact]
     public void Time_after_the_last_entry_is_restored_if_the_log_ended_there()
     {
         Sql("main", "CREATE TABLE t(a)");
