@@ -86,7 +86,7 @@ internal sealed class NodeAvailability(
         reasons.AddRange(withoutLog.Select(v => $"node {v} has lost its log and cannot vote"));
         var cause = raft.Leadership.Leader is null ? "no leader could be elected" : "the leader did not respond in time";
         var advice =
-            withoutLog.Length > 0 && voters.Length - withoutLog.Length <= voters.Length / 2
+            withoutLog.Length > 0 && voters.Length - withoutLog.Length < Quorum.Size(voters.Length)
                 ? " The other voters are no majority, so continue with distdb recover."
                 : "";
         return reasons.Count == 0 ? $"{cause}, although all nodes can be reached." : $"{cause}; {string.Join("; ", reasons)}.{advice}";
