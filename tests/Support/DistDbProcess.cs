@@ -52,6 +52,9 @@ internal sealed class DistDbProcess : IDisposable
     /// <summary>Resident memory in bytes.</summary>
     public long MemoryBytes => ReadMemory("VmRSS:");
 
+    /// <summary>Whether this is the Windows build, under Wine.</summary>
+    public bool IsWindows => _process.StartInfo.FileName.EndsWith(".exe", StringComparison.Ordinal);
+
     public bool HasExited => _process.HasExited;
 
     /// <summary>The exit code after the process has ended; 128 plus the signal's number if it was killed by a signal.</summary>
@@ -166,7 +169,7 @@ internal sealed class DistDbProcess : IDisposable
     /// <summary>Requests a graceful stop. Windows has only Ctrl-C for that.</summary>
     public void Terminate()
     {
-        if (_process.StartInfo.FileName.EndsWith(".exe", StringComparison.Ordinal))
+        if (IsWindows)
         {
             Posix.Interrupt(_process);
         }

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Net;
 using System.Text;
 using System.Text.Encodings.Web;
@@ -20,6 +21,7 @@ internal sealed class ProcessNode : IDisposable
     private readonly Lock _logLock = new();
     private readonly StringBuilder _earlierLogs = new();
     private readonly HttpClient _http;
+    private readonly ConcurrentQueue<Stream> _wineConnections = [];
     private DistDbProcess? _process;
 
     /// <param name="id">The node's ID, from 0.</param>
@@ -42,7 +44,7 @@ internal sealed class ProcessNode : IDisposable
         _folder = folder;
         _arguments = arguments;
         _environment = environment;
-        var handler = new SocketsHttpHandler { UseProxy = false };
+        var handler = new SocketsHttpHandler { UseProxy = false, PlaintextStreamFilter = TrackConnection };
         if (trust is not null)
         {
             handler.SslOptions = trust.CreateClientOptions();
@@ -131,7 +133,16 @@ internal sealed class ProcessNode : IDisposable
     }
 
     /// <summary><c>kill -9</c>.</summary>
-    public void Kill() => _process!.Kill();
+    public void Kill()
+    {
+        _process!.Kill();
+
+        // Wine 8 sometimes keeps a connection of a killed process open, and its request would wait for the timeout.
+        while (_wineConnections.TryDequeue(out var connection))
+        {
+            connection.Dispose();
+        }
+    }
 
     public void Pause() => _process!.Pause();
 
@@ -259,6 +270,16 @@ internal sealed class ProcessNode : IDisposable
     {
         _process?.Dispose();
         _http.Dispose();
+    }
+
+    private ValueTask<Stream> TrackConnection(SocketsHttpPlaintextStreamFilterContext context, CancellationToken cancellationToken)
+    {
+        if (_process is { IsWindows: true })
+        {
+            _wineConnections.Enqueue(context.PlaintextStream);
+        }
+
+        return new(context.PlaintextStream);
     }
 
     private Task<Answer> SendAsync(string command, string query, object?[] parameters, string? id, long? minIndex = null) =>
