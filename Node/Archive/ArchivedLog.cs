@@ -47,15 +47,16 @@ internal sealed class ArchivedLog
         var all = ArchiveSegment.Find(files).ToList();
         var own = all.Where(p => p.ClusterId == clusterId).OrderBy(p => p.First).ToList();
         var names = string.Join(" and ", folders);
+        const string IfNew = "If the cluster is new, try again in a minute (--archive-every).";
         return own.Count > 0 ? new(clusterId, own, downloads) { Ends = [.. files.Select(LogEnd.TryParse).OfType<LogEnd>()] }
             : all.Count == 0
                 ? throw new PointInTimeException(
-                    $"No log archive (distdb-log-*.db) was found in {names}. Use the folder given to a node's --archive option."
+                    $"No log archive (distdb-log-*.db) was found in {names}. Use the folder given to a node's --archive option. {IfNew}"
                 )
             : throw new PointInTimeException(
                 $"The backup belongs to the cluster {clusterId}, but the archive in {names} belongs to "
                     + $"{string.Join(" and ", all.Select(p => p.ClusterId).Distinct())}. Use the archive of a node of the "
-                    + "same cluster."
+                    + $"same cluster. {IfNew}"
             );
     }
 

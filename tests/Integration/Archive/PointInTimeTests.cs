@@ -312,7 +312,7 @@ public sealed class PointInTimeTests : IDisposable
             .StartWith("The file ")
             .And.Contain("does not exist");
         Refusal(_set.PathOf("main"), PointInTimeTarget.Last).Should().Contain("Use an unmodified DistDb backup of a single database");
-        Refusal(backup, PointInTimeTarget.Last, "empty").Should().StartWith("No log archive");
+        Refusal(backup, PointInTimeTarget.Last, "empty").Should().StartWith("No log archive").And.Contain("--archive-every");
         FluentActions
             .Invoking(() =>
                 PointInTime.Rebuild(backup, [Place("archive")], PointInTimeTarget.Last, backup, SqliteExtensions.None, null, null, default)
@@ -323,7 +323,8 @@ public sealed class PointInTimeTests : IDisposable
         Refusal(BackUp("main", Guid.NewGuid()), PointInTimeTarget.Last)
             .Should()
             .StartWith("The backup belongs to the cluster")
-            .And.Contain(_cluster.ToString());
+            .And.Contain(_cluster.ToString())
+            .And.Contain("--archive-every");
         FluentActions
             .Invoking(() =>
                 PointInTime.Rebuild(
