@@ -572,6 +572,7 @@ internal static partial class NodeHost
             ObjectLocation.TryParse(options.Target) is { } location
                 ? new BackupBucket(location, $"node-{node.Id}", () => ObjectStore.Open(location, TimeProvider.System), options.Keys)
                 : new BackupFolder(options.Target, options.Keys),
+            () => node.ClusterId,
             () => node.IsReady,
             (folder, token) => BackupWriter.CollectAsync(node, isStrong: true, folder, token),
             node.Transfers.Folder,

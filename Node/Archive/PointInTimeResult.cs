@@ -23,6 +23,13 @@ internal sealed record PointInTimeResult(
 
     /// <summary>The last entry and its time, for messages.</summary>
     public string Point => PointInTime.Describe(Index, TimeMs);
+
+    /// <summary>For a restore to the end of the archive: a warning about the writes that it lacks; null if there are none.</summary>
+    /// <param name="end">Where the log of the running cluster ends.</param>
+    public string? DescribeMissingWrites(LogEnd end) =>
+        ClusterId != end.ClusterId ? $"The backup is of another cluster, whose archive ends at {Point}. It has no writes of this cluster."
+        : Index < end.Index ? $"The archive ends at {Point}. Later writes are not archived yet, and were not restored."
+        : null;
 }
 
 /// <summary>The progress of a restore.</summary>

@@ -61,6 +61,9 @@ internal sealed partial record BackupName(DateTimeOffset MadeAt, long Index, str
             )
             : null;
 
+    /// <summary>Whether the name shows that this cluster did not make the backup, so that its log cannot roll it forward.</summary>
+    public bool IsOfOtherCluster(Guid clusterId) => !clusterId.ToString("n").StartsWith(Cluster ?? "", StringComparison.Ordinal);
+
     public override string ToString() => Format(Start, "tar");
 
     private string Format(string start, string extension) =>

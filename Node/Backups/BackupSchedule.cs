@@ -5,11 +5,13 @@ using DistDb.Node.Replication;
 namespace DistDb.Node.Backups;
 
 /// <summary>
-/// Creates a backup of all databases at a fixed interval. The interval starts with the newest backup in the target, so that restarts do not
-/// delay the next one. Failures are logged, and the backup is tried again later.
+/// Creates a backup of all databases at a fixed interval. The interval starts with the cluster's newest backup in the target, so that
+/// restarts do not delay the next one, and a restored or recovered cluster makes one at once. Failures are logged, and the backup is tried
+/// again later.
 /// </summary>
 /// <param name="options">The interval and the backups to keep.</param>
 /// <param name="target">Where to store the backups; disposed with this object.</param>
+/// <param name="clusterId">The cluster's id; empty until the node knows it.</param>
 /// <param name="isReady">Whether the node is ready, so that its data is worth a backup.</param>
 /// <param name="collect">Creates backups of all databases in a folder, like <see cref="BackupWriter.CollectAsync"/>.</param>
 /// <param name="workFolder">A folder for temporary files; created if necessary.</param>
@@ -17,6 +19,7 @@ namespace DistDb.Node.Backups;
 internal sealed partial class BackupSchedule(
     BackupScheduleOptions options,
     IBackupTarget target,
+    Func<Guid> clusterId,
     Func<bool> isReady,
     Func<string, CancellationToken, Task<(BackupWriter? Archive, Failure? Failure)>> collect,
     string workFolder,
@@ -38,21 +41,17 @@ internal sealed partial class BackupSchedule(
 
     private readonly ILogger _logger = logger;
     private BackupName? _newest;
-    private bool _followsRestore;
     private volatile TargetFailure? _lastFailure;
     private long _nextAtMs;
 
-    /// <summary>The newest backup from before this cluster was restored. This cluster's log cannot roll it forward.</summary>
-    private BackupName? _inherited;
-
-    /// <summary>Whether the cluster waits for its first data. The next backup is then due as soon as it has them.</summary>
+    /// <summary>Whether the cluster waits for its first data, without which no backup is made.</summary>
     public Func<bool> AwaitsRestore { get; init; } = () => false;
 
     /// <summary>Deletes the archived log before an entry; null to keep it.</summary>
     public Func<long, CancellationToken, Task>? PruneArchive { get; init; }
 
     /// <summary>
-    /// The time of the newest backup of all nodes that share the target, as far as this node knows; null if there is none.
+    /// The time of the cluster's newest backup in the target, as far as this node knows; null if there is none.
     /// </summary>
     public DateTimeOffset? NewestAt => Volatile.Read(ref _newest)?.MadeAt;
 
@@ -67,13 +66,6 @@ internal sealed partial class BackupSchedule(
 
     /// <summary>Delay before the next attempt after a failure.</summary>
     private TimeSpan RetryInterval => options.Interval < _retryIntervalMax ? options.Interval : _retryIntervalMax;
-
-    /// <inheritdoc/>
-    public override Task StartAsync(CancellationToken cancellationToken)
-    {
-        _followsRestore = AwaitsRestore();
-        return base.StartAsync(cancellationToken);
-    }
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
@@ -119,6 +111,11 @@ internal sealed partial class BackupSchedule(
         try
         {
             await target.PrepareAsync(cancellationToken).ConfigureAwait(false);
+            while (clusterId() == Guid.Empty)
+            {
+                await Task.Delay(_readyPollInterval, time, cancellationToken).ConfigureAwait(false);
+            }
+
             return NextAfter(await FindNewestAsync(cancellationToken).ConfigureAwait(false));
         }
         catch (Exception e) when (!IsStop(e, cancellationToken))
@@ -131,19 +128,14 @@ internal sealed partial class BackupSchedule(
     private async Task<DateTimeOffset?> FindNewestAsync(CancellationToken cancellationToken)
     {
         var backups = await target.ListAsync(cancellationToken).ConfigureAwait(false);
-        Volatile.Write(ref _newest, backups.MaxBy(b => b.MadeAt));
+        Volatile.Write(ref _newest, backups.Where(b => !b.IsOfOtherCluster(clusterId())).MaxBy(b => b.MadeAt));
         if (NewestAt > _lastFailure?.At && NewestAt <= time.GetUtcNow())
         {
             // Another node has made a backup since. This one may never get the turn.
             _lastFailure = TargetFailure.Resolve(_lastFailure);
         }
 
-        if (_followsRestore)
-        {
-            (_inherited, _followsRestore) = (_newest, false);
-        }
-
-        return _newest == _inherited ? null : NewestAt;
+        return NewestAt;
     }
 
     private DateTimeOffset NextAfter(DateTimeOffset? newest)

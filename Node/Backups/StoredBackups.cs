@@ -163,9 +163,9 @@ internal sealed class StoredBackups(BackupScheduleOptions? schedule, LogArchiveO
                 cancellation
             )
             .ConfigureAwait(false);
-        if (target == PointInTimeTarget.Last && results.Find(r => r.ClusterId == end.ClusterId && r.Index < end.Index) is { } last)
+        if (target == PointInTimeTarget.Last && results.FirstOrDefault()?.DescribeMissingWrites(end) is { } missing)
         {
-            warnings.Add($"The archive ends at {last.Point}. Later writes are not archived yet, and were not restored.");
+            warnings.Add(missing);
         }
 
         if (results.Exists(r => r.IsOtherSqlite))

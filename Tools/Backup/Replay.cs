@@ -102,15 +102,9 @@ internal sealed class Replay(
             );
         }
 
-        if (_endAfterLast is { } end && results.Exists(result => result.ClusterId == end.ClusterId && result.Index < end.Index))
+        if (_endAfterLast is { } end && results.FirstOrDefault()?.DescribeMissingWrites(end) is { } missing)
         {
-            await console.Error.WriteLineAsync(
-                string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"Warning: the cluster is at entry {end.Index}. Its latest entries are not archived yet, "
-                        + $"and their writes are not restored."
-                )
-            );
+            await console.Error.WriteLineAsync($"Warning: {missing}");
         }
 
         if (results.Exists(result => result.IsOtherSqlite))

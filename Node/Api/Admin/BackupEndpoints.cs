@@ -87,10 +87,7 @@ internal static class BackupEndpoints
     private static async Task<IResult> ListAsync(HttpContext context, StoredBackups stored, ClusterNode node)
     {
         var (backups, failure) = await stored.ListAsync(context.RequestAborted).ConfigureAwait(false);
-        var cluster = node.ClusterId.ToString("n");
-        var answers = backups
-            .Reverse()
-            .Select(b => new BackupAnswer(b.ToString(), b.MadeAt, b.Index, !cluster.StartsWith(b.Cluster ?? "", StringComparison.Ordinal)));
+        var answers = backups.Reverse().Select(b => new BackupAnswer(b.ToString(), b.MadeAt, b.Index, b.IsOfOtherCluster(node.ClusterId)));
         return failure is null
             ? Results.Json(new BackupsAnswer(node.Id.Value, [.. answers]), ApiJsonContext.Default.BackupsAnswer)
             : Problem.ToResult(failure);

@@ -26,6 +26,7 @@ public sealed class BackupScheduleTests : IAsyncDisposable
     private Exception? _exception;
     private long _index = 7;
     private Guid? _cluster;
+    private bool _knowsCluster = true;
 
     private string Folder => Path.Combine(_place.FullName, "backups", "here");
 
@@ -249,7 +250,7 @@ public sealed class BackupScheduleTests : IAsyncDisposable
     public async Task Backup_waits_for_the_restore_of_a_new_cluster_and_follows_it_immediately()
     {
         Directory.CreateDirectory(Folder);
-        File.WriteAllText(Path.Combine(Folder, "distdb-20261128T155900Z-99.tar"), "");
+        File.WriteAllText(Path.Combine(Folder, "distdb-20261128T155900Z-bbbbbbbb-99.tar"), "");
         _awaitsRestore = true;
         using var schedule = await StartAsync();
         await UntilWaitingAsync(0);
@@ -262,6 +263,24 @@ public sealed class BackupScheduleTests : IAsyncDisposable
         await UntilWaitingAsync(1);
 
         Names.Should().HaveCount(2);
+    }
+
+    [Theory]
+    [InlineData("aaaaaaaa", 0)]
+    [InlineData("bbbbbbbb", 1)]
+    public async Task Only_a_backup_of_this_cluster_delays_the_next_one(string recent, int madeCount)
+    {
+        (_cluster, _knowsCluster) = (new("aaaaaaaa-0000-0000-0000-000000000000"), false);
+        Directory.CreateDirectory(Folder);
+        File.WriteAllText(Path.Combine(Folder, $"distdb-20261128T155900Z-{recent}-5.tar"), "");
+        using var schedule = await StartAsync();
+        await UntilWaitingAsync(0);
+
+        _knowsCluster = true;
+        _time.Advance(_minute);
+        await Wait.UntilAsync("the next backup is planned", () => schedule.NextAt > _time.GetUtcNow());
+
+        Names.Should().HaveCount(1 + madeCount);
     }
 
     [Fact]
@@ -330,6 +349,7 @@ public sealed class BackupScheduleTests : IAsyncDisposable
         var schedule = new BackupSchedule(
             options,
             target ?? new BackupFolder(Folder),
+            () => _knowsCluster ? _cluster ?? Guid.AllBitsSet : Guid.Empty,
             () => _isReady,
             CollectAsync,
             WorkFolder,

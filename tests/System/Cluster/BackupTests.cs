@@ -165,7 +165,7 @@ public sealed class BackupTests : IDisposable
         string[] arguments = ["copy", "--from", backup, "--archive", archive + "-old", "--at", "last"];
         var (exitCode, error) = await RunAsync(RestoreTool.Create(), cluster.Master, arguments);
         exitCode.Should().Be(ExitCode.Success, error);
-        error.Should().Contain("Its latest entries are not archived yet");
+        error.Should().Contain("Later writes are not archived yet");
     }
 
     [Fact]

@@ -1,4 +1,5 @@
 using System.Globalization;
+using DistDb.Node.Backups;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.System.Cluster;
@@ -52,6 +53,57 @@ public sealed class RecoveryTests
                 .Output.Should()
                 .Contain("Node 1 is not ready", "its last report before the loss is outdated");
         });
+    }
+
+    [Fact]
+    public async Task Recovered_cluster_makes_its_own_backup_at_once()
+    {
+        await using var storage = ProcessCluster.CreateEmpty();
+        var (backups, archive) = (Path.Combine(storage.Folder, "backups"), Path.Combine(storage.Folder, "log"));
+        await using var cluster = await ProcessCluster.StartAsync(2, "--backup-to", backups, "--archive", archive, "--archive-every", "1s");
+        await cluster.WaitUntilAsync("there is a backup", () => Names().Length == 1);
+        var old = Names()[0];
+        await cluster.WaitUntilAsync("a new backup gets a later time", () =>
+            DateTimeOffset.UtcNow > BackupName.TryParse(old)!.MadeAt.AddSeconds(1)
+        );
+        await cluster.WaitUntilArchivedAsync((await cluster.Master.ExecAsync("CREATE TABLE t AS SELECT 'before' AS a")).Index);
+        foreach (var node in cluster.Nodes)
+        {
+            node.Kill();
+        }
+
+        (await RecoverAsync(cluster, 0, "--force", "--yes")).Code.Should().Be(0);
+        await cluster.RestartAsync(cluster.Master);
+        await cluster.WaitUntilArchivedAsync((await cluster.Master.ExecAsync("INSERT INTO t VALUES ('after')")).Index);
+
+        await cluster.WaitUntilAsync("the new cluster has a backup", () => Names().Length == 2);
+        (await RestoreAsync("latest", "null")).Rows.Should().Be("""[["before"],["after"]]""");
+        var (answer, rows) = await RestoreAsync("earlier", $"\"{old}\"");
+        rows.Should().Be("""[["before"]]""");
+        answer.Should().Contain("of another cluster");
+        var tool = await RunAsync(
+            cluster,
+            "restore",
+            "--from",
+            Path.Combine(backups, old),
+            "--archive",
+            archive,
+            "--at",
+            "last",
+            "--replace"
+        );
+        (tool.Code, tool.Error.Contains("of another cluster", StringComparison.Ordinal)).Should().Be((0, true), tool.Error);
+
+        string[] Names() => Directory.Exists(backups) ? [.. Directory.GetFiles(backups, "*.tar").Select(f => Path.GetFileName(f))] : [];
+
+        async Task<(string Answer, string Rows)> RestoreAsync(string database, string backup)
+        {
+            var body = $$"""{"database":"{{database}}","source":"main","backup":{{backup}},"at":"last"}""";
+            var restored = await cluster.Master.PostAsync("/backups/restore", body);
+            restored.IsOk.Should().BeTrue(restored.Text);
+            var read = await cluster.Master.PostAsync($$"""{"command":"query","database":"{{database}}","query":"SELECT a FROM t"}""");
+            return (restored.Text, read.Rows);
+        }
     }
 
     [Fact]
