@@ -144,6 +144,25 @@ public sealed class PointInTimeTests : IDisposable
     }
 
     [Fact]
+    public void Time_ends_before_the_first_write_that_began_later_in_any_database()
+    {
+        Operate(new CreateDatabaseOperation("other", false));
+        Sql("main", "CREATE TABLE t(a)");
+        var backup = BackUp("main");
+        var slowMs = _timeMs + 1000;
+
+        // The write to "main" begins first, but ends last.
+        _timeMs = slowMs + 1000;
+        Sql("other", "CREATE TABLE t(a)");
+        _timeMs = slowMs;
+        Sql("main", "INSERT INTO t VALUES (1)");
+        _archiver.Sweep(isLast: true);
+
+        Rows(Rebuild(backup, AtMs(slowMs + 999)).Path).Should().Be(0, "it was not committed yet");
+        Rows(Rebuild(backup, AtMs(slowMs + 1000)).Path).Should().Be(1);
+    }
+
+    [Fact]
     public void Time_before_the_first_write_is_refused()
     {
         // This backup has no time, because only entries with writes have one.
