@@ -10,12 +10,16 @@ internal sealed class TestAuthority : IDisposable
 {
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("distdb-tls-");
     private readonly X509Certificate2 _root;
+    private readonly bool _usesRsa;
     private int _serial;
 
-    public TestAuthority(string name = "Test CA")
+    /// <param name="name">The CA's common name.</param>
+    /// <param name="usesRsa">Whether the CA and its nodes have RSA keys, which take much longer to create than ECDSA keys.</param>
+    public TestAuthority(string name = "Test CA", bool usesRsa = false)
     {
         Name = name;
-        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        _usesRsa = usesRsa;
+        using var key = CreateKey();
         _root = CreateAuthority(name, key).CreateSelfSigned(DateTimeOffset.UtcNow.AddYears(-2), DateTimeOffset.UtcNow.AddYears(2));
         File.WriteAllText(CaPath, Pem);
     }
@@ -67,8 +71,8 @@ internal sealed class TestAuthority : IDisposable
         bool through = false
     )
     {
-        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        var request = new CertificateRequest("CN=node", key, HashAlgorithmName.SHA256);
+        using var key = CreateKey();
+        var request = CreateRequest("node", key);
         var names = new SubjectAlternativeNameBuilder();
         foreach (var host in hosts.Count > 0 ? hosts : ["localhost", "127.0.0.1", "::1"])
         {
@@ -100,17 +104,24 @@ internal sealed class TestAuthority : IDisposable
         _folder.Delete(recursive: true);
     }
 
+    private AsymmetricAlgorithm CreateKey() => _usesRsa ? RSA.Create(2048) : ECDsa.Create(ECCurve.NamedCurves.nistP256);
+
     private X509Certificate2 CreateMiddle()
     {
-        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        using var key = CreateKey();
         using var certificate = CreateAuthority("between", key)
             .Create(_root, DateTimeOffset.UtcNow.AddYears(-1), _root.NotAfter, NextSerial());
-        return certificate.CopyWithPrivateKey(key);
+        return X509Certificate2.CreateFromPem(certificate.ExportCertificatePem(), key.ExportPkcs8PrivateKeyPem());
     }
 
-    private static CertificateRequest CreateAuthority(string name, ECDsa key)
+    private static CertificateRequest CreateRequest(string name, AsymmetricAlgorithm key) =>
+        key is RSA rsa
+            ? new($"CN={name}", rsa, HashAlgorithmName.SHA256, RSASignaturePadding.Pkcs1)
+            : new($"CN={name}", (ECDsa)key, HashAlgorithmName.SHA256);
+
+    private static CertificateRequest CreateAuthority(string name, AsymmetricAlgorithm key)
     {
-        var request = new CertificateRequest($"CN={name}", key, HashAlgorithmName.SHA256);
+        var request = CreateRequest(name, key);
         request.CertificateExtensions.Add(new X509BasicConstraintsExtension(certificateAuthority: true, false, 0, critical: true));
         request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.KeyCertSign, critical: true));
         request.CertificateExtensions.Add(new X509SubjectKeyIdentifierExtension(request.PublicKey, critical: false));

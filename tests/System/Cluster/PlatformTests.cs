@@ -66,7 +66,8 @@ public sealed class PlatformTests
     [Fact]
     public async Task Nodes_and_tools_use_TLS()
     {
-        using var authority = new TestAuthority();
+        // Wine 8 rejects one in 128 valid ECDSA signatures (findings/wine-rejects-short-ecdsa-signatures.sh).
+        using var authority = new TestAuthority(usesRsa: true);
         authority.Issue();
         await using var cluster = await ProcessCluster.StartOnAsync(
             [.. Enumerable.Repeat(TestSystem.Portable, 3)],
