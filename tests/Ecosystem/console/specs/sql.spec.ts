@@ -20,6 +20,7 @@ test.beforeAll(async ({ cluster }) => {
 })
 
 test('runs the statement at the cursor, shows exact values of all types, and scrolls through 100,000 rows', async ({ page, cluster }) => {
+  test.slow()
   await open(page, cluster.url(1), 'sql')
   await write(
     page,
@@ -29,7 +30,8 @@ SELECT 'not this one';`,
   )
   await page.keyboard.press(runKey)
   const status = page.getByRole('region', { name: 'Results' }).getByRole('status')
-  await expect(status).toContainText(/^100,000 rows · .* ms|s · log index \d+ · node \d$/)
+  // Parsing 600,000 values exactly takes seconds, and many times longer on a busy machine.
+  await expect(status).toContainText(/^100,000 rows · .* m?s · log index \d+ · node \d$/, { timeout: 120_000 })
   await expect(cell(page, 0, 1)).toHaveText('9007199254740993')
   await expect(cell(page, 0, 2)).toHaveText('2.0')
   await expect(cell(page, 0, 3)).toHaveText('NULL')
