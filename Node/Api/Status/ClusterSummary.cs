@@ -1,4 +1,5 @@
 using System.Globalization;
+using DistDb.Node.Raft;
 
 namespace DistDb.Node.Api.Status;
 
@@ -27,11 +28,11 @@ internal sealed record ClusterSummary(
         var nodes = status.Nodes.OrderBy(node => node.Id).Select(node => (node, HealthOf(node))).ToArray();
         var voters = nodes.Where(node => node.node.Suffrage == "voter").ToArray();
         var present = voters.Count(voter => voter.node.Reachable);
-        var hasMajority = present > voters.Length / 2 && status.Leader is not null;
+        var hasMajority = present >= Quorum.Size(voters.Length) && status.Leader is not null;
         var bad = nodes.Where(node => node.Item2 != Up).ToArray();
         var text =
             hasMajority ? $"Node {status.Leader} is the leader, node {status.Master} is the master. "
-            : present > voters.Length / 2 ? "There is currently no leader; writes and strong reads are waiting. "
+            : present >= Quorum.Size(voters.Length) ? "There is currently no leader; writes and strong reads are waiting. "
             : string.Create(
                 CultureInfo.InvariantCulture,
                 $"Only {present} of {voters.Length} voters can be reached from node {status.Node}. This is not a "

@@ -105,7 +105,8 @@ internal sealed partial class RepairCoordinator(
 
         // Nodes that wait for a copy cannot be compared. They ask each donor in turn.
         bool NeedsCopy(NodeId node) => _copyRequestedAtMs.TryGetValue(node, out var at) && now - at <= voters.Length * DonorTimeoutMs;
-        var canBeCompared = voters.Count(v => v == self || (IsConnectedWithItsLog(v) && !IsSilent(v) && !NeedsCopy(v))) > voters.Length / 2;
+        var comparableCount = voters.Count(v => v == self || (IsConnectedWithItsLog(v) && !IsSilent(v) && !NeedsCopy(v)));
+        var canBeCompared = comparableCount >= Quorum.Size(voters.Length);
 
         // Nor can those that wait for the peer's vote. It needs its copy for that, which must not influence the vote.
         canBeCompared &= database is null || _undecided is not [_, ..] undecided || undecided.Any(index => MayWrite(index, database));
