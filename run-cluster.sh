@@ -24,10 +24,10 @@ if native=$("$root/packaging/native.sh" --find); then
 fi
 
 command -v dotnet >/dev/null || fail "the build requires the .NET SDK 10; see https://dotnet.microsoft.com/download"
-# Code analysis takes half of the build time and is disabled. The separate folder keeps this build from being used where analysis is
-# required. The compiler runs too briefly to gain from recompiling its own code.
+# With a separate folder, other builds do not replace the files of running nodes. The compiler runs too briefly to gain from recompiling its
+# own code.
 echo "Building ..."
 DOTNET_NOLOGO=1 DOTNET_SYSTEM_GLOBALIZATION_INVARIANT=1 DOTNET_TieredPGO=0 DOTNET_TC_CallCountThreshold=300 \
-  dotnet build "$root/DistDb.csproj" -c Release --artifacts-path "$root/artifacts/cluster" -p:RunAnalyzers=false \
+  dotnet build "$root/DistDb.csproj" -c Release --artifacts-path "$root/artifacts/cluster" \
   -v minimal --nologo -tl:off | omit_summary || fail "the build failed."
 exec dotnet "$root/artifacts/cluster/bin/DistDb/release/distdb.dll" cluster "$@"

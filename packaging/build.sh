@@ -28,7 +28,7 @@ can_compile() { # runtime
 
 # The regular build already analyzes the code. With a separate folder, neither build invalidates the other.
 build() { # pack|publish project arguments...
-  dotnet "$@" -c Release -p:RunAnalyzers=false -p:ContinuousIntegrationBuild=true --artifacts-path "$root/artifacts/packages-build" \
+  dotnet "$@" -c Release -p:StrictBuild=false -p:ContinuousIntegrationBuild=true --artifacts-path "$root/artifacts/packages-build" \
     --nologo -v quiet
 }
 

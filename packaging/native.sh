@@ -42,8 +42,8 @@ case $(uname -m) in
 esac
 
 rm -rf "$folder"
-# The regular build already analyzes the code. With separate folders, neither build invalidates the other, and both can run at once.
-dotnet publish DistDb.csproj -c Release -r "$runtime" -p:PublishAot=true -p:RunAnalyzers=false \
+# CI analyzes the code in its regular build. With separate folders, neither build invalidates the other, and both can run at once.
+dotnet publish DistDb.csproj -c Release -r "$runtime" -p:PublishAot=true -p:StrictBuild=false \
   --artifacts-path "$folder-build" -o "$folder" --nologo -v quiet >&2
 files=$(find "$folder" -type f -printf '%P\n')
 [[ $files == distdb ]] || fail "more than one file was published: $files"

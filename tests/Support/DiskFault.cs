@@ -11,7 +11,7 @@ public enum FaultyCall
 
 /// <summary>
 /// A disk fault for some files, active until disposed. It also records the content of the files at their last sync, to simulate a power
-/// failure. See <see cref="FaultVfs"/>.
+/// failure. See <see cref="FaultyFile"/>, and <c>FaultVfs</c> for databases.
 /// </summary>
 internal sealed class DiskFault : IDisposable
 {

@@ -44,7 +44,7 @@ internal sealed class DistDbProcess : IDisposable
     public static string Executable { get; } =
         Environment.GetEnvironmentVariable("NATIVE_DISTDB") is { Length: > 0 } native
             ? native
-            : Path.Combine(AppContext.BaseDirectory, "distdb");
+            : Path.Combine(AppContext.BaseDirectory, OperatingSystem.IsWindows() ? "distdb.exe" : "distdb");
 
     /// <summary>Peak resident memory in bytes.</summary>
     public long PeakMemoryBytes => ReadMemory("VmHWM:");
@@ -52,7 +52,7 @@ internal sealed class DistDbProcess : IDisposable
     /// <summary>Resident memory in bytes.</summary>
     public long MemoryBytes => ReadMemory("VmRSS:");
 
-    /// <summary>Whether this is the Windows build, under Wine.</summary>
+    /// <summary>Whether this is the Windows build, which on Linux runs under Wine.</summary>
     public bool IsWindows => _process.StartInfo.FileName.EndsWith(".exe", StringComparison.Ordinal);
 
     public bool HasExited => _process.HasExited;

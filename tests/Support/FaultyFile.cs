@@ -2,7 +2,7 @@ using DistDb.Node.Storage;
 
 namespace DistDb.Tests.Support;
 
-/// <summary>Applies each <see cref="DiskFault"/> to a Raft log, as <see cref="FaultVfs"/> does for databases.</summary>
+/// <summary>Applies each <see cref="DiskFault"/> to a Raft log, as <c>FaultVfs</c> does for databases.</summary>
 internal sealed class FaultyFile(string path) : DiskFile(path)
 {
     private readonly string _path = path;

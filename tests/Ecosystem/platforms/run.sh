@@ -15,7 +15,7 @@ trap '/usr/lib/wine/wineserver64 -k || true; /usr/lib/wine/wineserver64 -w; rm -
 
 publish() { # project runtime folder option...
   dotnet publish "$1" -c Release -r "$2" --self-contained --artifacts-path "$builds" -o "$builds/$3" -p:BuildConsole=false \
-    -p:RunAnalyzers=false --nologo -v quiet "${@:4}"
+    -p:StrictBuild=false --nologo -v quiet "${@:4}"
 }
 
 # Creates a script that runs a program in an emulator, as the same process, so that it receives signals.

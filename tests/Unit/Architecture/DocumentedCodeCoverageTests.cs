@@ -8,9 +8,9 @@ public sealed partial class DocumentedCodeCoverageTests
 {
     private static readonly string[] _tests =
     [
-        "tests/System/Data/DocumentedCodeTests.cs",
-        "tests/System/Data/LibraryTests.cs",
-        "tests/System/Data/QuartzTests.cs",
+        "tests/Full/System/Data/DocumentedCodeTests.cs",
+        "tests/Full/System/Data/LibraryTests.cs",
+        "tests/Full/System/Data/QuartzTests.cs",
         "tests/Ecosystem/Aspire/DocumentedCodeTests.cs",
     ];
 

@@ -1,5 +1,6 @@
 using DistDb.Data.Core;
 using DistDb.Node.Database;
+using DistDb.Tests.Support;
 using DistDb.Tests.Support.Sql;
 using Microsoft.Data.Sqlite;
 using static DistDb.Tests.Unit.Database.Exact;
@@ -57,7 +58,7 @@ public sealed class MathFunctionTests : IDisposable
     {
         var (max, exact) = _calls[call];
         var random = new Random(1);
-        for (var i = 0; i < 1000; i++)
+        for (var i = 0; i < TestSize.Of(small: 150, large: 1000); i++)
         {
             var (x, y) = (Next(), Next());
             var result = _db.Rows($"SELECT {call}, ?2", SqlValue.From(x), SqlValue.From(y)).Rows[0][0].Real;

@@ -6,6 +6,7 @@ using DistDb.Node.Database;
 using DistDb.Node.Database.Comparison;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
+using DistDb.Tests.Support;
 using DistDb.Tests.Support.Sql;
 
 namespace DistDb.Tests.Unit.Database;
@@ -22,6 +23,9 @@ public sealed class SchemaLimitTests : IDisposable
     {
         string Columns(int count, string suffix = "") =>
             string.Join(", ", Enumerable.Range(0, count).Select(i => string.Create(CultureInfo.InvariantCulture, $"c{i}{suffix}")));
+
+        // A table without a rowid takes about a minute at the full width.
+        var keyColumnCount = TestSize.Of(small: 400, large: ColumnCountMax);
         return new()
         {
             { "no key", $"CREATE TABLE t({Columns(ColumnCountMax)})" },
@@ -29,7 +33,7 @@ public sealed class SchemaLimitTests : IDisposable
             { "a text key", $"CREATE TABLE t({Columns(ColumnCountMax)[..^5]}c1999 TEXT PRIMARY KEY)" },
             {
                 "all columns as the key",
-                $"CREATE TABLE t({Columns(ColumnCountMax, " DEFAULT 0")}, PRIMARY KEY({Columns(ColumnCountMax)})) WITHOUT ROWID"
+                $"CREATE TABLE t({Columns(keyColumnCount, " DEFAULT 0")}, PRIMARY KEY({Columns(keyColumnCount)})) WITHOUT ROWID"
             },
             { "virtual columns", $"CREATE TABLE t({Columns(ColumnCountMax - 1)}, c1999 AS (c0))" },
             { "stored columns", $"CREATE TABLE t({Columns(ColumnCountMax - 1)}, c1999 AS (c0) STORED)" },

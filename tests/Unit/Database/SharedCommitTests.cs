@@ -1,6 +1,7 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Writes;
+using DistDb.Tests.Support;
 using DistDb.Tests.Support.Sql;
 
 namespace DistDb.Tests.Unit.Database;
@@ -30,10 +31,10 @@ public sealed class SharedCommitTests : IDisposable
         _folder.Delete(recursive: true);
     }
 
+    public static TheoryData<int> Seeds => [.. TestSize.Seeds(small: 1, large: 3)];
+
     [Theory]
-    [InlineData(1)]
-    [InlineData(2)]
-    [InlineData(3)]
+    [MemberData(nameof(Seeds))]
     public void All_tables_are_the_same_as_with_a_commit_for_each_entry(int seed)
     {
         string[] statements =

@@ -186,10 +186,10 @@ public sealed class VirtualTableStateTests : IDisposable
         entry.LostCount.Should().Be(0);
     }
 
+    public static TheoryData<int> Seeds => [.. TestSize.Seeds(small: 1, large: 3)];
+
     [Theory]
-    [InlineData(1)]
-    [InlineData(2)]
-    [InlineData(3)]
+    [MemberData(nameof(Seeds))]
     public void Random_writes_and_rollbacks_leave_equal_replicas(int seed)
     {
         var random = new Random(seed);

@@ -1,5 +1,5 @@
 using DistDb.Node.Raft;
-using DistDb.Tests.Harness.Simulation;
+using DistDb.Tests.Simulator;
 using static DistDb.Tests.Unit.Raft.TestNode;
 
 namespace DistDb.Tests.Unit.Raft;

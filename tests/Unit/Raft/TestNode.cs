@@ -1,5 +1,5 @@
 using DistDb.Node.Raft;
-using DistDb.Tests.Harness.Simulation;
+using DistDb.Tests.Simulator;
 
 namespace DistDb.Tests.Unit.Raft;
 

@@ -8,7 +8,7 @@ using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Snapshots;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Transport;
-using DistDb.Tests.Harness.Simulation;
+using DistDb.Tests.Simulator;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Unit.Replication;

@@ -35,11 +35,16 @@ public sealed class NodeLockTests : IDisposable
     }
 
     [Fact]
-    public void Deleted_and_replaced_lock_files_are_detected()
+    public void Deleted_and_replaced_lock_files_are_detected_unless_the_system_prevents_them()
     {
-        Assert.SkipUnless(HostSystem.Current.CanRemoveOpenFiles, "Requires a system that can delete open files");
         var path = Path.Combine(_folder.FullName, "node.lock");
         using var deleted = NodeLock.Acquire(_folder.FullName);
+        if (!HostSystem.Current.CanRemoveOpenFiles)
+        {
+            FluentActions.Invoking(() => File.Delete(path)).Should().Throw<IOException>();
+            return;
+        }
+
         File.SetLastWriteTimeUtc(path, DateTime.UtcNow.AddMinutes(-1));
         deleted.IsInPlace.Should().BeTrue();
         File.Delete(path);

@@ -81,7 +81,8 @@ public sealed class RaftStorageDamageTests : IDisposable
         var random = new Random(12);
         var bytes = (byte[])_whole.Clone();
         var refusals = 0;
-        for (var round = 0; round < 1500; round++)
+        var roundCount = TestSize.Of(small: 300, large: 1500);
+        for (var round = 0; round < roundCount; round++)
         {
             // Cover every page, and frequently its start, where headers and the labels of segments are.
             var page = round % (UsedPages);
@@ -92,7 +93,7 @@ public sealed class RaftStorageDamageTests : IDisposable
             bytes[place] ^= bit;
         }
 
-        refusals.Should().BeGreaterThan(500);
+        refusals.Should().BeGreaterThan(roundCount / 3);
     }
 
     [Fact]

@@ -1,6 +1,7 @@
 using System.Text;
 using DistDb.Node.Commands;
 using DistDb.Node.Transport;
+using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Unit.Transport;
 
@@ -245,7 +246,7 @@ public sealed class PeerHandshakeTests
     public void Random_handshake_messages_are_rejected()
     {
         var random = new Random(8);
-        for (var i = 0; i < 5000; i++)
+        for (var i = 0; i < TestSize.Of(small: 500, large: 5000); i++)
         {
             var bytes = new byte[random.Next(120)];
             random.NextBytes(bytes);

@@ -118,10 +118,7 @@ public sealed class InjectionTests : IDisposable
             from value in texts
             from other in texts
             select (table, first, second, value, other);
-        Check.One(
-            Config.QuickThrowOnFailure.WithMaxTest(300),
-            Prop.ForAll(cases.ToArbitrary(), c => HasItsEffectAlone(c.table, c.first, c.second, c.value, c.other))
-        );
+        Check.One(Tries(300), Prop.ForAll(cases.ToArbitrary(), c => HasItsEffectAlone(c.table, c.first, c.second, c.value, c.other)));
     }
 
     [Fact]
@@ -129,7 +126,7 @@ public sealed class InjectionTests : IDisposable
     {
         var texts = Gen.Elements(_columnPieces).ArrayOf().Select(pieces => "int " + string.Join(' ', pieces));
         var accepted = 0;
-        Check.One(Config.QuickThrowOnFailure.WithMaxTest(3_000), Prop.ForAll(texts.ToArbitrary(), text =>
+        Check.One(Tries(3_000), Prop.ForAll(texts.ToArbitrary(), text =>
             {
                 if (Define(text) is not { } column)
                 {
@@ -172,6 +169,10 @@ public sealed class InjectionTests : IDisposable
             }
         }
     }
+
+    /// <summary>FsCheck's generator also needs an odd increment; this is its default.</summary>
+    private static Config Tries(int count) =>
+        Config.QuickThrowOnFailure.WithReplay((ulong)TestSize.Seed, 0x9e3779b97f4a7c15).WithMaxTest(count);
 
     private static ColumnDefinition? Define(string text)
     {

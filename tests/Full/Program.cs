@@ -1,0 +1,28 @@
+using DistDb.Tests.Harness.Fuzz;
+using DistDb.Tests.Harness.Overload;
+using DistDb.Tests.Harness.Soak;
+using DistDb.Tests.Integration.Database;
+using DistDb.Tests.Simulator;
+using DistDb.Tests.System.Data;
+using Xunit.Runner.InProc.SystemConsole;
+
+namespace DistDb.Tests;
+
+/// <summary>
+/// The entry point of the test executable. Besides xUnit, it runs the long tests in Harness, and what tests need in a separate process.
+/// </summary>
+internal static class Program
+{
+    private static int Main(string[] args) =>
+        args switch
+        {
+            ["replay", ..] => ReplayProcess.Replay(args.AsSpan(1)),
+            ["compare-getters", var file, var connection] => TimeZoneProcess.Compare(file, connection),
+            ["local-time"] => LocalTimeTests.PrintHours(),
+            ["simulate", .. var rest] => SimulateCommand.Run(rest),
+            ["soak", .. var rest] => SoakCommand.Run(rest),
+            ["overload", .. var rest] => OverloadCommand.Run(rest),
+            ["fuzz", .. var rest] => FuzzCommand.Run(rest),
+            _ => ConsoleRunner.Run(args).GetAwaiter().GetResult(),
+        };
+}

@@ -1,0 +1,41 @@
+using System.Text.Json;
+
+namespace DistDb.Tests.Support;
+
+/// <summary>A Hrana stream, with one request for each call.</summary>
+internal sealed class HranaClient(ProcessNode node, string database = "main")
+{
+    /// <summary>The node for the next request.</summary>
+    public ProcessNode Node { get; set; } = node;
+
+    /// <summary>The baton for the next request. An earlier one simulates lost responses.</summary>
+    public string? Baton { get; set; }
+
+    /// <summary>Executes a statement. Returns the values of its rows, or "error: " and the message.</summary>
+    public async Task<string> ExecuteAsync(string sql)
+    {
+        var result = await SendAsync(new { type = "execute", stmt = new { sql } });
+        return result.TryGetProperty("error", out var error)
+            ? $"error: {error.GetProperty("message")}"
+            : string.Join(
+                ' ',
+                result
+                    .GetProperty("response")
+                    .GetProperty("result")
+                    .GetProperty("rows")
+                    .EnumerateArray()
+                    .SelectMany(row => row.EnumerateArray())
+                    .Select(value => value.TryGetProperty("value", out var text) ? text.ToString() : "")
+            );
+    }
+
+    /// <summary>Sends a request of a pipeline, and returns its result.</summary>
+    public async Task<JsonElement> SendAsync(object request)
+    {
+        var body = JsonSerializer.Serialize(new { baton = Baton, requests = (object[])[request] });
+        var answer = await Node.PostAsync($"/db/{database}/v2/pipeline", body);
+        answer.IsOk.Should().BeTrue(answer.Text);
+        Baton = answer.Json.GetProperty("baton").GetString();
+        return answer.Json.GetProperty("results")[0];
+    }
+}

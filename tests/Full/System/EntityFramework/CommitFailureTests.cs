@@ -1,0 +1,151 @@
+using System.Net;
+using DistDb.Data;
+using DistDb.Tests.Support;
+using Microsoft.EntityFrameworkCore;
+
+namespace DistDb.Tests.System.EntityFramework;
+
+/// <summary>A commit gets no response, so the client must find out its result.</summary>
+public sealed class CommitFailureTests
+{
+    [Theory]
+    [InlineData(true, "main")]
+    [InlineData(true, "shop")]
+    [InlineData(false, "shop")]
+    public async Task SaveChanges_saves_each_row_once_if_the_leader_fails_during_the_commit(bool isCommitted, string database)
+    {
+        await using var cluster = await ProcessCluster.StartAsync();
+        var leader = await cluster.FindLeaderAsync();
+        using var network = new Network();
+        await using var shop = await CreateAsync(network, cluster.Nodes.OrderBy(node => node != leader), database);
+        network.OnCommit = async commit =>
+        {
+            network.OnCommit = null;
+            if (isCommitted)
+            {
+                await commit.SendToAsync(leader);
+            }
+
+            leader.Kill();
+            throw new HttpRequestException(HttpRequestError.ResponseEnded);
+        };
+
+        (await shop.SaveChangesAsync()).Should().Be(3);
+
+        leader.IsRunning.Should().BeFalse();
+        (await shop.Customers.Select(c => c.Orders.Count).ToListAsync()).Should().Equal(2);
+        await cluster.RestartAsync(leader);
+        await cluster.ConvergeAsync();
+    }
+
+    /// <summary>As behind a load balancer that repeats requests.</summary>
+    [Fact]
+    public async Task Another_node_does_not_report_a_committed_transaction_as_rolled_back()
+    {
+        await using var cluster = await ProcessCluster.StartAsync();
+        using var network = new Network();
+        await using var shop = await CreateAsync(network, cluster.Nodes, "main");
+        network.OnCommit = async commit =>
+        {
+            network.OnCommit = null;
+            await commit.SendToAsync(cluster[0]);
+            cluster[0].Kill();
+            return new(HttpStatusCode.ServiceUnavailable) { Content = new StringContent((await commit.SendToAsync(cluster[1])).Text) };
+        };
+
+        await shop.SaveChangesAsync();
+
+        (await shop.Customers.Select(c => c.Orders.Count).ToListAsync()).Should().Equal(2);
+    }
+
+    [Fact]
+    public async Task Commit_fails_if_another_write_has_used_its_id()
+    {
+        await using var cluster = await ProcessCluster.StartAsync(nodeCount: 1);
+        var node = cluster.Master;
+        await node.ExecAsync("CREATE TABLE t (a)");
+        await node.PostAsync("""{"command":"exec","transaction":[{"query":"SELECT 1"}],"id":"late"}""");
+        var begun = await node.PostAsync("/transactions", "{}");
+
+        var commit = await node.PostAsync(
+            $"/transactions/{begun.Json.GetProperty("id").GetString()}",
+            """{"statements":[{"query":"INSERT INTO t VALUES (1)"}],"commit":true,"id":"late"}"""
+        );
+
+        commit.Text.Should().Contain("id_reused").And.Contain("rolled_back");
+        (await node.StrongQueryAsync("SELECT count(*) FROM t")).Text.Should().Contain("[[0]]");
+    }
+
+    [Fact]
+    public async Task Commit_fails_if_an_equal_transaction_has_used_its_id()
+    {
+        await using var cluster = await ProcessCluster.StartAsync(nodeCount: 1);
+        var node = cluster.Master;
+        await node.ExecAsync("CREATE TABLE t (a)");
+
+        foreach (var expected in (string[])["\"committed\"", "id_reused"])
+        {
+            var begun = await node.PostAsync("/transactions", "{}");
+            var commit = await node.PostAsync(
+                $"/transactions/{begun.Json.GetProperty("id").GetString()}",
+                """{"statements":[{"query":"INSERT INTO t VALUES (1)"}],"commit":true,"id":"twice"}"""
+            );
+            commit.Text.Should().Contain(expected);
+        }
+
+        (await node.StrongQueryAsync("SELECT count(*) FROM t")).Text.Should().Contain("[[1]]");
+    }
+
+    [Fact]
+    public async Task Outcome_remains_unknown_if_no_node_responds()
+    {
+        await using var cluster = await ProcessCluster.StartAsync(nodeCount: 1);
+        using var network = new Network();
+        await using var shop = await CreateAsync(network, cluster.Nodes, "main");
+        await using var transaction = await shop.Database.BeginTransactionAsync();
+        await shop.SaveChangesAsync();
+        ((DistDbConnection)shop.Database.GetDbConnection()).DefaultTimeout = 1;
+        cluster[0].Kill();
+        cluster[1].Kill();
+        network.OnCommit = _ => throw new HttpRequestException(HttpRequestError.ResponseEnded);
+
+        var failure = await transaction.Awaiting(t => t.CommitAsync()).Should().ThrowAsync<DistDbException>();
+
+        (failure.Which.Outcome, failure.Which.IsTransient).Should().Be((DistDbOutcome.Unknown, false));
+    }
+
+    /// <summary>Creates the tables, and a context with unsaved rows that need a transaction.</summary>
+    private static async Task<Shop> CreateAsync(Network network, IEnumerable<ProcessNode> nodes, string database)
+    {
+        var settings = $"Servers={string.Join(',', nodes.Select(node => node.Address))};Database={database};Command Timeout=120";
+        await using (var creator = new Shop(new DbContextOptionsBuilder<Shop>().UseDistDb(settings).Options))
+        {
+            await creator.Database.EnsureCreatedAsync();
+        }
+
+        await using var source = new DistDbDataSource(settings, network);
+        var shop = new Shop(new DbContextOptionsBuilder<Shop>().UseDistDb(source.CreateConnection()).Options);
+        shop.Database.AutoTransactionBehavior = AutoTransactionBehavior.Always;
+        shop.Customers.Add(new() { Name = "ann", Orders = { new(), new() } });
+        return shop;
+    }
+
+    private sealed record Commit(string Path, string Body)
+    {
+        public Task<Support.Answer> SendToAsync(ProcessNode node) => node.PostAsync(Path, Body);
+    }
+
+    private sealed class Network() : DelegatingHandler(new SocketsHttpHandler { UseProxy = false })
+    {
+        /// <summary>Receives commits instead of the node.</summary>
+        public Func<Commit, Task<HttpResponseMessage>>? OnCommit { get; set; }
+
+        protected override async Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
+        {
+            var body = request.Content is null ? "" : await request.Content.ReadAsStringAsync(cancellationToken);
+            return OnCommit is { } receive && body.Contains("\"commit\":true", StringComparison.Ordinal)
+                ? await receive(new(request.RequestUri!.AbsolutePath, body))
+                : await base.SendAsync(request, cancellationToken);
+        }
+    }
+}

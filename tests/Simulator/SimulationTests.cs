@@ -1,0 +1,148 @@
+using DistDb.Tests.Support;
+using DistDb.Node.Raft;
+
+namespace DistDb.Tests.Simulator;
+
+public sealed class SimulationTests
+{
+    /// <summary>Number of seeds per test. <c>tests/run.sh simulate</c> runs more.</summary>
+    private static int SeedsPerTest => TestSize.Of(small: 20, large: 250);
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(100_000)]
+    [InlineData(200_000)]
+    public void Raft_invariants_hold_in_random_simulations(int from)
+    {
+        var sum = Simulation.Run(from);
+        for (var seed = from + 1; seed < from + SeedsPerTest; seed++)
+        {
+            sum += Simulation.Run(seed);
+        }
+
+        // Check that the simulations were eventful enough to be meaningful.
+        sum.LeaderCount.Should().BeGreaterThan(3 * SeedsPerTest);
+        sum.CommittedCount.Should().BeGreaterThan(100 * SeedsPerTest);
+        sum.ReadCount.Should().BeGreaterThan(50 * SeedsPerTest);
+        sum.CrashCount.Should().BeGreaterThan(3 * SeedsPerTest);
+        sum.ReplacedCount.Should().BeGreaterThan(2 * SeedsPerTest);
+        sum.SnapshotCount.Should().BeGreaterThan(SeedsPerTest);
+        sum.ChangeCount.Should().BeGreaterThan(3 * SeedsPerTest);
+        sum.WipeCount.Should().BeGreaterThan(SeedsPerTest / 3);
+        sum.DamageCount.Should().BeGreaterThan(SeedsPerTest / 3);
+        sum.StuckCount.Should().BeLessThan(Math.Max(2, SeedsPerTest / 20));
+    }
+
+    [Fact]
+    public void The_write_path_keeps_its_promises_in_random_simulations()
+    {
+        var sum = Enumerable.Range(Simulation.WritePathFrom, SeedsPerTest).Select(seed => Simulation.Run(seed)).Aggregate((a, b) => a + b);
+
+        sum.AcknowledgedCount.Should().BeGreaterThan(50 * SeedsPerTest);
+        sum.SubmittedCount.Should().BeGreaterThan(5 * SeedsPerTest);
+        sum.ReadCount.Should().BeGreaterThan(20 * SeedsPerTest);
+        sum.ReplacedCount.Should().BeGreaterThan(SeedsPerTest / 4);
+        sum.SnapshotCount.Should().BeGreaterThan(SeedsPerTest / 2);
+    }
+
+    [Fact]
+    public void Log_files_survive_the_crashes_of_simulations()
+    {
+        var count = TestSize.Of(small: 6, large: 30);
+        var sum = Enumerable.Range(Simulation.LogFilesFrom, count).Select(seed => Simulation.Run(seed)).Aggregate((a, b) => a + b);
+
+        sum.CrashCount.Should().BeGreaterThan(10 * count / 3);
+        sum.ReplacedCount.Should().BePositive();
+        sum.SnapshotCount.Should().BePositive();
+    }
+
+    /// <summary>The node crashes during three writes in a row.</summary>
+    [Fact]
+    public void Torn_writes_do_not_complete_each_other() => Simulation.Run(1_000_495).CrashCount.Should().BeGreaterThan(2);
+
+    [Fact]
+    public void Raft_invariants_hold_with_upstreams_and_noticed_disconnects()
+    {
+        var count = TestSize.Of(small: 12, large: 100);
+        var fetchingCount = Enumerable
+            .Range(Simulation.UpstreamsFrom, count)
+            .Count(seed =>
+            {
+                using var trace = new StringWriter();
+                Simulation.Run(seed, trace: trace);
+                return trace.ToString().Contains($"takes {nameof(FetchResponse)}", StringComparison.Ordinal);
+            });
+
+        fetchingCount.Should().BeGreaterThan(count / 4);
+    }
+
+    /// <summary>
+    /// One node's folder is repeatedly replaced by an old copy. The other nodes must continue to work, and no node may continue with a
+    /// conflicting log.
+    /// </summary>
+    [Theory]
+    [InlineData(0)]
+    [InlineData(100_000)]
+    public void A_majority_keeps_working_if_a_disk_is_restored_to_an_earlier_state(int from)
+    {
+        var sum = Simulation.Run(from, Sabotage.DiskReverts);
+        for (var seed = from + 1; seed < from + SeedsPerTest; seed++)
+        {
+            sum += Simulation.Run(seed, Sabotage.DiskReverts);
+        }
+
+        sum.ConflictCount.Should().BeGreaterThan(SeedsPerTest / 50);
+        sum.CommittedCount.Should().BeGreaterThan(20 * SeedsPerTest);
+    }
+
+    /// <summary>No message from a peer may violate an invariant.</summary>
+    [Fact]
+    public void Altered_messages_do_not_violate_invariants() =>
+        Enumerable
+            .Range(0, SeedsPerTest)
+            .Select(seed => Try(seed, Sabotage.TermsAltered)?.InnerException)
+            .Should()
+            .NotContain(e => e is InvariantViolationException);
+
+    /// <summary>Seeds that once found a bug.</summary>
+    [Theory]
+    [InlineData(10_083)] // the only voter led a term twice, because it sent entries before the term was on disk
+    [InlineData(3032)] // a leader probed the start of its log forever
+    [InlineData(1_004_618)] // the only founding member lost its disk and created a second cluster
+    [InlineData(1_007_953)] // the removal of the last spare voter was still in progress when the others were healed
+    [InlineData(901_261)] // a learner had newer entries than all nodes that could be elected, and one of them needed its vote
+    [InlineData(6028)] // a queued write was repeated after a later one whose client had stopped waiting
+    public void Previously_failing_seeds_pass(int seed) => Simulation.Run(seed).LeaderCount.Should().BePositive();
+
+    [Theory]
+    [InlineData(7)]
+    [InlineData(8)]
+    [InlineData(9)]
+    [InlineData(10)] // with damaged content
+    [InlineData(Simulation.WritePathFrom)]
+    public void Simulations_with_the_same_seed_are_identical(int seed)
+    {
+        using var first = new StringWriter();
+        using var second = new StringWriter();
+
+        var result = Simulation.Run(seed, trace: first);
+
+        Simulation.Run(seed, trace: second).Should().Be(result);
+        second.ToString().Should().Be(first.ToString());
+        Simulation.Run(seed + 1).TraceHash.Should().NotBe(result.TraceHash);
+    }
+
+    /// <summary>Runs a seed, and returns its failure or null.</summary>
+    internal static SimulationFailedException? Try(int seed, Sabotage sabotage)
+    {
+        try
+        {
+            Simulation.Run(seed, sabotage);
+            return null;
+        }
+        catch (SimulationFailedException e)
+        {
+            return e;
+        }
+    }
+}
