@@ -5,7 +5,8 @@ namespace DistDb.Tests.Simulator;
 
 /// <summary>
 /// Compares a node's content with the other nodes' and replaces it if it is damaged, like the components in
-/// <c>Node/Replication/Integrity</c>. The node's <see cref="ReplicaHealth"/> receives all events and decides what the node may do.
+/// <c>Node/Replication/Integrity</c>. The rules are the product's: <see cref="ComparisonTally"/> finds the right content, and
+/// <see cref="ReplicaHealth"/> decides what the node may do.
 /// <para>Content is damaged only while a majority of the voters has good content; more than that cannot be repaired.</para>
 /// </summary>
 internal sealed class SimulatedIntegrity(
@@ -22,7 +23,7 @@ internal sealed class SimulatedIntegrity(
     private const int DamageRarity = 2000;
 
     // The other nodes' damage as of one log entry.
-    private readonly Dictionary<NodeId, long> _reports = [];
+    private readonly Dictionary<NodeId, DatabaseReport> _reports = [];
     private LogIndex? _comparedAt;
     private int _waitedTicks;
     private bool _hasRefusedCopy;
@@ -214,14 +215,15 @@ internal sealed class SimulatedIntegrity(
 
     private void Count(NodeId from, long damage)
     {
-        _reports[from] = damage;
-        if (_reports.Values.Count(d => d == damage) <= node.Cluster.Count / 2)
+        _reports[from] = new(Hash: (ulong)damage);
+        var tally = new ComparisonTally(node.Core!.Membership, _reports);
+        if (tally.Healthy.Count == 0)
         {
             return;
         }
 
         _comparedAt = null;
-        if (damage == node.Database.Damage)
+        if (tally.Healthy.Contains(node.Id))
         {
             trace.Add("is verified", node.Id);
             (Health, IsConfirmed) = (Health.FoundEqual(), true);

@@ -1,15 +1,18 @@
 using DistDb.Node.Raft;
+using DistDb.Node.Replication.Members;
+using DistDb.Node.Transport;
 
 namespace DistDb.Tests.Simulator;
 
 /// <summary>
 /// A node's membership management, like in the real server. It exchanges log identities with the other nodes, and allows its node to vote
 /// when the cluster is as new as its log. As leader, it records log identities, demotes voters with a new log, promotes learners that have
-/// caught up, and performs the operator's changes.
+/// caught up, and performs the operator's changes. <see cref="SimulationParameters.RunsMembershipPolicy"/> selects the rules for that.
 /// </summary>
 internal sealed class SimulatedManager(
     SimulatedNode node,
     Membership initial,
+    SimulationParameters parameters,
     Random random,
     Trace trace,
     SafetyChecker checker,
@@ -62,7 +65,7 @@ internal sealed class SimulatedManager(
     {
         foreach (var other in node.Cluster)
         {
-            if (other.Id != node.Id && random.Next(4) == 0 && other.IsUp && network.IsConnected(node.Id, other.Id))
+            if (other.Id != node.Id && random.Next(4) == 0 && IsConnected(other.Id))
             {
                 _met[other.Id] = (other.ShownLogId, other.IsFounder && !other.HasHistory);
             }
@@ -71,7 +74,11 @@ internal sealed class SimulatedManager(
 
     private void Manage(RaftNode core)
     {
-        if (Next(core) is not { } next || !CanDecide(core, next))
+        var next =
+            parameters.RunsMembershipPolicy ? AskPolicy(core)
+            : Next(core) is { } wanted && CanDecide(core, wanted) ? wanted
+            : null;
+        if (next is null)
         {
             return;
         }
@@ -83,17 +90,68 @@ internal sealed class SimulatedManager(
         }
     }
 
+    /// <summary>The change that the product would propose now, or null.</summary>
+    private Membership? AskPolicy(RaftNode core)
+    {
+        var facts = new MembershipFacts(
+            node.Id,
+            node.ShownLogId,
+            Address: "",
+            Master: node.Id,
+            core.CommitIndex,
+            IsNewLeader: false,
+            _met.Where(met => IsConnected(met.Key)).ToDictionary(met => met.Key, met => Identity(met.Key, met.Value.LogId)),
+            core.FollowerProgress.ToDictionary(follower => follower.Id, follower => follower with { IsActive = IsActive(follower) }),
+            Dead: new HashSet<NodeId>()
+        );
+        if (MembershipPolicy.NextStep(core.Membership, facts) is { } step)
+        {
+            return step;
+        }
+
+        MembershipChange? change = TakeWish() switch
+        {
+            { What: RequestedMembershipChange.Kind.Add, Node: var id } when facts.Met.TryGetValue(id, out var met) => new JoinChange(
+                id,
+                met.LogId,
+                ""
+            ),
+            { What: RequestedMembershipChange.Kind.Remove, Node: var id } => new RemoveChange(id),
+            _ => null,
+        };
+        var next = change is null ? null : MembershipPolicy.Evaluate(core.Membership, change, facts).Membership;
+        return core.Membership.Equals(next) ? null : next;
+    }
+
+    /// <summary>What a node reports in its handshake. Only the id of its log matters here.</summary>
+    private static PeerIdentity Identity(NodeId id, ulong logId) =>
+        new()
+        {
+            Node = id.Value,
+            LogId = logId,
+            HasHistory = true,
+            Address = "",
+            IsJoining = false,
+            ClusterSize = 0,
+            ClusterId = Guid.Empty,
+            Sqlite = "",
+            SqliteLibraries = [],
+            Version = "",
+        };
+
     /// <summary>Whether a majority of the new configuration is reachable. Otherwise, it could neither be committed nor replaced.</summary>
     private bool CanDecide(RaftNode core, Membership next) =>
         1 + core.FollowerProgress.Count(f => IsAtHand(f) && next.IsVoter(f.Id)) > next.Voters.Count() / 2;
 
+    private bool IsAtHand(FollowerState follower) => follower.MayVote && IsActive(follower);
+
     /// <summary>
-    /// Whether a voter is reachable. After the cluster has been healed, this is exact, because the loss of a voter would be an additional
-    /// fault.
+    /// Whether a follower is reachable. After the cluster has been healed, this is exact, because the loss of a voter would be an
+    /// additional fault.
     /// </summary>
-    private bool IsAtHand(FollowerState follower) =>
-        follower is { IsActive: true, MayVote: true }
-        && (!network.IsHealthy || (node.Cluster[follower.Id.Value].IsUp && network.IsConnected(node.Id, follower.Id)));
+    private bool IsActive(FollowerState follower) => follower.IsActive && (!network.IsHealthy || IsConnected(follower.Id));
+
+    private bool IsConnected(NodeId peer) => node.Cluster[peer.Value].IsUp && network.IsConnected(node.Id, peer);
 
     private Membership? Next(RaftNode core)
     {
@@ -136,14 +194,19 @@ internal sealed class SimulatedManager(
     /// <summary>Whether the information about a follower comes from the log with this identity.</summary>
     private bool IsSaidBy(ulong logId, FollowerState follower) => follower.LogId == logId || sabotage == Sabotage.LostLogsCounted;
 
-    private Membership? Granted(Membership known)
+    private RequestedMembershipChange? TakeWish()
     {
         if (network.IsHealthy)
         {
             _pendingChanges.Clear();
         }
 
-        if (!_pendingChanges.TryDequeue(out var wish) || wish.Node == node.Id)
+        return _pendingChanges.TryDequeue(out var wish) && wish.Node != node.Id ? wish : null;
+    }
+
+    private Membership? Granted(Membership known)
+    {
+        if (TakeWish() is not { } wish)
         {
             return null;
         }

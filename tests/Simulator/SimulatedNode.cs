@@ -134,7 +134,7 @@ internal sealed class SimulatedNode(
         ShownLogId = ShownLogId == 0 || sabotage != Sabotage.VoterForgetsAndVotes ? LogId : ShownLogId;
         var isVotingSuspended = IsVotingSuspended && ShownLogId == LogId;
         _manager = world.Parameters.ChangesMembers
-            ? new(this, _initial, world.Random, world.Trace, world.Checker, world.Network, sabotage)
+            ? new(this, _initial, world.Parameters, world.Random, world.Trace, world.Checker, world.Network, sabotage)
             : null;
         world.Trace.Add("start", id, number: Applied.Value);
         var commit = sabotage == Sabotage.RestartCommitsAll ? Disk.LastIndex : LogIndex.Max(Applied, Files.Last);

@@ -23,6 +23,12 @@ internal sealed class Simulation
     /// <inheritdoc cref="WritePathFrom"/>
     private const int WritePathCount = 2500;
 
+    /// <summary>From this seed on in every 10,000, <see cref="MembershipPolicyCount"/> simulations run the real membership rules.</summary>
+    public const int MembershipPolicyFrom = 3500;
+
+    /// <inheritdoc cref="MembershipPolicyFrom"/>
+    private const int MembershipPolicyCount = 1000;
+
     /// <summary>From this seed on in every 10,000, learners fetch entries from other nodes, and followers may notice disconnects.</summary>
     public const int UpstreamsFrom = 8000;
 
@@ -64,6 +70,10 @@ internal sealed class Simulation
         else if (seed % 10_000 is >= WritePathFrom and < WritePathFrom + WritePathCount && sabotage == Sabotage.None)
         {
             _parameters = _parameters.ForWritePath();
+        }
+        else if (seed % 10_000 is >= MembershipPolicyFrom and < MembershipPolicyFrom + MembershipPolicyCount)
+        {
+            _parameters = _parameters.ForMembershipPolicy();
         }
         else if (seed % DamagedContentEvery == 0)
         {

@@ -28,6 +28,12 @@ internal sealed record SimulationParameters
     /// </summary>
     public bool RunsWritePath { get; private init; }
 
+    /// <summary>
+    /// Whether the product's <see cref="Node.Replication.Members.MembershipPolicy"/> decides all changes of the membership. Otherwise
+    /// leaders also demote voters and delay promotions at will, which tests the Raft core harder.
+    /// </summary>
+    public bool RunsMembershipPolicy { get; private init; }
+
     /// <summary>Whether followers notice that their leader is down or cut off.</summary>
     public bool NoticesDisconnects { get; init; }
 
@@ -156,6 +162,9 @@ internal sealed record SimulationParameters
 
     /// <summary>The same parameters with a fixed membership, and with the real write path.</summary>
     public SimulationParameters ForWritePath() => WithFixedMembers() with { RunsWritePath = true };
+
+    /// <summary>The same parameters with nodes that join and leave by the product's rules.</summary>
+    public SimulationParameters ForMembershipPolicy() => this with { RunsMembershipPolicy = true, ChangesMembers = true, SpareCount = 2 };
 
     private SimulationParameters WithFixedMembers() => this with { SpareCount = 0, ChangesMembers = false, BeginsHeldBack = false };
 

@@ -1,17 +1,17 @@
-using DistDb.Tests.Support;
 using DistDb.Node.Raft;
+using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Simulator;
 
 public sealed class SimulationTests
 {
     /// <summary>Number of seeds per test. <c>tests/run.sh simulate</c> runs more.</summary>
-    private static int SeedsPerTest => TestSize.Of(small: 20, large: 250);
+    private static int SeedsPerTest => TestSize.Of(small: 60, large: 250);
+
+    public static TheoryData<int> FirstSeeds => [.. TestSize.Of<int[]>(small: [0], large: [0, 100_000, 200_000])];
 
     [Theory]
-    [InlineData(0)]
-    [InlineData(100_000)]
-    [InlineData(200_000)]
+    [MemberData(nameof(FirstSeeds))]
     public void Raft_invariants_hold_in_random_simulations(int from)
     {
         var sum = Simulation.Run(from);
@@ -30,19 +30,32 @@ public sealed class SimulationTests
         sum.ChangeCount.Should().BeGreaterThan(3 * SeedsPerTest);
         sum.WipeCount.Should().BeGreaterThan(SeedsPerTest / 3);
         sum.DamageCount.Should().BeGreaterThan(SeedsPerTest / 3);
-        sum.StuckCount.Should().BeLessThan(Math.Max(2, SeedsPerTest / 20));
+        sum.StuckCount.Should().BeLessThan(SeedsPerTest / 20);
     }
 
     [Fact]
     public void The_write_path_keeps_its_promises_in_random_simulations()
     {
-        var sum = Enumerable.Range(Simulation.WritePathFrom, SeedsPerTest).Select(seed => Simulation.Run(seed)).Aggregate((a, b) => a + b);
+        var count = TestSize.Of(small: 20, large: 250);
+        var sum = Enumerable.Range(Simulation.WritePathFrom, count).Select(seed => Simulation.Run(seed)).Aggregate((a, b) => a + b);
 
-        sum.AcknowledgedCount.Should().BeGreaterThan(50 * SeedsPerTest);
-        sum.SubmittedCount.Should().BeGreaterThan(5 * SeedsPerTest);
-        sum.ReadCount.Should().BeGreaterThan(20 * SeedsPerTest);
-        sum.ReplacedCount.Should().BeGreaterThan(SeedsPerTest / 4);
-        sum.SnapshotCount.Should().BeGreaterThan(SeedsPerTest / 2);
+        sum.AcknowledgedCount.Should().BeGreaterThan(50 * count);
+        sum.SubmittedCount.Should().BeGreaterThan(5 * count);
+        sum.ReadCount.Should().BeGreaterThan(20 * count);
+        sum.ReplacedCount.Should().BeGreaterThan(count / 4);
+        sum.SnapshotCount.Should().BeGreaterThan(count / 2);
+    }
+
+    [Fact]
+    public void The_membership_rules_keep_the_cluster_safe_and_available()
+    {
+        var sum = Enumerable
+            .Range(Simulation.MembershipPolicyFrom, SeedsPerTest)
+            .Select(seed => Simulation.Run(seed))
+            .Aggregate((a, b) => a + b);
+
+        sum.ChangeCount.Should().BeGreaterThan(3 * SeedsPerTest);
+        sum.WipeCount.Should().BeGreaterThan(SeedsPerTest / 3);
     }
 
     [Fact]
@@ -81,8 +94,7 @@ public sealed class SimulationTests
     /// conflicting log.
     /// </summary>
     [Theory]
-    [InlineData(0)]
-    [InlineData(100_000)]
+    [MemberData(nameof(FirstSeeds))]
     public void A_majority_keeps_working_if_a_disk_is_restored_to_an_earlier_state(int from)
     {
         var sum = Simulation.Run(from, Sabotage.DiskReverts);
