@@ -272,7 +272,10 @@ public sealed class DiskFaultTests
     /// <summary>Starts a cluster whose leader, node 0, must still read most pages of the table and its indexes.</summary>
     private static async Task<InProcessCluster> StartWithUnreadTableAsync()
     {
-        var cluster = await InProcessCluster.StartAsync(_ => _options);
+        // A fault hits the next read of the file, and a checkpoint reads it too. Then node 0 would stop, and the next leader would execute
+        // the write that was meant to fail. So no checkpoint may become due.
+        var options = InProcessCluster.Options with { Log = InProcessCluster.Options.Log with { CheckpointEntries = 10_000 } };
+        var cluster = await InProcessCluster.StartAsync(_ => options);
         await InsertAsync(cluster, 1, "before", 300);
         await cluster.SettleAsync();
         await cluster.CrashAsync(0);
