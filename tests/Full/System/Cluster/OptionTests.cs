@@ -12,8 +12,8 @@ using FluentAssertions.Execution;
 namespace DistDb.Tests.System.Cluster;
 
 /// <summary>
-/// Runs every option of every command on a cluster with TLS and tokens, and checks its effect. The options used are compared with the
-/// existing ones, so this test fails until a new option is added here.
+/// Runs every option of every command on a cluster with TLS and tokens. It checks what the tools print, and that nodes start and report
+/// their settings; <c>NodeOptionsTests</c> checks the values. This test fails until a new option is added here.
 /// </summary>
 public sealed class OptionTests : IDisposable
 {
@@ -48,7 +48,7 @@ public sealed class OptionTests : IDisposable
         ("--schema-changes", "forward", "schema changes on all nodes"),
         ("--backup-to", "backups-{id}", "/backups-{id}"),
         ("--backup-every", "40m", "00:40:00"),
-        ("--backup-keep", "7", "7"),
+        ("--backup-keep", "11", "the last 11 are kept"),
         ("--backup-keep-age", "8d", "for 8 days"),
         ("--backup-key-file", "backup.key", "/backup.key"),
         ("--archive", "archive-{id}", "/archive-{id}"),

@@ -1,0 +1,121 @@
+using System.CommandLine;
+using System.CommandLine.Parsing;
+using DistDb.Node;
+using DistDb.Node.Commands;
+using DistDb.Node.Telemetry;
+using DistDb.Tools.NodeCommands;
+using Microsoft.Extensions.Logging;
+
+namespace DistDb.Tests.Unit.Tools;
+
+/// <summary>Each option of <c>master</c> and <c>node</c> arrives in its setting.</summary>
+public sealed class NodeOptionsTests : IDisposable
+{
+    private const string Secret = "a secret that is long enough";
+    private const string Token = "a-token-that-is-long-enough";
+    private const string Backups = "--backup-to \"{folder}backups\"";
+    private const string Archive = "--archive \"{folder}archive\"";
+
+    /// <summary>The first option of each command line is tested; it requires the others.</summary>
+    private static readonly Dictionary<string, (Func<NodeSettings, object?> Setting, object Expected)> _cases = new()
+    {
+        ["--host 127.0.0.1"] = (s => s.Location.Host, "127.0.0.1"),
+        ["--base-port 9000"] = (s => s.Location.Port, 9001),
+        ["--timeout 9s"] = (s => s.Replication.RequestTimeout, TimeSpan.FromSeconds(9)),
+        ["--max-timeout 2h"] = (s => s.Replication.RequestTimeoutMax, TimeSpan.FromHours(2)),
+        ["--max-body 16000001"] = (s => s.Http.BodyBytesMax, 16_000_001),
+        ["--max-requests 4001"] = (s => s.Http.RequestsMax, 4001),
+        ["--max-connections 9001"] = (s => s.Http.ConnectionsMax, 9001),
+        ["--max-connections-per-address 90"] = (s => s.Http.ConnectionsPerAddressMax, 90),
+        ["--request-memory 130000001"] = (s => s.Http.RequestMemoryBytes, 130_000_001),
+        ["--max-pending 9991"] = (s => s.Replication.Writes.PendingWritesMax, 9991),
+        ["--max-pending-bytes 130000002"] = (s => s.Replication.Writes.PendingBytesMax, 130_000_002),
+        ["--max-outbox 130000003"] = (s => s.Replication.Offline.OutboxBytesMax, 130_000_003),
+        ["--continue-after-conflict"] = (s => s.Replication.Offline.ContinuesAfterConflict, true),
+        ["--readers 1021"] = (s => s.Database.ReaderCount, 1021),
+        ["--max-result 60000001"] = (s => s.Database.ResultBytesMax, 60_000_001),
+        ["--max-database 900000001"] = (s => s.Database.DatabaseBytesMax, 900_000_001),
+        ["--statement-memory 200000001"] = (s => s.Database.StatementMemoryBytesMax, 200_000_001),
+        ["--open-databases 901"] = (s => s.Database.OpenDatabasesMax, 901),
+        ["--compact-when 25%"] = (s => s.Database.FreePercentMax, 25),
+        ["--log-tail 9002"] = (s => s.Replication.Log.TailEntriesMax, 9002),
+        ["--log-tail-bytes 60000002"] = (s => s.Replication.Log.TailBytesMax, 60_000_002),
+        ["--transaction-idle 4s"] = (s => s.Replication.Transactions.Idle, TimeSpan.FromSeconds(4)),
+        ["--transaction-timeout 29s"] = (s => s.Replication.Transactions.Timeout, TimeSpan.FromSeconds(29)),
+        ["--verify-every 50m"] = (s => s.Replication.Maintenance.VerifyInterval, TimeSpan.FromMinutes(50)),
+        ["--scrub-every 3d"] = (s => s.Replication.Maintenance.ScrubInterval, TimeSpan.FromDays(3)),
+        ["--analyze-every 55m"] = (s => s.Replication.Maintenance.AnalyzeInterval, TimeSpan.FromMinutes(55)),
+        ["--remove-dead-after 2h"] = (s => s.Replication.Maintenance.RemoveDeadAfter, TimeSpan.FromHours(2)),
+        ["--schema-changes forward"] = (s => s.Replication.SchemaPolicy, SchemaPolicy.Forward),
+        [Backups] = (s => Path.GetFileName(s.Backups?.Target), "backups"),
+        [$"--backup-every 40m {Backups}"] = (s => s.Backups?.Interval, TimeSpan.FromMinutes(40)),
+        [$"--backup-keep 11 {Backups}"] = (s => s.Backups?.KeptCount, 11),
+        [$"--backup-keep-age 8d {Backups}"] = (s => s.Backups?.KeptAge, TimeSpan.FromDays(8)),
+        [$"--backup-key-file \"{{folder}}key\" {Backups}"] = (s => Path.GetFileName(s.Backups?.Keys?.Path), "key"),
+        [Archive] = (s => Path.GetFileName(s.Replication.Log.Archive?.Target), "archive"),
+        [$"--archive-every 7s {Archive}"] = (s => s.Replication.Log.Archive?.Interval, TimeSpan.FromSeconds(7)),
+        [$"--archive-prune {Archive} {Backups}"] = (s => s.Backups?.PrunesArchive, true),
+        ["--restore-from old.tar"] = (s => Path.GetFileName(s.Restore?.Source), "old.tar"),
+        [$"--at 7 --restore-from old.tar {Archive}"] = (s => s.Restore?.Target?.ToString(), "entry 7"),
+        ["--history 90001"] = (s => s.Replication.Writes.HistoryRowsMax, 90_001),
+        ["--history-age 20d"] = (s => s.Replication.Writes.HistoryAgeMax, TimeSpan.FromDays(20)),
+        ["--log-reads"] = (s => s.Replication.Writes.RecordsReads, true),
+        ["--changes-bytes 16000003"] = (s => s.Replication.Writes.ChangesBytesMax, 16_000_003),
+        ["--log-format json"] = (s => s.LogFormat, LogFormat.Json),
+        ["--log-level debug"] = (s => s.LogLevel, LogLevel.Debug),
+        ["--cluster-secret-file \"{folder}secret\""] = (s => Path.GetFileName(s.Secrets.ClusterSecretFile), "secret"),
+        ["--token-file \"{folder}token\""] = (s => s.Secrets.InitialToken, Token),
+    };
+
+    /// <summary>System tests check the effects of these options, which need other nodes, certificates or a compiled extension.</summary>
+    private static readonly string[] _testedWithProcesses =
+    [
+        .. "--data --port --peers --advertise --dns-server --join --rebuild --read-replica --upstream --stateful-set".Split(' '),
+        .. "--cert --key --ca --extensions".Split(' '),
+    ];
+
+    private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("distdb-options-");
+    private readonly NodeOptions _options = new();
+    private readonly Command _command = new("node");
+
+    public NodeOptionsTests()
+    {
+        _options.AddTo(_command);
+        File.WriteAllText(Path.Combine(_folder.FullName, "secret"), Secret);
+        File.WriteAllText(Path.Combine(_folder.FullName, "token"), Token);
+        File.WriteAllText(Path.Combine(_folder.FullName, "key"), new string('7', 64));
+    }
+
+    public static TheoryData<string> CommandLines => [.. _cases.Keys];
+
+    public void Dispose() => _folder.Delete(recursive: true);
+
+    [Theory]
+    [MemberData(nameof(CommandLines))]
+    public void An_option_changes_its_setting(string commandLine)
+    {
+        var (setting, expected) = _cases[commandLine];
+        var filled = commandLine.Replace("{folder}", _folder.FullName + Path.DirectorySeparatorChar, StringComparison.Ordinal);
+        string[] arguments = [.. CommandLineParser.SplitCommandLine(filled)];
+
+        setting(Read(arguments)).Should().Be(expected);
+
+        var others = arguments.Skip(1).SkipWhile(argument => !argument.StartsWith("--", StringComparison.Ordinal));
+        setting(Read(others)).Should().NotBe(expected, "the default value would prove nothing");
+    }
+
+    [Fact]
+    public void Every_option_is_tested() =>
+        _command
+            .Options.Where(option => !option.Hidden)
+            .Select(option => option.Name)
+            .Should()
+            .BeEquivalentTo(_cases.Keys.Select(commandLine => commandLine.Split(' ')[0]).Concat(_testedWithProcesses));
+
+    private NodeSettings Read(IEnumerable<string> arguments)
+    {
+        var parsed = _command.Parse([.. arguments, "--data", _folder.FullName]);
+        parsed.Errors.Should().BeEmpty();
+        return _options.Read(parsed, new(1), nodeCount: 2);
+    }
+}
