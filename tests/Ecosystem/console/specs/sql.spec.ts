@@ -15,13 +15,31 @@ function cell(page: Page, row: number, column: number) {
   return page.locator(`.grid-cell[data-row="${row}"][data-column="${column}"]`)
 }
 
+/** Counts the JSON that the page parses, and how much of it without a pause. Unlike times, this does not depend on the machine's load. */
+function watchParsing(page: Page) {
+  return page.evaluateHandle(() => {
+    const counts = { totalChars: 0, charsAtOnce: 0, charsAtOnceMax: 0 }
+    const { port1, port2 } = new MessageChannel()
+    const { parse } = JSON
+    port1.onmessage = () => (counts.charsAtOnce = 0)
+    JSON.parse = (text, reviver) => {
+      counts.totalChars += text.length
+      counts.charsAtOnce += text.length
+      counts.charsAtOnceMax = Math.max(counts.charsAtOnceMax, counts.charsAtOnce)
+      port2.postMessage(null)
+      return parse(text, reviver)
+    }
+    return counts
+  })
+}
+
 test.beforeAll(async ({ cluster }) => {
   await cluster.exec('CREATE TABLE IF NOT EXISTS sql_items (id INTEGER PRIMARY KEY, name TEXT NOT NULL)')
 })
 
-test('runs the statement at the cursor, shows exact values of all types, and scrolls through 100,000 rows', async ({ page, cluster }) => {
-  test.slow()
+test('runs the statement at the cursor, shows exact values, and scrolls through 100,000 rows @main', async ({ page, cluster }) => {
   await open(page, cluster.url(1), 'sql')
+  const parsing = await watchParsing(page)
   await write(
     page,
     `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 100000)
@@ -30,8 +48,9 @@ SELECT 'not this one';`,
   )
   await page.keyboard.press(runKey)
   const status = page.getByRole('region', { name: 'Results' }).getByRole('status')
-  // Parsing 600,000 values exactly takes seconds, and many times longer on a busy machine.
-  await expect(status).toContainText(/^100,000 rows · .* m?s · log index \d+ · node \d$/, { timeout: 120_000 })
+  await expect(status).toContainText(/^100,000 rows · .* m?s · log index \d+ · node \d$/)
+  const { totalChars, charsAtOnceMax } = await parsing.jsonValue()
+  expect(charsAtOnceMax, 'the page must not freeze').toBeLessThan(totalChars / 10)
   await expect(cell(page, 0, 1)).toHaveText('9007199254740993')
   await expect(cell(page, 0, 2)).toHaveText('2.0')
   await expect(cell(page, 0, 3)).toHaveText('NULL')
@@ -40,6 +59,17 @@ SELECT 'not this one';`,
   await page.keyboard.press('Control+End')
   await expect(cell(page, 99_999, 0)).toHaveText('100000')
   expect(await page.locator('.grid-cell').count()).toBeLessThan(1000)
+})
+
+test('cuts a longer result after 100,000 rows, whatever its texts contain', async ({ page, cluster }) => {
+  await open(page, cluster.url(1), 'sql')
+  await write(page, String.raw`WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT '"],[\' || i AS "[[" FROM n`)
+  await page.keyboard.press(runKey)
+  await expect(page.getByText('Results are limited to 100,000 rows')).toBeVisible()
+  await expect(page.getByRole('region', { name: 'Results' }).getByRole('status')).toContainText(/^100,000 rows/)
+  await cell(page, 0, 0).click()
+  await page.keyboard.press('Control+End')
+  await expect(cell(page, 99_999, 0)).toHaveText('"],[\\100000')
 })
 
 test('exports exact values as CSV and JSON', async ({ page, cluster }) => {
@@ -206,7 +236,7 @@ test('the confirmation of a statement names its cascades', async ({ page, cluste
   await cluster.send({ command: 'drop_db', database: 'cascading' })
 })
 
-test('sends a schema change to the master, and then completes the new name', async ({ page, cluster }) => {
+test('sends a schema change to the master, and then completes the new name @main', async ({ page, cluster }) => {
   await open(page, cluster.url(1), 'sql')
   await page.getByRole('combobox', { name: 'Node', exact: true }).click()
   await page.getByRole('option', { name: 'Node 1' }).click()
