@@ -31,14 +31,14 @@ jobs:
         with:
           node-version: 22
 
-      - name: Run all tests
+      - name: Run the checks for every change
         if: runner.os == 'Linux'
         run: .ci/run
 
-      # The other tiers need Linux: its signals, /proc, and Debian's packages.
-      - name: Build, and run the unit tests
+      # The other tests need Linux: its signals, /proc, and Debian's packages.
+      - name: Run the README's test command
         if: runner.os != 'Linux'
-        run: dotnet test tests/DistDb.Tests.csproj -c Release --nologo --filter FullyQualifiedName~DistDb.Tests.Unit.
+        run: dotnet test
 
       - name: Write to a cluster of three nodes
         if: ${{ !cancelled() && runner.os != 'Linux' }}

@@ -1,5 +1,8 @@
 # Sourced by other scripts: finds required programs, and installs their Debian packages.
 
+# What the tests in tests/Full and the native build run, as arguments for "need".
+full_test_programs=(sqlite3=sqlite3 curl=curl jq=jq openssl=openssl dnsmasq=dnsmasq-base gcc=build-essential)
+
 has() { # program...
   local program
   for program in "$@"; do
@@ -11,7 +14,8 @@ has_npm() {
   has node npm && node -e 'const [a, b] = process.versions.node.split("."); process.exit(a > 20 || (a == 20 && b >= 19) ? 0 : 1)'
 }
 
-# Installs the packages of missing programs, as root or with sudo if that needs no password. Otherwise prints the command, and fails.
+# Installs the packages of missing programs if INSTALL_PACKAGES is set, as root or with sudo if that needs no password. Otherwise prints the
+# command, and fails.
 need() { # program=debian-package...
   local pair server missing=() as_root=()
   for pair in "$@"; do
@@ -19,7 +23,7 @@ need() { # program=debian-package...
   done
   ((${#missing[@]} > 0)) || return 0
   ((EUID == 0)) || as_root=(sudo -n)
-  if has apt-get && "${as_root[@]}" true 2>/dev/null; then
+  if [[ -n ${INSTALL_PACKAGES:-} ]] && has apt-get && "${as_root[@]}" true 2>/dev/null; then
     echo "Installing the Debian packages ${missing[*]} ..."
     # An unrelated package source may be unreachable, so only the installation decides.
     "${as_root[@]}" apt-get update -qq || true

@@ -60,7 +60,7 @@ prepare_arm() {
 }
 
 run_tests() { # filter
-  dotnet test tests/DistDb.Tests.csproj -c Release --no-build --nologo --filter "$1" -- xUnit.ParallelizeTestCollections=false
+  dotnet test tests/Full --no-build --nologo --filter "$1" -- xUnit.ParallelizeTestCollections=false
 }
 
 until_ok() { # command...
@@ -104,7 +104,7 @@ test_embedded_sample() (
   echo "The embedded sample works under Wine."
 )
 
-[[ ${1:-} == --quick ]] || dotnet build tests/DistDb.Tests.csproj -c Release --nologo -v quiet
+dotnet build tests/Full --nologo -v quiet
 prepare_windows
 case ${1:-} in
   --quick) run_tests 'FullyQualifiedName~PlatformTests.Nodes|FullyQualifiedName~PlatformTests.Databases' ;;

@@ -11,5 +11,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 git log -1 --format='Building %h: %s' "$revision"
 git archive "$revision" | tar -x -C "$work"
-dotnet build "$work/DistDb.csproj" -c Release -p:BuildConsole=false -p:RunAnalyzers=false -o "$work/previous" --nologo -v quiet
-PREVIOUS_DISTDB=$work/previous/distdb tests/run.sh system --filter RollingUpgradeTests
+# A release cannot be changed any more, so later advisories must not fail its build.
+dotnet build "$work/DistDb.csproj" -c Release -p:BuildConsole=false -p:RunAnalyzers=false -p:StrictBuild=false -p:NuGetAudit=false \
+  -o "$work/previous" --nologo -v quiet
+PREVIOUS_DISTDB=$work/previous/distdb dotnet test tests/Full --nologo --filter Suite=upgrade

@@ -1,6 +1,6 @@
 import { expect, open, test } from '../fixtures.ts'
 
-test('shows the live status of every node, with charts and a replication diagram', async ({ page, cluster }) => {
+test('shows the live status of every node, with charts and a replication diagram @main', async ({ page, cluster }) => {
   await open(page, cluster.url(1), 'cluster')
   const nodes = page.getByRole('region', { name: 'All nodes' })
   for (const id of [0, 1, 2]) {
@@ -47,7 +47,7 @@ test('a failed node turns red within two seconds, and green again after its rest
   await cluster.whenReady(2)
 })
 
-test('switches to another node if its own fails, and reports it', async ({ page, cluster }) => {
+test('switches to another node if its own fails, and reports it @main', async ({ page, cluster }) => {
   await open(page, cluster.url(1), 'cluster')
   await expect(page.getByText('Live status from node 1')).toBeVisible()
   // The other pages are loaded shortly after the first one, which can take long on a busy machine.

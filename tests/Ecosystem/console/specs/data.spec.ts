@@ -19,7 +19,7 @@ async function edit(page: Page, row: number, column: string, value: string): Pro
   await page.keyboard.press('Enter')
 }
 
-test('sorts, filters and pages through rows', async ({ page, cluster }) => {
+test('sorts, filters and pages through rows @main', async ({ page, cluster }) => {
   await open(page, cluster.url(1), 'data')
   await page.getByRole('navigation', { name: 'Databases' }).getByRole('link', { name: 'goods', exact: true }).click()
   await expect(page.getByText('Rows 1 to 100')).toBeVisible()
@@ -91,7 +91,7 @@ test('exports all rows that match the filters, sorted, and the current page only
   expect((await saved('Page as CSV')).trimEnd().split('\r\n')).toHaveLength(101)
 })
 
-test('edits, adds and deletes rows, with the keyboard and with exact integers', async ({ page, cluster }) => {
+test('edits, adds and deletes rows, with the keyboard and with exact integers @main', async ({ page, cluster }) => {
   await open(page, cluster.url(2), 'data/main/goods')
   const grid = page.getByRole('grid')
   await grid.focus()

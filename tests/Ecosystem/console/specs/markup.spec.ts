@@ -10,7 +10,7 @@ test.beforeAll(async ({ cluster }) => {
   await cluster.exec(`INSERT INTO ${quoted('table')} VALUES ('${markup('value')}')`)
 })
 
-test('markup in names, values, errors and queries is shown as text', async ({ page, cluster }) => {
+test('markup in names, values, errors and queries is shown as text @main', async ({ page, cluster }) => {
   const images = page.locator('img[src="/none"]')
   await open(page, cluster.url(1), 'data')
   await page.getByRole('navigation', { name: 'Databases' }).getByRole('link', { name: markup('table') }).click()

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { expect, open, test, type Page } from '../fixtures.ts'
 
-test('creates and drops a database, from any node', async ({ page, cluster }) => {
+test('creates and drops a database, from any node @main', async ({ page, cluster }) => {
   await open(page, cluster.url(1), 'master')
   await page.getByLabel('New database name').fill('shop')
   await page.getByRole('button', { name: 'Create database' }).click()
@@ -55,7 +55,7 @@ test('allows all nodes to change the schema', async ({ page, cluster }) => {
   await expect(policy).not.toBeChecked()
 })
 
-test('downloads a complete SQLite file as a backup from any node', async ({ page, cluster }) => {
+test('downloads a complete SQLite file as a backup from any node @main', async ({ page, cluster }) => {
   await cluster.exec('CREATE TABLE IF NOT EXISTS kept (id INTEGER PRIMARY KEY, content BLOB)')
   await cluster.exec('INSERT INTO kept (content) VALUES (randomblob(300000))')
   await page.addInitScript(() => delete (window as { showSaveFilePicker?: unknown }).showSaveFilePicker)

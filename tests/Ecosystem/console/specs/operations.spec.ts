@@ -6,7 +6,7 @@ async function choose(page: Page, label: string, option: string | RegExp) {
   await page.getByRole('option', { name: option }).click()
 }
 
-test('runs every operation, from CREATE_DB to DROP_DB', async ({ page, cluster }) => {
+test('runs every operation, from CREATE_DB to DROP_DB @main', async ({ page, cluster }) => {
   await open(page, cluster.url(0), 'operations')
   const answer = page.getByRole('region', { name: 'Response body' })
   const request = page.getByRole('region', { name: 'HTTP request' })

@@ -70,7 +70,7 @@ test('connects only to nodes of the cluster once it knows them', async ({ page, 
   expect(complaints.splice(0).join()).toContain('Content Security Policy')
 })
 
-test('has a strict content security policy and a small download', async ({ page, cluster }) => {
+test('has a strict content security policy and a small download @main', async ({ page, cluster }) => {
   const bodies: Promise<number>[] = []
   page.on('response', response => bodies.push(response.request().sizes().then(s => s.responseBodySize, () => 0)))
   const response = await page.goto(cluster.url(0), { waitUntil: 'domcontentloaded' })

@@ -13,7 +13,7 @@ const test = base.extend<object, { guarded: Cluster }>({
   ],
 })
 
-test('creates the first token and a read-only one, which hides all write controls', async ({ page, guarded, context }) => {
+test('creates the first token and a read-only one, which hides all write controls @main', async ({ page, guarded, context }) => {
   await guarded.exec('CREATE TABLE guarded_rows (id INTEGER PRIMARY KEY)')
   await page.goto(`${guarded.url(0)}/#/master/tokens`)
 
