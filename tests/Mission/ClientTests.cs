@@ -15,8 +15,8 @@ public sealed class ClientTests(QuickStartCluster cluster, ITestOutputHelper out
     {
         await cluster.WriteAsync(node: 0, "CREATE TABLE seats (number INTEGER)");
 
-        await cluster.Processes.WaitUntilAsync("a transaction is rolled back", () => TryBookAsync(seat: 1, commits: false));
-        await cluster.Processes.WaitUntilAsync("a transaction is committed", () => TryBookAsync(seat: 2, commits: true));
+        await cluster.WaitUntilAsync("a transaction is rolled back", () => TryBookAsync(seat: 1, commits: false));
+        await cluster.WaitUntilAsync("a transaction is committed", () => TryBookAsync(seat: 2, commits: true));
 
         await cluster.ShouldHaveEverywhereAsync("SELECT number FROM seats", "[[2]]");
 
@@ -36,7 +36,8 @@ public sealed class ClientTests(QuickStartCluster cluster, ITestOutputHelper out
                 await (commits ? transaction.CommitAsync() : transaction.RollbackAsync());
                 return true;
             }
-            catch (DistDbException e) when (e.Code is "transaction_lost" or "transaction_timeout")
+            catch (DistDbException e)
+                when (e is { Code: "transaction_timeout" } or { IsTransient: true, Outcome: not DistDbOutcome.Unknown })
             {
                 // An election rolls an open transaction back, and the application runs it again.
                 output.WriteLine($"Running the transaction again after: {e.Message}");
@@ -77,7 +78,7 @@ public sealed class ClientTests(QuickStartCluster cluster, ITestOutputHelper out
         await cluster.ShouldHaveEverywhereAsync("SELECT name FROM tags", "[]");
 
         JsonElement result = default;
-        await cluster.Processes.WaitUntilAsync("no election interrupts the batch", async () =>
+        await cluster.WaitUntilAsync("no election interrupts the batch", async () =>
         {
             var answer = await cluster[2].PostAsync("/v2/pipeline", Pipeline);
             output.WriteLine(answer.Text);

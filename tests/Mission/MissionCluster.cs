@@ -128,11 +128,16 @@ public abstract class MissionCluster : IAsyncLifetime
         return tool.Output;
     }
 
+    /// <summary>Waits for a condition. If that fails, the error contains the nodes' logs.</summary>
+    internal Task WaitUntilAsync(string condition, Func<Task<bool>> isTrue) => Wait.UntilAsync(condition, isTrue, ReadLogs);
+
+    private protected virtual string ReadLogs() => Processes.Logs;
+
     /// <summary>Sends a request until its answer is final. It must be safe to repeat.</summary>
     private async Task<Answer> UntilFinalAsync(Func<Task<Answer>> send)
     {
         Answer answer = null!;
-        await Processes.WaitUntilAsync("the cluster gives a final answer", async () =>
+        await WaitUntilAsync("the cluster gives a final answer", async () =>
         {
             answer = await send();
             if (!IsTemporary(answer.Code))

@@ -20,7 +20,7 @@ public sealed class OperationTests(OperatedCluster cluster) : IAsyncLifetime
         await cluster.WriteAsync(node: 0, "CREATE TABLE payments (number INTEGER)");
         ConcurrentBag<int> acknowledged = [];
         var clients = Task.WhenAll(Enumerable.Range(0, 3).Select(PayUntilKilledAsync));
-        await cluster.Processes.WaitUntilAsync("the clients have written", () => acknowledged.Count >= 30 || clients.IsCompleted);
+        await cluster.WaitUntilAsync("the clients have written", () => Task.FromResult(acknowledged.Count >= 30 || clients.IsCompleted));
 
         Parallel.ForEach(cluster.Processes.Nodes, node => node.Kill());
         var interrupted = await clients;
@@ -76,7 +76,7 @@ public sealed class OperationTests(OperatedCluster cluster) : IAsyncLifetime
         (await ReadAsync("tentative")).Rows.Should().Be("""[["tea"],["jam"]]""");
 
         await cluster.StartStoppedNodesAsync();
-        await cluster.Processes.WaitUntilAsync("the outbox is empty", async () =>
+        await cluster.WaitUntilAsync("the outbox is empty", async () =>
             (await cluster[2].GetAsync("/outbox")).Json.GetProperty("writes").GetArrayLength() == 0
         );
         await cluster.ShouldHaveEverywhereAsync("SELECT * FROM sales", """[["tea"],["jam"]]""");
@@ -100,7 +100,7 @@ public sealed class OperationTests(OperatedCluster cluster) : IAsyncLifetime
 
         await cluster.StartStoppedNodesAsync();
 
-        await cluster.Processes.WaitUntilAsync("node 1 has the right value again", async () =>
+        await cluster.WaitUntilAsync("node 1 has the right value again", async () =>
             await cluster[1].LocalQueryAsync("SELECT cents FROM prices") is { IsOk: true, Rows: "[[100]]" }
         );
         await cluster.ShouldHaveEverywhereAsync("SELECT cents FROM prices", "[[100]]");
@@ -151,7 +151,7 @@ public sealed class OperationTests(OperatedCluster cluster) : IAsyncLifetime
         await cluster.ShouldRefuseAsync(node: 1, """{"command":"exec","query":"DELETE FROM reports"}""", 403, "forbidden", token);
 
         await cluster.RunToolAsync("token", "revoke", "auditor");
-        await cluster.Processes.WaitUntilAsync("node 1 rejects the token", async () =>
+        await cluster.WaitUntilAsync("node 1 rejects the token", async () =>
             (await cluster.SendAsync(node: 1, Read, token)).Code == "unauthorized"
         );
         await cluster.ShouldHaveEverywhereAsync("SELECT total FROM reports", "[[7]]");

@@ -64,7 +64,10 @@ public sealed partial class OriginalDesignTests(QuickStartCluster cluster, Opera
         (await operated.RunToolAsync("send-dummy")).Should().Contain("Inserted 10, failed 0");
         await operated.ShouldHaveEverywhereAsync("SELECT count(*) FROM users", "[[10]]");
 
-        (await operated.RunToolAsync("show-all")).Should().MatchRegex("users +10 rows").And.Contain("Replicas are identical: 3 nodes");
+        (await operated.RunToolAsync("show-all"))
+            .Should()
+            .MatchRegex("users +10 rows")
+            .And.Contain($"Replicas are identical: {operated.Processes.Nodes.Count} nodes");
     }
 
     [Fact]

@@ -41,10 +41,23 @@ public sealed partial class QuickStartCluster() : MissionCluster(token: null)
 
         using (_launcher)
         {
-            await (_launcher?.WaitForExitAsync(TimeSpan.FromMinutes(1)) ?? Task.CompletedTask);
+            if (_nodes.Length > 0)
+            {
+                // It exits after its last node.
+                await _launcher!.WaitForExitAsync(TimeSpan.FromMinutes(1));
+            }
         }
 
         await base.DisposeAsync();
+    }
+
+    private protected override string ReadLogs() =>
+        string.Concat(Directory.GetFiles(Path.Combine(Processes.Folder, "logs")).Order().Select(ReadLog));
+
+    private static string ReadLog(string path)
+    {
+        using var log = new StreamReader(new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite));
+        return $"--- {Path.GetFileName(path)} ---\n{log.ReadToEnd()}";
     }
 
     [GeneratedRegex(@"(?<=  process )\d+")]
