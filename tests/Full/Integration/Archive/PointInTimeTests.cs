@@ -43,7 +43,7 @@ public sealed class PointInTimeTests : IDisposable
         _place.Delete(recursive: true);
     }
 
-    public static TheoryData<int> Seeds => [.. TestSize.Of<int[]>(small: [1], large: [1, 2])];
+    public static TheoryData<int> Seeds => [.. TestSize.Seeds(small: 1, large: 2)];
 
     [Theory]
     [MemberData(nameof(Seeds))]
@@ -55,7 +55,7 @@ public sealed class PointInTimeTests : IDisposable
         Operate(new CreateDatabaseOperation("b", false, ForeignKeys: false));
         var workloads = names.ToDictionary(n => n, n => new Workload(seed + n.Length + n[0]).Writes().GetEnumerator());
         List<(string Name, string Path, long Index)> points = [];
-        while (_log.LastIndex.Value < 500)
+        while (_log.LastIndex.Value < 500 || points.Count < 10)
         {
             _timeMs += random.Next(3);
             List<WriteCommand> writes = [];
@@ -84,7 +84,6 @@ public sealed class PointInTimeTests : IDisposable
         }
 
         _archiver.Sweep(isLast: true);
-        points.Count.Should().BeGreaterThan(9);
         foreach (var name in names)
         {
             var own = points.Where(p => p.Name == name).ToList();

@@ -12,7 +12,7 @@ public sealed class RandomSchemaTests(ITestOutputHelper output)
     public void Random_schemas_are_replicated_identically()
     {
         var acceptedCount = 0;
-        var seeds = TestSize.Seeds(small: 2, large: 30);
+        int[] seeds = [0, .. TestSize.Seeds(small: 1, large: 29)];
         foreach (var seed in seeds)
         {
             using var leader = new TestDatabase { ChangesBytesMax = 1 << 20 };
