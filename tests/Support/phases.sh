@@ -3,6 +3,16 @@
 
 phase_logs=$(mktemp -d)
 trap summarize_phases EXIT
+trap 'stop_children $$; exit 143' TERM
+
+# Ctrl-C reaches all processes of the terminal, but SIGTERM only this script.
+stop_children() { # pid
+  local child
+  for child in $(cat /proc/"$1"/task/*/children 2>/dev/null); do
+    stop_children "$child"
+    kill "$child" 2>/dev/null || true
+  done
+}
 
 format_duration() { # seconds
   printf '%d:%02d' $(($1 / 60)) $(($1 % 60))
@@ -17,8 +27,9 @@ phase() { # name command...
   # handle it.
   (trap 'exit 130' INT; "${@:2}") >"$log" 2>&1 &
   command=$!
-  tail -n +1 -s 0.1 -f --pid "$command" "$log"
+  tail -n +1 -s 0.1 -f --pid "$command" "$log" &
   wait "$command" || status=$?
+  wait $!
   if ((status != 0)); then
     result=FAILED
     { echo "==> The end of the output of: $1"; tail -n 150 "$log" | cut -c 1-400; } >>"$phase_logs/failures"
@@ -28,13 +39,14 @@ phase() { # name command...
 }
 
 summarize_phases() {
-  local status=$?
+  local status=$? result=ok
   wait
   if [[ -e $phase_logs/results ]]; then
     [[ ! -e $phase_logs/failures ]] || { cat "$phase_logs/failures"; status=1; }
     echo
     cat "$phase_logs/results"
-    printf '%-6s %6s\n' total "$(format_duration "$SECONDS")"
+    ((status == 0)) || result=FAILED
+    printf '%-6s %6s  total\n' "$result" "$(format_duration "$SECONDS")"
     sed -nE 's/^(Passed|Failed)! +- Failed: +([0-9]+), Passed: +([0-9]+).*/\3 \2/p' "$phase_logs"/*.log |
       awk '{ passed += $1; failed += $2 } END { if (NR > 0) print passed " passed, " failed " failed" }'
   fi
