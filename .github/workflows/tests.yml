@@ -15,11 +15,16 @@ concurrency:
   cancel-in-progress: true
 
 jobs:
-  test:
+  linux:
+    uses: ./.github/workflows/debian.yml
+    with:
+      command: .ci/run
+
+  other-systems:
     strategy:
       fail-fast: false
       matrix:
-        system: [ubuntu-latest, windows-latest, macos-latest]
+        system: [windows-latest, macos-latest]
     runs-on: ${{ matrix.system }}
     timeout-minutes: 90
     steps:
@@ -31,34 +36,29 @@ jobs:
         with:
           node-version: 22
 
-      - name: Run the checks for every change
-        if: runner.os == 'Linux'
-        run: .ci/run
-
       # The other tests need Linux: its signals, /proc, and Debian's packages.
       - name: Run the README's test command
-        if: runner.os != 'Linux'
         run: dotnet test
 
       - name: Write to a cluster of three nodes
-        if: ${{ !cancelled() && runner.os != 'Linux' }}
+        if: ${{ !cancelled() }}
         shell: bash
         run: dotnet run -c Release -- cluster 2 -- distdb send-dummy
 
       - name: Restart the cluster with TLS, and compare its replicas
-        if: ${{ !cancelled() && runner.os != 'Linux' }}
+        if: ${{ !cancelled() }}
         shell: bash
         run: dotnet run -c Release -- cluster 2 --tls -- distdb verify
 
       - name: Back up a database, and restore it
-        if: ${{ !cancelled() && runner.os != 'Linux' }}
+        if: ${{ !cancelled() }}
         shell: bash
         run: |
           dotnet run -c Release -- cluster 2 -- distdb backup main --to main.db
           dotnet run -c Release -- cluster 2 -- distdb restore copy --from main.db
 
       - name: Load the web console
-        if: ${{ !cancelled() && runner.os != 'Linux' }}
+        if: ${{ !cancelled() }}
         shell: bash
         run: |
           dotnet run -c Release -- cluster 0 --fresh -- node --input-type=module -e "
@@ -71,7 +71,7 @@ jobs:
         run: /bin/bash run-cluster.sh 2 --fresh -- distdb status
 
       - name: Keep the nodes' logs
-        if: failure() && runner.os != 'Linux'
+        if: failure()
         uses: actions/upload-artifact@v4
         with:
           name: logs-${{ matrix.system }}
