@@ -5,7 +5,7 @@
 #   --install                  install missing Debian packages, instead of printing the command for that
 #
 #   full [--filter TEXT]       the integration and system tests, or those whose names contain the text
-#   large [--filter TEXT]      all C# tests in their large form, with a new seed or with TEST_SEED; the filter selects from "full"
+#   large [--filter TEXT]      all C# tests in their large form, with a new seed or DISTDB_TEST_SEED; a filter selects from "full"
 #   simulate, soak, overload, fuzz
 #                              random search; each has --help
 #   libsql, openapi, console, todo, efcore, aspire, s3, nuget, upgrade, platforms, packages, docker, kubernetes
@@ -88,9 +88,9 @@ case $suite in
       test_full "Suite!=large&Suite!=upgrade${2:+&($2)}"
     else
       full_test_programs+=(pg_ctl=postgresql)
-      export TEST_SEED=${TEST_SEED:-$((RANDOM << 15 | RANDOM))}
-      (($# > 0)) || phase "TEST_SEED=$TEST_SEED dotnet test" dotnet test || true
-      phase "TEST_SEED=$TEST_SEED integration and system tests" test_full "Suite!=upgrade${2:+&($2)}"
+      export DISTDB_TEST_SEED=${DISTDB_TEST_SEED:-$((RANDOM << 15 | RANDOM))}
+      (($# > 0)) || phase "DISTDB_TEST_SEED=$DISTDB_TEST_SEED dotnet test" dotnet test || true
+      phase "DISTDB_TEST_SEED=$DISTDB_TEST_SEED integration and system tests" test_full "Suite!=upgrade${2:+&($2)}"
     fi
     ;;
   simulate | soak | overload | fuzz) dotnet run --project tests/Full -- "$suite" "$@" ;;

@@ -12,9 +12,6 @@ internal sealed class DistDbProcess : IDisposable
 {
     private static readonly ConcurrentDictionary<int, Process> _running = [];
 
-    /// <summary>The only setting that nodes inherit from the test run (docs/testing.md).</summary>
-    private const string ApplyDelayVariable = "DISTDB_APPLY_DELAY";
-
     private readonly Process _process;
     private readonly StringBuilder _output = new();
     private readonly StringBuilder _errors = new();
@@ -118,15 +115,6 @@ internal sealed class DistDbProcess : IDisposable
             RedirectStandardOutput = true,
             RedirectStandardError = true,
         };
-        foreach (
-            var name in start
-                .Environment.Keys.Where(k => k.StartsWith("DISTDB_", StringComparison.Ordinal) && k != ApplyDelayVariable)
-                .ToList()
-        )
-        {
-            start.Environment.Remove(name);
-        }
-
         foreach (var (name, value) in environment)
         {
             start.Environment[name] = value;

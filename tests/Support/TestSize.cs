@@ -4,11 +4,11 @@ namespace DistDb.Tests.Support;
 
 /// <summary>
 /// How far tests search. The small form is the default, and has the same inputs in every run. <c>tests/run.sh large</c> selects the large
-/// form by setting <c>TEST_SEED</c> to a number from 0 to 2^30.
+/// form by setting <c>DISTDB_TEST_SEED</c> to a number from 0 to 2^30.
 /// </summary>
 internal static class TestSize
 {
-    private static readonly int? _seed = Environment.GetEnvironmentVariable("TEST_SEED") is { Length: > 0 } seed
+    private static readonly int? _seed = Environment.GetEnvironmentVariable("DISTDB_TEST_SEED") is { Length: > 0 } seed
         ? int.Parse(seed, CultureInfo.InvariantCulture)
         : null;
 
