@@ -1,17 +1,25 @@
 using System.Runtime.CompilerServices;
+using DistDb.Node.Database;
 
 namespace DistDb.Tests.Support;
 
-/// <summary>
-/// Removes the settings of the user's own cluster, such as <c>DISTDB_URL</c>, from the test process and thus from its children. Otherwise
-/// tests would not run with the defaults, and their tools could change that cluster.
-/// </summary>
+/// <summary>Prepares the test process. The runtime calls these methods before any other code of this assembly.</summary>
 internal static class TestEnvironment
 {
     /// <summary>The variables that are meant for tests (docs/testing.md).</summary>
     private static readonly string[] _kept = ["DISTDB_APPLY_DELAY", "DISTDB_PORTABLE", "DISTDB_TEST_SEED"];
 
-    /// <summary>Called by the runtime before any other code of this assembly.</summary>
+    /// <summary>
+    /// Configures SQLite as the program does at its start. The allocator that enforces limits can only be installed before SQLite's first
+    /// use, so otherwise results would depend on which test opens a database first.
+    /// </summary>
+    [ModuleInitializer]
+    public static void ConfigureSqlite() => _ = SqliteLibrary.Bundled;
+
+    /// <summary>
+    /// Removes the settings of the user's own cluster, such as <c>DISTDB_URL</c>, from this process and thus from its children. Otherwise
+    /// tests would not run with the defaults, and their tools could change that cluster.
+    /// </summary>
     [ModuleInitializer]
     public static void RemoveSettings()
     {
