@@ -14,11 +14,7 @@ public sealed class SimulationTests
     [MemberData(nameof(FirstSeeds))]
     public void Raft_invariants_hold_in_random_simulations(int from)
     {
-        var sum = Simulation.Run(from);
-        for (var seed = from + 1; seed < from + SeedsPerTest; seed++)
-        {
-            sum += Simulation.Run(seed);
-        }
+        var sum = RunAll(from, SeedsPerTest);
 
         // Check that the simulations were eventful enough to be meaningful.
         sum.LeaderCount.Should().BeGreaterThan(3 * SeedsPerTest);
@@ -37,7 +33,7 @@ public sealed class SimulationTests
     public void The_write_path_keeps_its_promises_in_random_simulations()
     {
         var count = TestSize.Of(small: 20, large: 250);
-        var sum = Enumerable.Range(Simulation.WritePathFrom, count).Select(seed => Simulation.Run(seed)).Aggregate((a, b) => a + b);
+        var sum = RunAll(Simulation.WritePathFrom, count);
 
         sum.AcknowledgedCount.Should().BeGreaterThan(50 * count);
         sum.SubmittedCount.Should().BeGreaterThan(5 * count);
@@ -49,10 +45,7 @@ public sealed class SimulationTests
     [Fact]
     public void The_membership_rules_keep_the_cluster_safe_and_available()
     {
-        var sum = Enumerable
-            .Range(Simulation.MembershipPolicyFrom, SeedsPerTest)
-            .Select(seed => Simulation.Run(seed))
-            .Aggregate((a, b) => a + b);
+        var sum = RunAll(Simulation.MembershipPolicyFrom, SeedsPerTest);
 
         sum.ChangeCount.Should().BeGreaterThan(3 * SeedsPerTest);
         sum.WipeCount.Should().BeGreaterThan(SeedsPerTest / 3);
@@ -62,7 +55,7 @@ public sealed class SimulationTests
     public void Log_files_survive_the_crashes_of_simulations()
     {
         var count = TestSize.Of(small: 6, large: 30);
-        var sum = Enumerable.Range(Simulation.LogFilesFrom, count).Select(seed => Simulation.Run(seed)).Aggregate((a, b) => a + b);
+        var sum = RunAll(Simulation.LogFilesFrom, count);
 
         sum.CrashCount.Should().BeGreaterThan(10 * count / 3);
         sum.ReplacedCount.Should().BePositive();
@@ -97,11 +90,7 @@ public sealed class SimulationTests
     [MemberData(nameof(FirstSeeds))]
     public void A_majority_keeps_working_if_a_disk_is_restored_to_an_earlier_state(int from)
     {
-        var sum = Simulation.Run(from, Sabotage.DiskReverts);
-        for (var seed = from + 1; seed < from + SeedsPerTest; seed++)
-        {
-            sum += Simulation.Run(seed, Sabotage.DiskReverts);
-        }
+        var sum = RunAll(from, SeedsPerTest, Sabotage.DiskReverts);
 
         sum.ConflictCount.Should().BeGreaterThan(SeedsPerTest / 50);
         sum.CommittedCount.Should().BeGreaterThan(20 * SeedsPerTest);
@@ -157,4 +146,8 @@ public sealed class SimulationTests
             return e;
         }
     }
+
+    /// <summary>Runs consecutive seeds, and adds up their statistics.</summary>
+    private static SimulationResult RunAll(int from, int count, Sabotage sabotage = Sabotage.None) =>
+        Enumerable.Range(from, count).Select(seed => Simulation.Run(seed, sabotage)).Aggregate((a, b) => a + b);
 }
