@@ -7,7 +7,7 @@ namespace DistDb.Tests.Unit.Architecture;
 public sealed class TierTests
 {
     private const string ProcessesAndWaiting =
-        @"\b(Process|Socket|TcpListener|Stopwatch)\b[.(]|Task\.Delay|Thread\.Sleep|DistDbProcess|ProcessCluster";
+        @"\b(Process|Socket|TcpListener|Stopwatch)\b[.(]|Task\.Delay|Thread\.Sleep|DistDbProcess|Process(Cluster|Node)|Tests\.Mission";
 
     private static readonly string[] _tiers = ["Unit", "Simulator", "Mission", "Full/Integration", "Full/System"];
 
@@ -20,7 +20,7 @@ public sealed class TierTests
 
     [Theory]
     [InlineData("Unit", ProcessesAndWaiting)]
-    [InlineData("Full/Integration", @"DistDbProcess|\bProcessCluster|Tests\.System")]
+    [InlineData("Full/Integration", @"DistDbProcess|\bProcess(Cluster|Node)|Tests\.(Mission|System)")]
     public void Tier_does_not_use_what_belongs_to_a_slower_one(string tier, string forbidden) =>
         FindFiles(tier, forbidden).Should().BeEmpty();
 
