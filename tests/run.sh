@@ -14,7 +14,6 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . tests/Support/need.sh
-. tests/Support/phases.sh
 
 declare -A folders=(
   [efcore]=EfCoreSpecification [aspire]=Aspire [nuget]=NuGet [libsql]=libsql [openapi]=openapi [s3]=s3 [console]=console
@@ -42,14 +41,22 @@ test_full() { # filter
   dotnet test tests/Full --no-build --nologo --filter "$1" -- "xUnit.FailSkips=$fails_skips"
 }
 
+# Builds the native executable, unless it is up to date.
+need_native() {
+  need "${full_test_programs[@]}"
+  [[ -z $NATIVE_DISTDB ]] || return 0
+  phase "build the native executable" packaging/native.sh
+  NATIVE_DISTDB=$(packaging/native.sh --find)
+}
+
 run_long() { # suite...
   local suite
   for suite in "$@"; do
     [[ " ${long_suites[*]} " == *" $suite "* ]] || wrong_usage
   done
+  . tests/Support/phases.sh
   export StrictBuild=true
-  need "${full_test_programs[@]}"
-  phase "build the native executable" packaging/native.sh
+  need_native
   for suite in "$@"; do
     case $suite in
       simulate)
@@ -79,11 +86,8 @@ shift || true
 case $suite in
   full | large)
     [[ $# == 0 || ($# == 2 && $1 == --filter) ]] || wrong_usage
-    if [[ $# == 0 && -z $NATIVE_DISTDB ]]; then
-      need "${full_test_programs[@]}"
-      phase "build the native executable" packaging/native.sh
-      NATIVE_DISTDB=$(packaging/native.sh --find)
-    fi
+    . tests/Support/phases.sh
+    (($# > 0)) || need_native
     if [[ $suite == full ]]; then
       test_full "Suite!=large&Suite!=upgrade${2:+&($2)}"
     else
@@ -93,11 +97,11 @@ case $suite in
       phase "DISTDB_TEST_SEED=$DISTDB_TEST_SEED integration and system tests" test_full "Suite!=upgrade${2:+&($2)}"
     fi
     ;;
-  simulate | soak | overload | fuzz) dotnet run --project tests/Full -- "$suite" "$@" ;;
+  simulate | soak | overload | fuzz) exec dotnet run --project tests/Full -- "$suite" "$@" ;;
   long) run_long "${@:-${long_suites[@]}}" ;;
   -h | --help) usage ;;
   *)
     [[ -v folders[$suite] ]] || wrong_usage
-    "tests/Ecosystem/${folders[$suite]}/run.sh" "$@"
+    exec "tests/Ecosystem/${folders[$suite]}/run.sh" "$@"
     ;;
 esac
