@@ -7,7 +7,7 @@ namespace DistDb.Tests.Mission;
 /// <summary>
 /// A master and two nodes, as a client sees them. Each test uses its own tables.
 /// <para>A busy machine can cause an election at any time. A real client then sends its request again with the same id, and so does this
-/// class. It repeats only the errors for which the documentation gives that advice, and notes each in the test's output.</para>
+/// class. It does so only after errors that an election or a slow node can cause, and notes each in the test's output.</para>
 /// </summary>
 public abstract class MissionCluster : IAsyncLifetime
 {

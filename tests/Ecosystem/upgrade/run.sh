@@ -11,7 +11,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 git log -1 --format='Building %h: %s' "$revision"
 git archive "$revision" | tar -x -C "$work"
-# A release cannot be changed any more, so later advisories must not fail its build.
+# Disable the NuGet audit, because new advisories for the release's pinned packages would fail its build.
 dotnet build "$work/DistDb.csproj" -c Release -p:BuildConsole=false -p:RunAnalyzers=false -p:StrictBuild=false -p:NuGetAudit=false \
   -o "$work/previous" --nologo -v quiet
 PREVIOUS_DISTDB=$work/previous/distdb dotnet test tests/Full --nologo --filter Suite=upgrade

@@ -1,10 +1,10 @@
 extern alias DbUpSqlite;
+
 using System.Data.Common;
 using Dapper;
 using DbUp;
 using DbUpSqlite::DbUp.Sqlite.Helpers;
 using DistDb.Data;
-
 using DistDb.Tests.Support;
 using EvolveDb;
 using FluentMigrator.Runner;

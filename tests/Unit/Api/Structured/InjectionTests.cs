@@ -170,7 +170,7 @@ public sealed class InjectionTests : IDisposable
         }
     }
 
-    /// <summary>FsCheck's generator also needs an odd increment; this is its default.</summary>
+    /// <summary>Besides the seed, FsCheck's generator needs an odd increment.</summary>
     private static Config Tries(int count) =>
         Config.QuickThrowOnFailure.WithReplay((ulong)TestSize.Seed, 0x9e3779b97f4a7c15).WithMaxTest(count);
 
