@@ -1,13 +1,16 @@
 namespace DistDb.Node.Commands;
 
 /// <summary>
-/// Versions of what nodes exchange: messages, log entries, and the effects of entries. A release supports its own version and that of the
-/// previous release, so nodes can be upgraded one at a time (ADR 31).
+/// Versions of what nodes exchange: messages, log entries, and the effects of entries. From 0.4 on, a release supports its own version and
+/// that of the previous release, so nodes can be upgraded one at a time (ADR 31).
 /// </summary>
 internal static class ProtocolVersion
 {
-    /// <summary>The version of release 0.3. Lower numbers belong to builds that were never released.</summary>
-    public const int First = 16;
+    /// <summary>
+    /// The version of release 0.4. Until that is released, its messages may change. Nodes of 0.3 have version 16 and are rejected, because
+    /// their messages do not identify tokens and databases; their stored log entries are still read.
+    /// </summary>
+    public const int First = 17;
 
     /// <summary>The oldest version that this node can work with.</summary>
     public const int Oldest = First;

@@ -150,7 +150,7 @@ internal sealed class PeerHandshake(params IReadOnlyList<byte[]> secrets)
     /// <summary>The reason for rejecting a node that is too old or too new.</summary>
     internal static string OtherVersion(int version) =>
         $"the peer uses protocol version {version}, this node version {ProtocolVersion.Current}; run the same version on all nodes, "
-        + "or two consecutive releases during an upgrade";
+        + "or two consecutive releases from 0.4 on. To upgrade from 0.3, stop all nodes, and start them with the new version";
 
     private static void CheckHello(ReadOnlySpan<byte> hello)
     {

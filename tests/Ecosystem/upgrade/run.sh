@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Upgrades a cluster under load from an earlier version to this one, node by node, and downgrades it again.
+# Upgrades a cluster under load from an earlier version to this one, node by node, and downgrades it again. If this version cannot
+# work with the earlier one, it checks that they reject each other, and upgrades all nodes at once.
 # Usage: tests/run.sh upgrade [REVISION]
 #   REVISION  the earlier version; default: the newest in tests/Fixtures/release-*.commit
 set -euo pipefail
@@ -14,4 +15,8 @@ git archive "$revision" | tar -x -C "$work"
 # Disable the NuGet audit, because new advisories for the release's pinned packages would fail its build.
 dotnet build "$work/DistDb.csproj" -c Release -p:BuildConsole=false -p:RunAnalyzers=false -p:StrictBuild=false -p:NuGetAudit=false \
   -o "$work/previous" --nologo -v quiet
-PREVIOUS_DISTDB=$work/previous/distdb dotnet test tests/Full --nologo --filter Suite=upgrade
+tests=RollingUpgradeTests
+if grep -q 'int First = 16;' "$work/Node/Commands/ProtocolVersion.cs"; then
+  tests=StoppedUpgradeTests
+fi
+PREVIOUS_DISTDB=$work/previous/distdb dotnet test tests/Full --nologo --filter "Suite=upgrade&$tests"

@@ -84,6 +84,7 @@ public sealed class PeerHandshakeTests
 
     [Theory]
     [InlineData(7)]
+    [InlineData(16)] // Release 0.3.
     [InlineData(ProtocolVersion.Current + 1)]
     public void Other_protocol_versions_are_rejected(int version)
     {
