@@ -52,7 +52,9 @@ internal sealed partial class ScaleDown(NodeSettings settings, ClusterNode node,
     {
         // The lowest id is the last one to leave.
         var successor = node.Membership.Voters.Where(id => id != node.Id && node.ViewOf(id).Link.IsReachable).DefaultIfEmpty().Min();
-        var result = await node.Writes.SubmitAsync(new PromoteOperation(successor.Value), cancellationToken).ConfigureAwait(false);
+        var result = await node
+            .Writes.SubmitAsync(new PromoteOperation(successor.Value), Caller.Node, cancellationToken)
+            .ConfigureAwait(false);
         return (result as WriteResult.NotDone)?.Failure;
     }
 

@@ -60,7 +60,7 @@ public sealed class DistDbOutbox
     public Task<IReadOnlyList<DistDbOutboxWrite>> GetWritesAsync(CancellationToken cancellationToken = default) =>
         ListAsync("", cancellationToken);
 
-    /// <summary>Submits a conflict again, with this data source's token. If it fails, it is a new conflict.</summary>
+    /// <summary>Submits a conflict again; if its token has ended, with this data source's. If it fails, it is a new conflict.</summary>
     /// <param name="id">The write.</param>
     /// <param name="acceptKeys">Whether it may get other keys than the application was told. Later writes are not adapted.</param>
     /// <param name="cancellationToken">Cancels the request.</param>
@@ -76,7 +76,8 @@ public sealed class DistDbOutbox
         ChangeAsync($"/outbox/discard?id={Uri.EscapeDataString(id)}", cancellationToken);
 
     /// <summary>
-    /// Like <see cref="RetryAsync"/> for all conflicts. The writes behind them also get the token, and may get other keys.
+    /// Like <see cref="RetryAsync"/> for all conflicts. The writes behind them may also get other keys. It fails if a
+    /// write is from a revoked or expired token, or for an earlier database: retry those one by one.
     /// </summary>
     /// <param name="acceptKeys">Whether they may get other keys than the application was told.</param>
     /// <param name="cancellationToken">Cancels the request.</param>

@@ -7,6 +7,12 @@ internal abstract record Operation
 {
     /// <summary>The <see cref="ProtocolVersion"/> that all members must support before this operation may be in the log.</summary>
     public virtual int Protocol => ProtocolVersion.First;
+
+    /// <summary>The lowest role that may request it.</summary>
+    public virtual TokenRole NeededRole => TokenRole.Admin;
+
+    /// <summary>The database whose content or saved queries it changes; null if there is none.</summary>
+    public virtual string? Target => null;
 }
 
 /// <summary>Transfers the master role.</summary>
@@ -51,7 +57,10 @@ internal sealed record DropDatabaseOperation(string Name, bool IfExists) : Opera
 /// <param name="ByteCount">The size of the file, in bytes.</param>
 /// <param name="Replaces">Whether existing content may be overwritten; otherwise a database that is not empty is a conflict.</param>
 /// <param name="ForeignKeys">Whether the database enforces foreign keys, if it is new.</param>
-internal sealed record LoadDatabaseOperation(string Name, string Staging, long ByteCount, bool Replaces, bool ForeignKeys) : Operation;
+internal sealed record LoadDatabaseOperation(string Name, string Staging, long ByteCount, bool Replaces, bool ForeignKeys) : Operation
+{
+    public override string Target => Name;
+}
 
 /// <summary>
 /// Makes all nodes use another SQLite library from this entry on, and recompute the stored results of expressions in the databases. Must be
@@ -83,7 +92,17 @@ internal sealed record CreateTokenOperation(
 internal sealed record RevokeTokenOperation(string Name) : Operation;
 
 /// <summary>Saves a query for all users of its database. Replaces the one with the same name.</summary>
-internal sealed record SaveQueryOperation(SavedQuery Query) : Operation;
+internal sealed record SaveQueryOperation(SavedQuery Query) : Operation
+{
+    public override TokenRole NeededRole => TokenRole.Write;
+
+    public override string Target => Query.Database;
+}
 
 /// <summary>Deletes a saved query.</summary>
-internal sealed record DeleteQueryOperation(string Database, string Name) : Operation;
+internal sealed record DeleteQueryOperation(string Database, string Name) : Operation
+{
+    public override TokenRole NeededRole => TokenRole.Write;
+
+    public override string Target => Database;
+}

@@ -17,7 +17,7 @@ internal sealed class SharedLimit(long max)
     /// <summary>The amount in use.</summary>
     public long Taken => Interlocked.Read(ref _taken);
 
-    /// <summary>The share of a client: its token's name, or null for admins.</summary>
+    /// <summary>The share of a client: its <see cref="Caller.TokenId"/>, or null for admins.</summary>
     public static string? ShareOf(string? token, TokenRole role) => role == TokenRole.Admin ? null : token;
 
     /// <summary>The rule, for callers that count themselves.</summary>

@@ -3,9 +3,6 @@ namespace DistDb.Node.Commands;
 /// <summary>Names of roles, and the error for a client whose role is insufficient.</summary>
 internal static class TokenRoles
 {
-    /// <summary>Whether a role may exceed the default time limits, which blocks the writes of other clients for longer.</summary>
-    public static bool MayTakeLong(this TokenRole role) => role >= TokenRole.Schema;
-
     /// <summary>All roles, lowest first.</summary>
     public static IReadOnlyList<TokenRole> All { get; } = [TokenRole.Read, TokenRole.Write, TokenRole.Schema, TokenRole.Admin];
 

@@ -55,6 +55,25 @@ internal sealed record WriteCommand
     /// <summary>The client's role. The leader checks the statements against it; replicas that apply the entry do not check again.</summary>
     public TokenRole Role { get; init; } = TokenRole.Admin;
 
+    /// <summary>See <see cref="Caller.TokenId"/>. The leader needs it; the log does not store it.</summary>
+    public string? TokenId { get; init; }
+
+    /// <summary>Its client, token and role together.</summary>
+    public Caller Caller
+    {
+        get => new(Client, Token) { TokenId = TokenId, Role = Role };
+        init => (Client, Token, TokenId, Role) = (value.Client, value.Token, value.TokenId, value.Role);
+    }
+
+    /// <summary>
+    /// A log entry at which its <see cref="Target"/> had that name. A database that was created later is another one, and does not get the
+    /// write. If this is null, the leader sets it when the write arrives. The log does not store it.
+    /// </summary>
+    public long? AsOf { get; init; }
+
+    /// <summary>The database that it is for; null for an operation on the cluster.</summary>
+    public string? Target => Operation is null ? Database : Operation.Target;
+
     /// <summary>The lane that executes it: its database, or <see cref="DatabaseName.Cluster"/> for an operation.</summary>
     public string Lane => Operation is null ? Database : DatabaseName.Cluster;
 
@@ -62,7 +81,7 @@ internal sealed record WriteCommand
     public bool IsPlain => Operation is null && Interactive is null;
 
     /// <inheritdoc cref="SharedLimit.ShareOf"/>
-    public string? Share => SharedLimit.ShareOf(Token, Role);
+    public string? Share => SharedLimit.ShareOf(TokenId, Role);
 
     /// <summary>
     /// Maximum length of an idempotency key, in characters: enough for any UUID or hash with a prefix, but too short to store data in.

@@ -29,7 +29,7 @@ internal sealed class DatabaseList
     public bool HasForeignKeys(string name) => !_withoutForeignKeys.Contains(name);
 
     /// <inheritdoc cref="RegisteredDatabase.Created"/>
-    public long CreationOf(string name) => _created.GetValueOrDefault(name);
+    public long? CreationOf(string name) => _created.TryGetValue(name, out var entry) ? entry : null;
 
     /// <summary>The last entry that a file is known to include.</summary>
     public long PositionOf(string name) => _positions.GetValueOrDefault(name);

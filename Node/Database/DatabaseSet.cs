@@ -115,8 +115,8 @@ internal sealed class DatabaseSet : IDisposable
     /// <summary>Whether a database enforces foreign keys, which is decided when it is created. Thread safe.</summary>
     public bool HasForeignKeys(string name) => _list.HasForeignKeys(name);
 
-    /// <summary>The entry that has created a database; 0 for <c>main</c>, or if it does not exist. Thread safe.</summary>
-    public long CreationOf(string name) => _list.CreationOf(name);
+    /// <summary>The entry that has created a database; 0 for <c>main</c>, and null if it does not exist. Thread safe.</summary>
+    public long? CreationOf(string name) => _list.CreationOf(name);
 
     /// <summary>
     /// Why clients cannot write to a database, as a sentence; null if they can, or if the database is not open. Thread safe.
@@ -432,13 +432,15 @@ internal sealed class DatabaseSet : IDisposable
     /// crash in between, <see cref="DatabaseFile.ReplaceFolder"/> completes it.
     /// </summary>
     /// <param name="index">The last entry that its files include.</param>
+    /// <param name="opened">Called before queries can read the new files.</param>
     /// <exception cref="StorageFailedException">The new files cannot be opened.</exception>
     /// <exception cref="IOException">The folder cannot be moved.</exception>
-    public void Replace(string newFolder, long index) =>
+    public void Replace(string newFolder, long index, Action? opened = null) =>
         RunWhileClosed(() =>
         {
             DatabaseFile.ReplaceFolder(Folder, newFolder);
             Open(index);
+            opened?.Invoke();
             ChangeNotifier.NotifyAll();
         });
 

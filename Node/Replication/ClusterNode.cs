@@ -34,6 +34,7 @@ internal sealed class ClusterNode : BackgroundService
     private readonly MasterRole _masterRole;
     private readonly TableStatistics _statistics;
     private readonly ReadRecorder? _recorder;
+    private readonly RunningReads _runningReads;
 
     /// <summary>Opens this node's files. Nothing runs until the service starts.</summary>
     /// <exception cref="NodeLockedException">Another process uses the folder.</exception>
@@ -65,7 +66,7 @@ internal sealed class ClusterNode : BackgroundService
         var resultBytesMax = databaseOptions.ResultBytesMax;
 
         var statements = new StatementStatistics(Time, logger);
-        var runningReads = new RunningReads(Id, statements, Time);
+        _runningReads = new(Id, statements, Time);
         Writes = new(
             Id,
             RequestTimeout,
@@ -82,7 +83,7 @@ internal sealed class ClusterNode : BackgroundService
             logger
         );
         _tokens = new(RequestTimeout, Time, cluster, writes, Writes, barrier, raft, health, availability, logger);
-        Offline = new(replica, Writes, _tokens, folder.TransferPath, options, logger);
+        Offline = new(replica, Writes, folder.TransferPath, options, logger);
         Reads = new(
             RequestTimeout,
             options.Writes.ChangesBytesMax,
@@ -97,7 +98,8 @@ internal sealed class ClusterNode : BackgroundService
             availability,
             Time,
             _meter,
-            runningReads
+            _runningReads,
+            Authority
         );
         _transactions = new(
             Id,
@@ -108,12 +110,12 @@ internal sealed class ClusterNode : BackgroundService
             barrier,
             Writes,
             position,
-            _tokens,
+            Authority,
             availability,
             statements,
             Time
         );
-        Activity = new(runningReads, replica.Pending, _transactions, writes, statements);
+        Activity = new(_runningReads, replica.Pending, _transactions, writes, statements);
         _recorder = options.Writes.RecordsReads ? new(Writes, Time, logger) : null;
         _readiness = new(
             databases,
@@ -170,6 +172,9 @@ internal sealed class ClusterNode : BackgroundService
 
     /// <inheritdoc cref="WriteService"/>
     public WriteService Writes { get; }
+
+    /// <inheritdoc cref="Replication.Writes.Authority"/>
+    public Authority Authority => _replica.Writes.Authority;
 
     /// <summary>Offline writes and the outbox.</summary>
     public OfflineService Offline { get; }
@@ -376,8 +381,8 @@ internal sealed class ClusterNode : BackgroundService
     public Transaction? OpenTransaction(TransactionOptions options, out Failure? failure) => _transactions.Open(options, out failure);
 
     /// <inheritdoc cref="TokenDirectory.ChangeAsync"/>
-    public Task<WriteResult> ChangeTokensAsync(Operation operation, CancellationToken cancellationToken) =>
-        _tokens.ChangeAsync(operation, cancellationToken);
+    public Task<WriteResult> ChangeTokensAsync(Operation operation, Caller caller, CancellationToken cancellationToken) =>
+        _tokens.ChangeAsync(operation, caller, cancellationToken);
 
     /// <summary>Whether this node records the queries of its clients in the query history.</summary>
     public bool RecordsReads => _recorder is not null;
@@ -406,12 +411,12 @@ internal sealed class ClusterNode : BackgroundService
             : $"{new Uri(AddressOf(Id)).Scheme}://undiscovered-{node}.invalid";
 
     /// <inheritdoc cref="ReplicaVerifier.VerifyAsync"/>
-    public async Task<VerifyAnswer> VerifyAsync(bool repairs, CancellationToken cancellationToken)
+    public async Task<VerifyAnswer> VerifyAsync(bool repairs, Caller caller, CancellationToken cancellationToken)
     {
         try
         {
             return _replica.Health.Current.CanServe
-                ? await _replica.Verifier.VerifyAsync(repairs, cancellationToken).ConfigureAwait(false)
+                ? await _replica.Verifier.VerifyAsync(repairs, caller, cancellationToken).ConfigureAwait(false)
                 : new VerifyAnswer.NotDone(_replica.Availability.Unavailable());
         }
         catch (OperationCanceledException) when (_replica.Availability.IsStopping)
@@ -425,15 +430,15 @@ internal sealed class ClusterNode : BackgroundService
     /// <param name="token">The client's token; null if it needs none.</param>
     public TimeSpan TimeoutOf(TimeSpan? wanted, StoredToken? token)
     {
-        var mayTakeLong = token is null || token.Role.MayTakeLong();
+        var mayTakeLong = token?.MayTakeLong ?? true;
         var max = mayTakeLong && _options.RequestTimeoutMax > RequestTimeout ? _options.RequestTimeoutMax : RequestTimeout;
         return wanted > max ? max : wanted ?? RequestTimeout;
     }
 
     /// <summary>Removes a member permanently. Returns null when that is committed, otherwise the reason for the failure.</summary>
     /// <param name="cancellationToken">Cancels the wait, not the change.</param>
-    public Task<Failure?> RemoveMemberAsync(NodeId node, CancellationToken cancellationToken) =>
-        _replica.Members.ChangeAsync(new RemoveChange(node), cancellationToken);
+    public Task<Failure?> RemoveMemberAsync(NodeId node, Caller caller, CancellationToken cancellationToken) =>
+        _replica.Members.ChangeAsync(new RemoveChange(node), caller, cancellationToken);
 
     /// <inheritdoc cref="Members.MemberChanges.LeaveAsync"/>
     public Task<Failure?> LeaveAsync(CancellationToken cancellationToken) => _replica.Members.LeaveAsync(cancellationToken);
@@ -444,8 +449,8 @@ internal sealed class ClusterNode : BackgroundService
     /// <summary>Changes the address of a member. Returns null when that is committed, otherwise the reason for the failure.</summary>
     /// <param name="address">Its base URL without a trailing slash.</param>
     /// <param name="cancellationToken">Cancels the wait, not the change.</param>
-    public Task<Failure?> MoveMemberAsync(NodeId node, string address, CancellationToken cancellationToken) =>
-        _replica.Members.ChangeAsync(new AddressChange(node, address), cancellationToken);
+    public Task<Failure?> MoveMemberAsync(NodeId node, string address, Caller caller, CancellationToken cancellationToken) =>
+        _replica.Members.ChangeAsync(new AddressChange(node, address), caller, cancellationToken);
 
     /// <inheritdoc cref="NodeState.HasFailed"/>
     public bool HasFailed => _replica.State.HasFailed;
@@ -478,6 +483,8 @@ internal sealed class ClusterNode : BackgroundService
     {
         _replica.Sweep(IsUpToDate);
         _transactions.Sweep();
+        _runningReads.Sweep(caller => Authority.Check(caller));
+        Authority.Sweep();
         _recorder?.Sweep();
         _tokens.Sweep();
         Offline.Sweep(IsUpToDate);

@@ -101,16 +101,16 @@ internal sealed partial class DatabaseTransfers(
     /// <param name="name">The database; created if it does not exist.</param>
     /// <param name="replaces">Whether existing content is replaced.</param>
     /// <param name="foreignKeys">Whether a new database enforces foreign keys.</param>
-    /// <param name="client">The IP address of the client that sent the file.</param>
-    /// <param name="token">The name of its token, or null.</param>
+    /// <param name="caller">The client that sent the file. The leader checks it for each piece.</param>
+    /// <param name="asOf">See <see cref="WriteCommand.AsOf"/>.</param>
     /// <param name="cancellationToken">Cancels the transfer. Once all pieces are replicated, the file may be loaded anyway.</param>
     public async Task<WriteResult> LoadAsync(
         string path,
         string name,
         bool replaces,
         bool foreignKeys,
-        string client,
-        string? token,
+        Caller caller,
+        long? asOf,
         CancellationToken cancellationToken
     )
     {
@@ -119,7 +119,7 @@ internal sealed partial class DatabaseTransfers(
             return new WriteResult.NotDone(refusal);
         }
 
-        return await LoadAsync(path, name, replaces, foreignKeys, new() { Client = client, Token = token }, cancellationToken)
+        return await LoadAsync(path, name, replaces, foreignKeys, new() { Caller = caller, AsOf = asOf }, cancellationToken)
             .ConfigureAwait(false);
     }
 
@@ -185,7 +185,10 @@ internal sealed partial class DatabaseTransfers(
         {
             var length = new FileInfo(path).Length;
             // The cluster cannot change its SQLite version while a file is staged, but may have done so since the file was prepared.
-            if ((await StageAsync(path, staging, cancellationToken).ConfigureAwait(false) ?? sqlite.RefusalToRestore()) is { } failure)
+            if (
+                (await StageAsync(path, staging, command.Caller, cancellationToken).ConfigureAwait(false) ?? sqlite.RefusalToRestore()) is
+                { } failure
+            )
             {
                 return new WriteResult.NotDone(failure);
             }
@@ -232,7 +235,9 @@ internal sealed partial class DatabaseTransfers(
 
         if (abandoned.Count > 0)
         {
-            var drops = abandoned.Select(n => writer.SubmitAsync(new DropDatabaseOperation(n, IfExists: true), CancellationToken.None));
+            var drops = abandoned.Select(n =>
+                writer.SubmitAsync(new DropDatabaseOperation(n, IfExists: true), Caller.Node, CancellationToken.None)
+            );
             _stagingSweep = Task.WhenAll(drops).LogFailureAsync(logger, "Dropping abandoned staging databases");
         }
     }
@@ -296,13 +301,24 @@ internal sealed partial class DatabaseTransfers(
     /// <summary>
     /// Moves a file into a staging database, from its end, so that it shrinks while the copies grow. Returns null when it is complete.
     /// </summary>
-    private async Task<Failure?> StageAsync(string path, string staging, CancellationToken cancellationToken)
+    private async Task<Failure?> StageAsync(string path, string staging, Caller caller, CancellationToken cancellationToken)
     {
         if (
             (
-                await PersistAsync(new() { Operation = new CreateDatabaseOperation(staging, IfNotExists: true) }, cancellationToken)
+                await PersistAsync(
+                        new() { Caller = caller, Operation = new CreateDatabaseOperation(staging, IfNotExists: true) },
+                        cancellationToken
+                    )
                     .ConfigureAwait(false)
-                ?? await PersistAsync(new() { Database = staging, Statements = [StagedFile.Create] }, cancellationToken)
+                ?? await PersistAsync(
+                        new()
+                        {
+                            Caller = caller,
+                            Database = staging,
+                            Statements = [StagedFile.Create],
+                        },
+                        cancellationToken
+                    )
                     .ConfigureAwait(false)
             ) is
             { } refusal
@@ -326,7 +342,15 @@ internal sealed partial class DatabaseTransfers(
                     await file.ReadExactlyAsync(piece, cancellationToken).ConfigureAwait(false);
                     file.SetLength(position);
                     underWay.Enqueue(
-                        PersistAsync(new() { Database = staging, Statements = [StagedFile.Insert(position, piece)] }, cancellationToken)
+                        PersistAsync(
+                            new()
+                            {
+                                Caller = caller,
+                                Database = staging,
+                                Statements = [StagedFile.Insert(position, piece)],
+                            },
+                            cancellationToken
+                        )
                     );
                 }
                 else if (await underWay.Dequeue().ConfigureAwait(false) is { } failure)

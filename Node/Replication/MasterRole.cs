@@ -44,7 +44,7 @@ internal sealed partial class MasterRole(
         {
             // If it fails, it is tried again.
             _takeover = writer
-                .SubmitAsync(new PromoteOperation(self.Value), CancellationToken.None)
+                .SubmitAsync(new PromoteOperation(self.Value), Caller.Node, CancellationToken.None)
                 .LogFailureAsync(logger, "Taking over the master role");
         }
     }

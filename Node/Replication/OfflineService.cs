@@ -1,3 +1,4 @@
+using System.Globalization;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Replication.Offline;
@@ -10,27 +11,22 @@ internal sealed class OfflineService : IOfflineHost, IDisposable
 {
     private readonly Replica _replica;
     private readonly WriteService _writes;
-    private readonly TokenDirectory _tokens;
+
     private readonly TimeProvider _time;
     private readonly OutboxSubmitter _submitter;
     private readonly EntrySeeds _seeds = new();
     private volatile bool _isUpToDate;
 
     /// <param name="copyFolder">The folder for tentative copies.</param>
-    public OfflineService(
-        Replica replica,
-        WriteService writes,
-        TokenDirectory tokens,
-        string copyFolder,
-        ReplicationOptions options,
-        ILogger logger
-    )
+    public OfflineService(Replica replica, WriteService writes, string copyFolder, ReplicationOptions options, ILogger logger)
     {
-        (_replica, _writes, _tokens, _time, Options) = (replica, writes, tokens, options.TimeProvider, options.Offline);
+        (_replica, _writes, _time, Options) = (replica, writes, options.TimeProvider, options.Offline);
         Copies = new(copyFolder, Outbox, replica.Databases, replica.Pinner, replica.Position, _time, logger, replica.State.Stopping);
         Outbox.Rearranged += Copies.Invalidate;
         Writer = new(Outbox, this, Options, _time);
         _submitter = new(Outbox, this, Options, options.RequestTimeout, _time, logger);
+        Outbox.Orphaned += _submitter.ReportOrphan;
+        Outbox.FindLoss = FindLoss;
     }
 
     public OfflineOptions Options { get; }
@@ -51,7 +47,7 @@ internal sealed class OfflineService : IOfflineHost, IDisposable
     /// <summary>Why this node serves no clients, or null.</summary>
     public Failure? Refusal => _replica.Availability.Refusal();
 
-    public string IdOf(string database) => $"{_replica.Writes.Applied.ClusterId:N}/{_replica.Databases.CreationOf(database)}";
+    public string IdOf(string database) => $"{_replica.Writes.Applied.ClusterId:N}/{_replica.Databases.CreationOf(database) ?? 0}";
 
     /// <summary>Called every few dozen milliseconds.</summary>
     /// <param name="isUpToDate">Whether this node knows a leader, and has nearly caught up.</param>
@@ -83,20 +79,38 @@ internal sealed class OfflineService : IOfflineHost, IDisposable
         Func<WriteResult.Tentative, WriteResult> keep
     )
     {
-        var deadline = _time.DeadlineAfter(timeout);
-        return
-            await _replica.Barrier.WaitAsync(write.Database, default, deadline, CancellationToken.None).ConfigureAwait(false) is { } refusal
-            ? new WriteResult.NotDone(refusal)
-            : await Copies.ExecuteAsync(write, deadline, keep).ConfigureAwait(false);
+        var (deadline, authority) = (_time.DeadlineAfter(timeout), _replica.Writes.Authority);
+        var refusal = await _replica.Barrier.WaitAsync(write.Database, default, deadline, CancellationToken.None).ConfigureAwait(false);
+        var asOf = authority.CreationOf(write.Database);
+        if ((refusal ?? Refuse()?.Failure) is { } failure)
+        {
+            return new WriteResult.NotDone(failure);
+        }
+
+        var result = await Copies.ExecuteAsync(write, deadline, tentative => Refuse() ?? keep(tentative)).ConfigureAwait(false);
+        return result is WriteResult.Tentative { Id: not null } or WriteResult.NotDone { Failure.Code: FailureCode.OutcomeUnknown }
+            ? result
+            : Refuse() ?? result;
+
+        WriteResult.NotDone? Refuse() => authority.Check(write.Caller, write.Database, asOf) is { } ended ? new(ended) : null;
     }
 
-    /// <summary>The leader knows only the token's name, which a new token may have now. It checks writes without a token.</summary>
-    Failure? IOfflineHost.Authorize(OfflineWrite write) =>
-        write.TokenHash.IsEmpty ? null
-        : _tokens.Current is not { } tokens ? new(FailureCode.NotReady, "This node does not know the cluster's tokens yet.")
-        : tokens.Find(write.TokenHash.Span) is var token && token?.HasExpired(_tokens.Now) == false ? null
-        : new(
-            FailureCode.Unauthorized,
-            $"The token \"{write.Command.Token}\" {(token is null ? "was revoked" : "has expired")}. Nothing was done."
-        );
+    /// <summary>See <see cref="Outbox.FindLoss"/>. A replica that lacks a database may also be behind, or wait for a copy.</summary>
+    private OfflineConflict? FindLoss(string database, string id)
+    {
+        var (databases, cluster) = (_replica.Databases, _replica.Writes.Applied.ClusterId);
+        if (id.Split('/') is not [var ownCluster, var number] || !long.TryParse(number, CultureInfo.InvariantCulture, out var creation))
+        {
+            return null;
+        }
+
+        var isGone = databases.CreationOf(database) switch
+        {
+            _ when creation == 0 || cluster == Guid.Empty => false,
+            { } current when ownCluster != cluster.ToString("N") => current != creation,
+            { } current => current > creation,
+            null => databases.PositionOf(DatabaseName.Cluster) > creation && databases.IsOpen && !databases.Names.Contains(database),
+        };
+        return isGone ? new(Outbox.Dropped, _time.GetUtcNow()) : null;
+    }
 }

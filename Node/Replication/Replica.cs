@@ -97,7 +97,8 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
                 () => Directory.Membership,
                 Position,
                 this,
-                operation => Pending.SubmitAsync(new() { Operation = operation }, time.DeadlineAfter(options.RequestTimeout)),
+                (operation, caller) =>
+                    Pending.SubmitAsync(new() { Operation = operation, Caller = caller }, time.DeadlineAfter(options.RequestTimeout)),
                 transport,
                 LogVerifyProblem,
                 time,
@@ -202,6 +203,8 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
                 transport,
                 Writes.Scheduler.Propose,
                 () => Writes.Applied.Rules.Master,
+                () => Writes.Scheduler.MayAuthorize,
+                caller => Writes.Authority.Check(caller),
                 options.Maintenance.RemoveDeadAfter,
                 time,
                 logger

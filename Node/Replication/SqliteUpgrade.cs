@@ -95,7 +95,7 @@ internal sealed partial class SqliteUpgrade(
             }
             else if (
                 await writer
-                    .SubmitAsync(new UseSqliteOperation(library.Fingerprint, library.Version), CancellationToken.None)
+                    .SubmitAsync(new UseSqliteOperation(library.Fingerprint, library.Version), Caller.Node, CancellationToken.None)
                     .ConfigureAwait(false)
                 is WriteResult.NotDone { Failure: { Code: not FailureCode.OutcomeUnknown } failure }
             )

@@ -50,15 +50,15 @@ internal sealed partial class TokenDirectory(
     public bool AwaitsFirst => cluster.InitialTokenHash is not null && Current is not { All.Count: > 0 };
 
     /// <summary>
-    /// Creates or revokes a token. When this completes, the change is effective on this node; on others, as soon as they have applied the
-    /// entry.
+    /// Creates or revokes a token. When this completes, the change is effective on this node; on others, as soon as they learn that it
+    /// is committed.
     /// </summary>
     /// <param name="operation">A <see cref="CreateTokenOperation"/> or a <see cref="RevokeTokenOperation"/>.</param>
     /// <param name="cancellationToken">Cancels the wait, not the operation.</param>
-    public async Task<WriteResult> ChangeAsync(Operation operation, CancellationToken cancellationToken) =>
+    public async Task<WriteResult> ChangeAsync(Operation operation, Caller caller, CancellationToken cancellationToken) =>
         availability.Refusal() is { } refusal
             ? new WriteResult.NotDone(refusal)
-            : await writer.SubmitAsync(operation, cancellationToken).ConfigureAwait(false);
+            : await writer.SubmitAsync(operation, caller, cancellationToken).ConfigureAwait(false);
 
     /// <summary>Called every few dozen milliseconds.</summary>
     public void Sweep()
@@ -112,7 +112,7 @@ internal sealed partial class TokenDirectory(
     private async Task MakeInitialTokenAsync(ReadOnlyMemory<byte> hash)
     {
         var operation = new CreateTokenOperation(InitialTokenName, TokenRole.Admin, [], LifetimeMs: null, hash, MustBeFirst: true);
-        switch (await writer.SubmitAsync(operation, CancellationToken.None).ConfigureAwait(false))
+        switch (await writer.SubmitAsync(operation, Caller.Node, CancellationToken.None).ConfigureAwait(false))
         {
             case WriteResult.Done:
                 LogInitialToken(InitialTokenName);

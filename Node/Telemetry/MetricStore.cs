@@ -29,6 +29,11 @@ internal sealed class MetricStore : IDisposable
             )
             {
                 var family = Add(instrument);
+                if (!instrument.IsObservable && instruments.Labelled.Contains(instrument))
+                {
+                    instruments.DatabaseForgotten += family.Forget;
+                }
+
                 if (!instrument.IsObservable && !instruments.Labelled.Contains(instrument))
                 {
                     // Start at 0, so that Prometheus can compute a rate from the first event on.

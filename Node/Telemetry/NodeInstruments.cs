@@ -241,6 +241,12 @@ internal sealed class NodeInstruments : IDisposable
     /// <summary>Records that a concurrent transaction has failed with <c>busy</c>.</summary>
     public void TransactionConflicted(string database) => _conflicts.Add(1, Label(MetricFamily.DatabaseLabel, database));
 
+    /// <summary>Ends the series of a dropped database, so that the next one with its name does not continue them.</summary>
+    public void ForgetDatabase(string database) => DatabaseForgotten?.Invoke(database);
+
+    /// <summary>Raised by <see cref="ForgetDatabase"/>.</summary>
+    public event Action<string>? DatabaseForgotten;
+
     public void Dispose() => Meter.Dispose();
 
     private static KeyValuePair<string, object?> Label(string name, string value) => new(name, value);

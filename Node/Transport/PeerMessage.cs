@@ -142,7 +142,11 @@ internal sealed record ReplayVote(LogIndex Index, ulong Effect, bool IsQuestion)
 
 /// <summary>Requests a membership change from the leader. Repeated until the change is in the log or rejected.</summary>
 /// <param name="Number">The sender's id for the request, returned in a rejection.</param>
-internal sealed record MembershipRequest(long Number, MembershipChange Change) : PeerMessage;
+internal sealed record MembershipRequest(long Number, MembershipChange Change) : PeerMessage
+{
+    /// <summary>Who has requested the change.</summary>
+    public Caller Caller { get; init; }
+}
 
 /// <summary>The leader's rejection of a membership change.</summary>
 /// <param name="Number">The id of the request.</param>
@@ -180,19 +184,16 @@ internal sealed record TransactionRequest(
 }
 
 /// <summary>The properties of an interactive transaction.</summary>
-/// <param name="Client">The client's IP address.</param>
-/// <param name="Token">The name of the client's token, or null.</param>
 /// <param name="WithoutForeignKeys">Whether the transaction runs without enforcing foreign keys.</param>
 /// <param name="BasisIndex">The log index of the content that <see cref="Reads"/> have seen; null if there are none.</param>
-internal sealed record TransactionStart(
-    string Database,
-    TokenRole Role,
-    string? Client,
-    string? Token,
-    bool WithoutForeignKeys,
-    long? BasisIndex
-)
+internal sealed record TransactionStart(string Database, Caller Caller, bool WithoutForeignKeys, long? BasisIndex)
 {
+    /// <inheritdoc cref="WriteCommand.AsOf"/>
+    public long? AsOf { get; init; }
+
+    /// <summary>Whether only the time between its statements counts towards its time limit.</summary>
+    public bool MayTakeLong { get; init; }
+
     /// <summary>Whether it runs without a turn.</summary>
     public bool IsConcurrent { get; init; }
 

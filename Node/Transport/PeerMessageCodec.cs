@@ -22,7 +22,7 @@ namespace DistDb.Node.Transport;
 /// 12 AppendEntriesAccepted  as 6, from a node that has an upstream
 /// 13 Fetch                  term commit-index
 /// 14 FetchResponse          term prev-index prev-term count count x (term kind:byte data:bytes)
-/// 20 ForwardedWrite         term oldest-pending remaining-ms result-bytes-max command
+/// 20 ForwardedWrite         term oldest-pending remaining-ms result-bytes-max command token-id:optional text as-of (-1 for none)
 ///                           trace:bytes (empty, or trace-id:16 span-id:8 flags:1) is-queued:bool predecessor
 /// 21 WriteRefused           write-id term failure
 /// 22 WriteDuplicate         write-id term index results
@@ -32,7 +32,8 @@ namespace DistDb.Node.Transport;
 /// 26 SnapshotChunkRequest   id:8 bytes offset
 /// 27 SnapshotChunk          id:8 bytes offset bytes
 /// 28 TransactionRequest     term id:16 bytes number remaining-ms flags:byte (1 start, 2 statement, 4 describe) via [start] [statement]
-///    start                  database role:byte client token without-foreign-keys:bool basis (-1 for none)
+///    start                  database caller without-foreign-keys:bool basis (-1 for none) as-of (-1 for none) may-take-long:bool
+///    caller                 client token token-id (each an optional text) role:byte
 /// 29 TransactionReply       term id:16 bytes number is-over:bool flags:byte (1 result, 2 failure)
 ///                           [results with one result, scanned rows, declared type of each column] [failure]
 /// 30 ComparisonRequest      index database:optional text
@@ -43,7 +44,7 @@ namespace DistDb.Node.Transport;
 /// 35 ComparisonEnd          index
 /// 36 VerificationRequest    after is-urgent:bool
 /// 37 VerificationNotice     result:bytes
-/// 40 MembershipRequest      number kind:byte (1 join, 2 remove, 3 address) node [log-id:8 bytes address | address]
+/// 40 MembershipRequest      number kind:byte (1 join, 2 remove, 3 address) node [log-id:8 bytes address | address] caller
 /// 41 MembershipRefused      number failure
 ///    failure                code:byte detail flags:byte (1 SQLite code, 2 statement, 4 result bytes, 8 counters)
 ///                           [SQLite code] [statement] [result bytes] [counters]
@@ -72,6 +73,8 @@ internal static class PeerMessageCodec
                 writer.WriteSigned(m.RemainingMs);
                 writer.WriteSigned(m.ResultBytesMax);
                 LogCommandCodec.WriteCommand(writer, m.Command);
+                writer.WriteOptionalText(m.Command.TokenId);
+                writer.WriteSigned(m.Command.AsOf ?? -1);
                 WriteTrace(writer, m.Trace);
                 writer.WriteBool(m.IsQueued);
                 writer.WriteSigned(m.Predecessor);
@@ -180,6 +183,7 @@ internal static class PeerMessageCodec
                 writer.WriteByte(40);
                 writer.WriteSigned(m.Number);
                 WriteChange(writer, m.Change);
+                WriteCaller(writer, m.Caller);
                 break;
             case MembershipRefused m:
                 writer.WriteByte(41);
@@ -226,11 +230,11 @@ internal static class PeerMessageCodec
         if (message.Start is { } start)
         {
             writer.WriteText(start.Database);
-            writer.WriteByte((byte)start.Role);
-            writer.WriteOptionalText(start.Client);
-            writer.WriteOptionalText(start.Token);
+            WriteCaller(writer, start.Caller);
             writer.WriteBool(start.WithoutForeignKeys);
             writer.WriteSigned(start.BasisIndex ?? -1);
+            writer.WriteSigned(start.AsOf ?? -1);
+            writer.WriteBool(start.MayTakeLong);
             writer.WriteBool(start.IsConcurrent);
             writer.WriteBool(start.HidesIds);
             writer.WriteSigned(start.ReadsMs);
@@ -259,15 +263,10 @@ internal static class PeerMessageCodec
         var via = reader.ReadSigned();
         var start =
             (has & 1) != 0
-                ? new TransactionStart(
-                    reader.ReadText(),
-                    LogCommandCodec.ReadRole(ref reader),
-                    reader.ReadOptionalText(),
-                    reader.ReadOptionalText(),
-                    reader.ReadBool(),
-                    reader.ReadSigned() is >= 0 and var basis ? basis : null
-                )
+                ? new TransactionStart(reader.ReadText(), ReadCaller(ref reader), reader.ReadBool(), ReadOptionalIndex(ref reader))
                 {
+                    AsOf = ReadOptionalIndex(ref reader),
+                    MayTakeLong = reader.ReadBool(),
                     IsConcurrent = reader.ReadBool(),
                     HidesIds = reader.ReadBool(),
                     ReadsMs = reader.ReadInt32(),
@@ -280,6 +279,23 @@ internal static class PeerMessageCodec
             Via = via is >= 0 and <= int.MaxValue ? new((int)via) : null,
         };
     }
+
+    private static void WriteCaller(WireWriter writer, Caller caller)
+    {
+        writer.WriteOptionalText(caller.Client);
+        writer.WriteOptionalText(caller.Token);
+        writer.WriteOptionalText(caller.TokenId);
+        writer.WriteByte((byte)caller.Role);
+    }
+
+    private static Caller ReadCaller(ref WireReader reader) =>
+        new(reader.ReadOptionalText(), reader.ReadOptionalText())
+        {
+            TokenId = reader.ReadOptionalText(),
+            Role = LogCommandCodec.ReadRole(ref reader),
+        };
+
+    private static long? ReadOptionalIndex(ref WireReader reader) => reader.ReadSigned() is >= 0 and var index ? index : null;
 
     private static SeenResult[] ReadSeenResults(ref WireReader reader)
     {
@@ -483,7 +499,11 @@ internal static class PeerMessageCodec
                     reader.ReadSigned(),
                     reader.ReadInt32(),
                     reader.ReadSigned(),
-                    LogCommandCodec.ReadCommand(ref reader),
+                    LogCommandCodec.ReadCommand(ref reader) with
+                    {
+                        TokenId = reader.ReadOptionalText(),
+                        AsOf = ReadOptionalIndex(ref reader),
+                    },
                     ReadTrace(ref reader)
                 )
                 {
@@ -547,7 +567,7 @@ internal static class PeerMessageCodec
             case 37:
                 return new VerificationNotice(reader.ReadBytes());
             case 40:
-                return new MembershipRequest(reader.ReadSigned(), ReadChange(ref reader));
+                return new MembershipRequest(reader.ReadSigned(), ReadChange(ref reader)) { Caller = ReadCaller(ref reader) };
             case 41:
                 return new MembershipRefused(reader.ReadSigned(), ReadFailure(ref reader));
             default:

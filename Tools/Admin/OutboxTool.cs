@@ -11,7 +11,7 @@ internal static class OutboxTool
 {
     public static Command Create()
     {
-        var retry = new Option<string>("--retry") { Description = "Submit this conflict again, with your token", HelpName = "id" };
+        var retry = new Option<string>("--retry") { Description = "Submit this conflict again", HelpName = "id" };
         var retryAll = new Option<bool>("--retry-all")
         {
             Description = "The same for all conflicts of a database, and the writes behind them",
@@ -19,6 +19,10 @@ internal static class OutboxTool
         var acceptsKeys = new Option<bool>("--accept-keys")
         {
             Description = "Let them get other keys than their clients were told. Writes that contain the old keys are not changed",
+        };
+        var takesOver = new Option<bool>("--take-over")
+        {
+            Description = "Also commit writes of revoked or expired tokens, with your token, and writes to an earlier database",
         };
         var discard = new Option<string>("--discard") { Description = "Delete this conflict, or this write behind one", HelpName = "id" };
         var discardAll = new Option<bool>("--discard-all")
@@ -48,6 +52,7 @@ internal static class OutboxTool
             retry,
             retryAll,
             acceptsKeys,
+            takesOver,
             discard,
             discardAll,
             database,
@@ -55,9 +60,11 @@ internal static class OutboxTool
         };
         command.Validators.Add(result =>
         {
-            if (CountOf(retry, retryAll, discard, discardAll) > 1 || CountOf(acceptsKeys) > CountOf(retry, retryAll))
+            if (CountOf(retry, retryAll, discard, discardAll) > 1 || (CountOf(acceptsKeys, takesOver) > 0 && CountOf(retry, retryAll) == 0))
             {
-                result.AddError("Use only one of --retry, --retry-all, --discard and --discard-all; --accept-keys needs a retry.");
+                result.AddError(
+                    "Use only one of --retry, --retry-all, --discard and --discard-all; --accept-keys and --take-over need a retry."
+                );
             }
 
             int CountOf(params Option[] options) => options.Count(option => result.GetResult(option) is { Implicit: false });
@@ -80,6 +87,7 @@ internal static class OutboxTool
                 var isRetry = parsed.GetValue(retry) is not null || parsed.GetValue(retryAll);
                 var parameters = (id is null ? "all=true" : $"id={Uri.EscapeDataString(id)}") + scope;
                 parameters += parsed.GetValue(acceptsKeys) ? "&accept_keys=true" : "";
+                parameters += parsed.GetValue(takesOver) ? "&take_over=true" : "";
                 await client.ChangeOutboxAsync(node, isRetry ? "retry" : "discard", parameters, cancellation);
                 await (settings.Json || settings.Csv ? TextWriter.Null : output).WriteLineAsync(
                     !isRetry ? "Discarded."

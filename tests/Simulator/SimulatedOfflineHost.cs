@@ -61,7 +61,7 @@ internal sealed class SimulatedOfflineHost : IOfflineHost
         _world.Writes.OnSent(write, _node.OutboxStore.Load().Where(earlier => earlier.Database == write.Database));
         RequestCount++;
         _process.When(
-            () => _writer.WriteAsync(write, timeout, tokenHash: default, memory: null),
+            () => _writer.WriteAsync(write, timeout, memory: null),
             result =>
             {
                 RequestCount--;
@@ -123,7 +123,4 @@ internal sealed class SimulatedOfflineHost : IOfflineHost
             ? new WriteResult.NotDone(new(FailureCode.Constraint, "It failed on the copy."))
             : keep(new(Id: null, default, []));
     }
-
-    public Failure? Authorize(OfflineWrite write) =>
-        !_world.Network.IsHealthy && _world.Random.Next(20) == 0 ? new(FailureCode.Unauthorized, "The token has expired.") : null;
 }

@@ -79,12 +79,17 @@ internal sealed class SimulatedWriter : ILaneHost
 
     public EntryScope? ScopeOf(Entry entry) => _world.Writes.Decode(entry)?.Scope;
 
-    public void Dispatching(Entry entry) =>
+    public WriteId? Dispatching(Entry entry)
+    {
         WriteChecker.Check(
             SimulatedFiles.Lanes.All(lane => Files[lane] < entry.Index) || entry.Index <= _restartedAt,
             "A comparison can pin its entry",
             $"n{_node.Id} is already past {entry.Index}"
         );
+
+        // Promotions stand for changes of tokens, which are answered as soon as they are committed.
+        return _world.Writes.Decode(entry) is { Writes: [{ Operation: PromoteOperation, Id: var id }] } ? id : null;
+    }
 
     public void StartWorker()
     {

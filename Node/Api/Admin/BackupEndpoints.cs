@@ -141,6 +141,8 @@ internal static class BackupEndpoints
                 return refusal;
             }
 
+            // During the upload, the name may be given to another tenant, whose data the file must not replace.
+            var asOf = node.Authority.CreationOf(name.Value) ?? node.LastLogIndex.Value;
             var path = Path.Combine(folder, "upload");
             if (await ReceiveAsync(context, path).ConfigureAwait(false) is { } unfit)
             {
@@ -148,7 +150,7 @@ internal static class BackupEndpoints
             }
 
             path = source is null ? path : await UnpackAsync(path, source, folder, context.RequestAborted).ConfigureAwait(false);
-            var file = new RestoredFile(path, name, replaces, wanted, DatabaseFile.IsInWalMode(path) ? [WalWarning] : []);
+            var file = new RestoredFile(path, name, replaces, wanted, DatabaseFile.IsInWalMode(path) ? [WalWarning] : []) { AsOf = asOf };
             return await LoadAsync(file, started, context, node, schema).ConfigureAwait(false);
         });
 
@@ -210,7 +212,6 @@ internal static class BackupEndpoints
             return Problem.ToResult(refusal);
         }
 
-        var access = ClientAccess.Of(context);
         var bytes = new FileInfo(path).Length;
         switch (
             await node
@@ -219,8 +220,8 @@ internal static class BackupEndpoints
                     name.Value,
                     replaces,
                     foreignKeys,
-                    QueryEndpoint.ClientOf(context),
-                    access.TokenName,
+                    ClientAccess.Of(context).BeginChange(),
+                    file.AsOf,
                     context.RequestAborted
                 )
                 .ConfigureAwait(false)
@@ -381,7 +382,11 @@ internal static class BackupEndpoints
 
     /// <summary>A SQLite file that becomes a database.</summary>
     /// <param name="ForeignKeys">Whether a new database enforces foreign keys; null for the backup's setting.</param>
-    private sealed record RestoredFile(string Path, DatabaseName Name, bool Replaces, bool? ForeignKeys, List<string> Warnings);
+    private sealed record RestoredFile(string Path, DatabaseName Name, bool Replaces, bool? ForeignKeys, List<string> Warnings)
+    {
+        /// <inheritdoc cref="WriteCommand.AsOf"/>
+        public long? AsOf { get; init; }
+    }
 }
 
 /// <summary>The response of <c>GET /backups</c>.</summary>

@@ -35,7 +35,9 @@ internal static class ClusterEndpoints
     {
         var request = await JsonBody.ReadAsync(context, ApiJsonContext.Default.PromoteRequest, """{"id": 2}""").ConfigureAwait(false);
         return Answer(
-            await node.Writes.SubmitAsync(new PromoteOperation(request.Id), context.RequestAborted).ConfigureAwait(false),
+            await node
+                .Writes.SubmitAsync(new PromoteOperation(request.Id), ClientAccess.Of(context).BeginChange(), context.RequestAborted)
+                .ConfigureAwait(false),
             index => Results.Json(new PromoteAnswer(request.Id, index.Value, node.Id.Value), ApiJsonContext.Default.PromoteAnswer)
         );
     }
@@ -49,7 +51,12 @@ internal static class ClusterEndpoints
             Uri.TryCreate(request.Address, UriKind.Absolute, out var uri)
             && (uri.Scheme == Uri.UriSchemeHttp || uri.Scheme == Uri.UriSchemeHttps)
             ? Answer(
-                await node.MoveMemberAsync(new(request.Id), uri.GetLeftPart(UriPartial.Authority), context.RequestAborted)
+                await node.MoveMemberAsync(
+                        new(request.Id),
+                        uri.GetLeftPart(UriPartial.Authority),
+                        ClientAccess.Of(context).BeginChange(),
+                        context.RequestAborted
+                    )
                     .ConfigureAwait(false),
                 status
             )
@@ -65,14 +72,17 @@ internal static class ClusterEndpoints
     private static async Task<IResult> RemoveAsync(int id, HttpContext context, ClusterNode node, StatusBuilder status) =>
         node.Membership is var members && members.Find(new(id)) is null && !members.Removed.ContainsKey(new(id))
             ? Problem.ToResult(MembershipPolicy.NoSuchNode(new(id), node.Membership))
-            : Answer(await node.RemoveMemberAsync(new(id), context.RequestAborted).ConfigureAwait(false), status);
+            : Answer(
+                await node.RemoveMemberAsync(new(id), ClientAccess.Of(context).BeginChange(), context.RequestAborted).ConfigureAwait(false),
+                status
+            );
 
     private static async Task<IResult> VerifyAsync(HttpContext context, ClusterNode node)
     {
         var request = await JsonBody
             .ReadAsync(context, ApiJsonContext.Default.VerifyRequest, """{"repair": true}""", ifEmpty: new())
             .ConfigureAwait(false);
-        return await node.VerifyAsync(request.Repair, context.RequestAborted).ConfigureAwait(false) switch
+        return await node.VerifyAsync(request.Repair, ClientAccess.Of(context).Caller, context.RequestAborted).ConfigureAwait(false) switch
         {
             VerifyAnswer.Done { Result: var found } => Results.Json(
                 VerificationStatus.Of(found),
@@ -98,7 +108,9 @@ internal static class ClusterEndpoints
             ),
         };
         return Answer(
-            await node.Writes.SubmitAsync(new SetSchemaPolicyOperation(policy), context.RequestAborted).ConfigureAwait(false),
+            await node
+                .Writes.SubmitAsync(new SetSchemaPolicyOperation(policy), ClientAccess.Of(context).BeginChange(), context.RequestAborted)
+                .ConfigureAwait(false),
             _ => Results.Json(Settings(policy), ApiJsonContext.Default.SharedSettings)
         );
     }

@@ -126,6 +126,7 @@ internal sealed class DatabaseCatalog(ClusterNode node)
             var limits = new ReadLimits(share.Remaining) { RowsMax = long.MaxValue, Memory = memory };
             return await node.Reads.QueryAsync(database, statement, default, limits, cancellationToken).ConfigureAwait(false) switch
             {
+                _ when !access.MayUse(database) => ([], DatabaseSet.NoSuchDatabase(database)),
                 QueryResult.Done { Rows: var all } => (all.Rows, null),
                 QueryResult.NotDone { Failure: var failure } => ([], failure),
                 var result => throw new System.Diagnostics.UnreachableException(result.GetType().Name),

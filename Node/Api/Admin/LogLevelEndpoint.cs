@@ -28,7 +28,11 @@ internal static partial class LogLevelEndpoint
                 $"\"{request.Level}\" is not a valid log level. Use one of {string.Join(", ", LogLevels.Names)}. Nothing was changed."
             );
         var (before, logger) = (levels.Minimum, loggers.CreateLogger(typeof(LogLevelEndpoint).FullName!));
-        var (from, to, client) = (LogLevels.NameOf(before), LogLevels.NameOf(level), ClientAccess.Of(context).TokenName ?? "none");
+        var (from, to, client) = (
+            LogLevels.NameOf(before),
+            LogLevels.NameOf(level),
+            ClientAccess.Of(context).BeginChange().Token ?? "none"
+        );
 
         // Log the change with the lower of both levels, so that the message is written in any case.
         levels.Minimum = level < before ? level : before;

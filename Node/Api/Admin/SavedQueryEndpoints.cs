@@ -27,10 +27,7 @@ internal static class SavedQueryEndpoints
     {
         var access = ClientAccess.Of(context);
         var queries = node.SavedQueries.Where(q => access.MayUse(q.Database)).Select(q => new SavedQueryFields(q.Name, q.Sql, q.Database));
-        var answer = new SavedQueriesAnswer([.. queries]);
-        return access.Recheck?.Invoke() is { } refusal
-            ? Problem.ToResult(refusal)
-            : Results.Json(answer, ApiJsonContext.Default.SavedQueriesAnswer);
+        return Results.Json(new SavedQueriesAnswer([.. queries]), ApiJsonContext.Default.SavedQueriesAnswer);
     }
 
     private static async Task<IResult> SaveAsync(HttpContext context, ClusterNode node)
@@ -86,11 +83,13 @@ internal static class SavedQueryEndpoints
         string database,
         string name
     ) =>
-        ClusterEndpoints.Answer(await node.Writes.SubmitAsync(operation, context.RequestAborted).ConfigureAwait(false), index =>
-            Results.Json(
-                new SavedQueryChangeAnswer(name, database, index.Value, node.Id.Value),
-                ApiJsonContext.Default.SavedQueryChangeAnswer
-            )
+        ClusterEndpoints.Answer(
+            await node.Writes.SubmitAsync(operation, ClientAccess.Of(context).BeginChange(), context.RequestAborted).ConfigureAwait(false),
+            index =>
+                Results.Json(
+                    new SavedQueryChangeAnswer(name, database, index.Value, node.Id.Value),
+                    ApiJsonContext.Default.SavedQueryChangeAnswer
+                )
         );
 
     /// <exception cref="RequestRejectedException">The name is invalid, or the client cannot use the database.</exception>

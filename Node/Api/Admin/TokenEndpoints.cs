@@ -59,7 +59,14 @@ internal static partial class TokenEndpoints
             .ConfigureAwait(false);
 
         // A client without a token can only create the first one.
-        return await MakeAsync(context, node, logger, Check(request), mustBeFirst: ClientAccess.Of(context).TokenName is null)
+        return await MakeAsync(
+                context,
+                node,
+                logger,
+                Check(request),
+                ClientAccess.Of(context).BeginChange(),
+                mustBeFirst: ClientAccess.Of(context).TokenName is null
+            )
             .ConfigureAwait(false);
     }
 
@@ -76,6 +83,7 @@ internal static partial class TokenEndpoints
                     node,
                     logger,
                     new(FirstName, TokenRole.Admin, [], LifetimeMs: null),
+                    Caller.Node,
                     mustBeFirst: true
                 )
                 .ConfigureAwait(false),
@@ -84,6 +92,7 @@ internal static partial class TokenEndpoints
                     node,
                     logger,
                     new(RecoveryName(node.Now), TokenRole.Admin, [], LifetimeMs: null),
+                    Caller.Node,
                     mustBeFirst: false
                 )
                 .ConfigureAwait(false),
@@ -113,7 +122,10 @@ internal static partial class TokenEndpoints
 
     private static async Task<IResult> RevokeAsync(string name, HttpContext context, ClusterNode node, ILogger<AccessControl> logger)
     {
-        switch (await node.ChangeTokensAsync(new RevokeTokenOperation(name), context.RequestAborted).ConfigureAwait(false))
+        switch (
+            await node.ChangeTokensAsync(new RevokeTokenOperation(name), ClientAccess.Of(context).BeginChange(), context.RequestAborted)
+                .ConfigureAwait(false)
+        )
         {
             case WriteResult.Done { Index: var index }:
                 var by = ByWhom(context);
@@ -140,6 +152,7 @@ internal static partial class TokenEndpoints
         ClusterNode node,
         ILogger logger,
         CheckedToken wanted,
+        Caller caller,
         bool mustBeFirst
     )
     {
@@ -152,7 +165,7 @@ internal static partial class TokenEndpoints
             BearerToken.HashOf(token),
             mustBeFirst
         );
-        switch (await node.ChangeTokensAsync(operation, context.RequestAborted).ConfigureAwait(false))
+        switch (await node.ChangeTokensAsync(operation, caller, context.RequestAborted).ConfigureAwait(false))
         {
             case WriteResult.Done:
                 var by = ByWhom(context);

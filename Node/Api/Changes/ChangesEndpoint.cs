@@ -21,7 +21,7 @@ internal static class ChangesEndpoint
     /// <summary>Bytes of an event to buffer before waiting for the client.</summary>
     private const int FlushBytes = 64 << 10;
 
-    /// <summary>Interval of heartbeats. They also show whether the client is still connected and authorized.</summary>
+    /// <summary>Interval of heartbeats. They also show whether the client is still  connected.</summary>
     private static readonly TimeSpan _heartbeat = TimeSpan.FromSeconds(15);
 
     /// <summary>How long to wait before the response begins, so that errors can still have their own status code.</summary>
@@ -32,7 +32,6 @@ internal static class ChangesEndpoint
     private static async Task ServeAsync(
         HttpContext context,
         ClusterNode node,
-        AccessControl door,
         Gates gates,
         MemoryBudget budget,
         IHostApplicationLifetime lifetime
@@ -46,28 +45,24 @@ internal static class ChangesEndpoint
         {
             var request = ChangesRequest.Read(context.Request);
             ClientAccess.Of(context).Require(request.Database);
-            await new Follower(context, node, door, budget, request, end.Token).RunAsync().ConfigureAwait(false);
+            await new Follower(context, node, budget, request, end.Token).RunAsync().ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (end.IsCancellationRequested)
         {
-            // The client has disconnected, or the node stops.
+            // The client has disconnected, its token has ended, or the node stops.
         }
     }
 
-    private sealed class Follower(
-        HttpContext context,
-        ClusterNode node,
-        AccessControl door,
-        MemoryBudget budget,
-        ChangesRequest request,
-        CancellationToken end
-    )
+    private sealed class Follower(HttpContext context, ClusterNode node, MemoryBudget budget, ChangesRequest request, CancellationToken end)
     {
         private readonly string _database = request.Database.Value;
         private readonly PipeWriter _body = context.Response.BodyWriter;
         private ChangePosition _position;
         private ChangePosition _sent;
         private long _sentAt;
+
+        // The creation of the database that it follows; null until this node has one.
+        private long? _asOf;
 
         public async Task RunAsync()
         {
@@ -120,11 +115,6 @@ internal static class ChangesEndpoint
             await StartAsync(isFromNow).ConfigureAwait(false);
             while (!await IsDoneAsync(reached, _heartbeat).ConfigureAwait(false))
             {
-                if (!IsStillAuthorized())
-                {
-                    return;
-                }
-
                 await CommentAsync("waiting").ConfigureAwait(false);
             }
 
@@ -133,7 +123,7 @@ internal static class ChangesEndpoint
 
         private async Task FollowAsync()
         {
-            while (IsStillAuthorized())
+            while (true)
             {
                 // Before reading the changes, so that none are missed.
                 var next = node.NextChanges(_database);
@@ -171,7 +161,16 @@ internal static class ChangesEndpoint
         /// </summary>
         private async Task<ChangesResult> ReadAsync()
         {
+            _asOf ??= node.Authority.CreationOf(_database);
             var result = await node.Reads.ReadChangesAsync(_database, _position, end).ConfigureAwait(false);
+            if (node.Authority.Check(ClientAccess.Of(context).Caller, _database, _asOf) is { } refusal)
+            {
+                // A drop also ends the tokens for its database, and a slow client may see the next one with its name.
+                return refusal.Code is FailureCode.NoSuchDatabase or FailureCode.Forbidden
+                    ? new ChangesResult.NoDatabase(refusal)
+                    : new ChangesResult.NotDone(refusal);
+            }
+
             var pieces = request.Tables.Count > 0 && result is ChangesResult.Read read ? read.Pieces : [];
             for (var i = 0; i < pieces.Count; i++)
             {
@@ -263,11 +262,6 @@ internal static class ChangesEndpoint
         {
             while (!await IsDoneAsync(next, _heartbeat).ConfigureAwait(false))
             {
-                if (!IsStillAuthorized())
-                {
-                    return;
-                }
-
                 if (_sent != _position)
                 {
                     SendPosition();
@@ -338,10 +332,6 @@ internal static class ChangesEndpoint
 
         private Task RefuseAsync(Failure failure, long oldest) =>
             Problem.ToResult(failure, KeyValuePair.Create<string, object?>("oldest", oldest)).ExecuteAsync(context);
-
-        /// <summary>Whether the client is still authorized. Its token may expire or be revoked at any time.</summary>
-        private bool IsStillAuthorized() =>
-            door.Authorize(context.Request, TokenRole.Read).Access is { } access && access.MayUse(_database);
 
         private async Task<bool> IsDoneAsync(Task task, TimeSpan timeout)
         {

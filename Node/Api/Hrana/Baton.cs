@@ -28,11 +28,12 @@ internal enum BatonTransaction : byte
 /// <code>
 /// 0   transaction: 1 byte
 /// 1   settings: 1 byte
-/// 2   which of the last three fields have a value: 1 byte each
+/// 2   whether rowid, changes and kept have a value: 1 byte each
 /// 5   index: 8 bytes
 /// 13  last inserted rowid: 8 bytes
 /// 21  changes: 8 bytes
-/// 29  kept: 24 bytes
+/// 29  creation of the database, or -1: 8 bytes
+/// 37  kept: 24 bytes
 /// </code>
 /// </summary>
 /// <param name="Settings">See <see cref="SessionSettings.Bits"/>.</param>
@@ -40,11 +41,14 @@ internal enum BatonTransaction : byte
 /// <param name="Kept">Where the stream's open transaction and stored texts are; null if it has neither.</param>
 internal sealed record Baton(BatonTransaction Transaction, byte Settings, LogIndex Index, SessionCounters Counters, StreamId? Kept)
 {
-    private const int KeptOffset = 29;
+    private const int KeptOffset = 37;
     private const int Bytes = KeptOffset + StreamId.Bytes;
 
     /// <summary>The state of a new stream.</summary>
     public static Baton Initial { get; } = new(BatonTransaction.MayRollBack, 0, LogIndex.Zero, SessionCounters.Initial, null);
+
+    /// <summary>The creation of the database that the stream has used; null if it has found none yet.</summary>
+    public long? AsOf { get; init; }
 
     /// <summary>Reads a client's baton.</summary>
     /// <param name="shownToken">The client's token as sent, or null.</param>
@@ -65,7 +69,10 @@ internal sealed record Baton(BatonTransaction Transaction, byte Settings, LogInd
                 bytes[3] == 0 ? null : BinaryPrimitives.ReadInt64LittleEndian(bytes[21..])
             ),
             bytes[4] == 0 ? null : StreamId.Read(bytes[KeptOffset..])
-        );
+        )
+        {
+            AsOf = BinaryPrimitives.ReadInt64LittleEndian(bytes[29..]) is >= 0 and var asOf ? asOf : null,
+        };
     }
 
     /// <summary>Returns the text for the client.</summary>
@@ -81,6 +88,7 @@ internal sealed record Baton(BatonTransaction Transaction, byte Settings, LogInd
         BinaryPrimitives.WriteInt64LittleEndian(bytes[5..], Index.Value);
         BinaryPrimitives.WriteInt64LittleEndian(bytes[13..], Counters.LastInsertRowid ?? 0);
         BinaryPrimitives.WriteInt64LittleEndian(bytes[21..], Counters.Changes ?? 0);
+        BinaryPrimitives.WriteInt64LittleEndian(bytes[29..], AsOf ?? -1);
         Kept.GetValueOrDefault().Write(bytes[KeptOffset..]);
         return signer.Sign(bytes, ScopeOf(database, shownToken));
     }

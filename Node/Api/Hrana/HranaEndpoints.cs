@@ -113,7 +113,7 @@ internal static class HranaEndpoints
                 doubt = unanswered.MayHaveArrived ? new(FailureCode.OutcomeUnknown, detail) : null;
             }
 
-            if (kept is not null && !StoredToken.AreSame(kept.Token, request.Access.Token))
+            if (kept is not null && kept.Token?.Id != request.Access.Token?.Id)
             {
                 // The same text is another token now, so the transaction has the wrong permissions.
                 kept.Dispose();

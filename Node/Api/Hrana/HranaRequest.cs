@@ -21,5 +21,5 @@ internal sealed record HranaRequest(
 
     /// <summary>The context of an authorized request.</summary>
     public static HranaRequest Of(HttpContext context, MemoryReservation memory) =>
-        new(ClientAccess.Of(context), QueryEndpoint.ClientOf(context), BearerToken.Of(context.Request), memory, context.RequestAborted);
+        new(ClientAccess.Of(context), ClientAccess.Of(context).Client, BearerToken.Of(context.Request), memory, context.RequestAborted);
 }

@@ -45,6 +45,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
     // Whether ROLLBACK succeeds without a transaction. Clients send it after a failed COMMIT, and on a new stream after a network error.
     private bool _mayRollBack = baton.Transaction == BatonTransaction.MayRollBack;
     private LogIndex _seen = baton.Index;
+    private long? _asOf = baton.AsOf;
     private SessionCounters _counters = baton.Counters;
     private Statement? _lastSetting;
     private bool _isWithoutForeignKeys;
@@ -73,6 +74,9 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
     /// </summary>
     public Failure? Doubt { get; init; }
 
+    /// <summary>The creation of its database. Like a SQLite connection, it never changes to a later database with the same name.</summary>
+    private long? AsOf => _asOf ??= node.Authority.CreationOf(Database.Value);
+
     /// <summary>Ends a request, and returns the next baton. The store keeps the stream if the baton is not sufficient.</summary>
     public Baton Suspend()
     {
@@ -88,7 +92,10 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
             LogIndex.Max(_seen, node.AcknowledgedOf(Database.Value)),
             Doubt is null ? _counters : SessionCounters.Unknown,
             isKept ? new(node.Id, Id, ++Sequence) : null
-        );
+        )
+        {
+            AsOf = AsOf,
+        };
         if (isKept)
         {
             store.Keep(this);
@@ -179,6 +186,13 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
             return new HranaOutcome(result, null);
         }
 
+        if (failure.Code == FailureCode.Unauthorized)
+        {
+            // Clients recognize the end of their token only by the status of the whole request.
+            const string Earlier = "This applies to the current statement; earlier ones of the request may have been committed.";
+            throw new RequestRejectedException(failure with { Detail = $"{failure.Detail} {Earlier}" });
+        }
+
         if (failure.Code == FailureCode.NotMaster)
         {
             // The leader does not know how the client reaches the master.
@@ -251,11 +265,13 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
             return (null, behind);
         }
 
-        return await (
+        var asOf = AsOf;
+        var described = await (
             _transaction is null
                 ? node.Reads.DescribeAsync(Database.Value, sql, node.Time.DeadlineAfter(node.RequestTimeout), request.Cancellation)
                 : _transaction.DescribeAsync(new(sql, StatementParameters.None), node.RequestTimeout, request.Cancellation)
         ).ConfigureAwait(false);
+        return node.Authority.Check(request.Access.Caller, Database.Value, asOf) is { } refusal ? (null, refusal) : described;
     }
 
     /// <summary>
@@ -456,6 +472,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
                 Mode = mode,
                 Client = request.Client,
                 Token = request.Access.Token,
+                AsOf = AsOf,
                 WithoutForeignKeys = _settings.WithoutForeignKeys,
             },
             out var failure
@@ -491,6 +508,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
             return (null, PragmaRules.SettingOutsideTransaction(unused));
         }
 
+        _ = request.Access.BeginChange();
         var result = await _transaction!.CommitAsync(node.RequestTimeout, request.Cancellation).ConfigureAwait(false);
         if (_transaction.IsOver)
         {
@@ -508,7 +526,8 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
         {
             RowsMax = long.MaxValue,
             Memory = request.Memory,
-            Caller = new(request.Client, request.Access.TokenName),
+            Caller = request.Access.Caller,
+            AsOf = AsOf,
         };
         switch (await node.Reads.QueryAsync(Database.Value, statement, default, limits, request.Cancellation).ConfigureAwait(false))
         {
@@ -518,7 +537,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
                     node.RecordRead(request.Client, request.Access.TokenName, Database.Value, statement.Sql);
                 }
 
-                return request.Access.Recheck?.Invoke() is { } refusal ? (null, refusal) : (new(0, 0, rows), null);
+                return (new(0, 0, rows), null);
             case QueryResult.NotDone { Failure: { Code: not (FailureCode.SqlError or FailureCode.NoSuchDatabase) } failure }:
                 return (null, failure);
             case QueryResult.NotDone { Failure: var failure } when BatchTransaction.LooksLikeRead(statement.Sql):
@@ -537,10 +556,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
         return await WriteAsync(write, request).ConfigureAwait(false) switch
         {
             WriteResult.Done { Results: var results } => (results[^1], null),
-            WriteResult.NotDone { Failure: var failure } => (
-                null,
-                AccessControl.Explain(failure, request.ShownToken, request.Access.Recheck?.Invoke())
-            ),
+            WriteResult.NotDone { Failure: var failure } => (null, failure),
             var result => throw new System.Diagnostics.UnreachableException(result.GetType().Name),
         };
     }
@@ -563,9 +579,8 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
         new()
         {
             Database = Database.Value,
-            Role = request.Access.Role,
-            Client = request.Client,
-            Token = request.Access.TokenName,
+            Caller = request.Access.BeginChange(),
+            AsOf = AsOf,
             WithoutForeignKeys = _settings.WithoutForeignKeys,
         };
 

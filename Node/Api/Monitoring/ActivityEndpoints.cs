@@ -40,8 +40,7 @@ internal static class ActivityEndpoints
     private static List<ActivityItem> ListOwn(HttpContext context, ClusterNode node)
     {
         var access = ClientAccess.Of(context);
-        var items = node.Activity.List().FindAll(item => access.Role == TokenRole.Admin || item.Token == access.TokenName);
-        return access.Recheck?.Invoke() is { } refusal ? throw new RequestRejectedException(refusal) : items;
+        return node.Activity.List().FindAll(item => access.Role == TokenRole.Admin || item.TokenId == access.Token?.Id);
     }
 
     private static async Task CancelAsync(string id, HttpContext context, ClusterNode node, ClusterPoll poll, StreamOwnerProxy proxy)
@@ -74,6 +73,7 @@ internal static class ActivityEndpoints
             return;
         }
 
+        _ = ClientAccess.Of(context).BeginChange();
         context.Response.StatusCode = node.Activity.Cancel(id)
             ? StatusCodes.Status204NoContent
             : throw new RequestRejectedException(

@@ -28,9 +28,9 @@ internal static class StatementEndpoints
     private static async Task<IResult> ListAsync(HttpContext context, ClusterNode node, ClusterPoll poll, Gates gates)
     {
         using var slot = gates.Requests.Enter(context);
-        var (access, databases) = (ClientAccess.Of(context), node.Databases.ToHashSet());
+        var access = ClientAccess.Of(context);
         StatementsAnswer answer = new(
-            [.. node.Activity.Statistics.List().Where(s => access.MayUse(s.Database) && databases.Contains(s.Database))],
+            [.. node.Activity.Statistics.List(database => node.Authority.IdOf(database.Name) == database && access.MayUse(database.Name))],
             []
         );
         if (!ClusterPoll.IsLocal(context))
@@ -41,9 +41,7 @@ internal static class StatementEndpoints
             answer = new([.. all.Take(StatementStatistics.CountMax)], missing);
         }
 
-        return access.Recheck?.Invoke() is { } refusal
-            ? Problem.ToResult(refusal)
-            : Results.Json(answer, ApiJsonContext.Default.StatementsAnswer);
+        return Results.Json(answer, ApiJsonContext.Default.StatementsAnswer);
     }
 
     private static async Task<IResult> ExplainAsync(HttpContext context, ClusterNode node, Gates gates, MemoryBudget budget)
@@ -97,14 +95,16 @@ internal static class StatementEndpoints
             }
         }
 
-        return ClientAccess.Of(context).Recheck?.Invoke() is { } refusal
-            ? Problem.ToResult(refusal)
-            : Results.Json(new(plan, plan.Any(step => IndexAdvisor.IsScan(step.TrimStart())), index), ApiJsonContext.Default.PlanAnswer);
+        return Results.Json(new(plan, plan.Any(step => IndexAdvisor.IsScan(step.TrimStart())), index), ApiJsonContext.Default.PlanAnswer);
 
         async Task<IReadOnlyList<SqlValue[]>> QueryAsync(Statement query)
         {
             var limits = new ReadLimits(deadline.Remaining) { RowsMax = long.MaxValue, Memory = memory };
-            return await node.Reads.QueryAsync(database.Value, query, default, limits, context.RequestAborted).ConfigureAwait(false) switch
+            var read = await node.Reads.QueryAsync(database.Value, query, default, limits, context.RequestAborted).ConfigureAwait(false);
+
+            // The name may belong to another tenant by now.
+            ClientAccess.Of(context).Require(database);
+            return read switch
             {
                 QueryResult.Done { Rows: var rows } => rows.Rows,
                 QueryResult.NotDone { Failure: var failure } => throw new RequestRejectedException(failure),

@@ -111,7 +111,7 @@ internal sealed class AccessControl(
     }
 
     /// <summary>
-    /// Chooses the error for a write that this node accepted, because it knew no tokens, and the leader rejected for its missing token. If
+    /// Chooses the error for a request that this node accepted, because it knew no tokens, and that then failed for its missing token. If
     /// the client did send a token, it may be valid.
     /// </summary>
     /// <param name="shown">The client's token, or null.</param>
@@ -125,6 +125,16 @@ internal sealed class AccessControl(
                     "This node has not received the cluster's tokens yet and cannot check this one. Nothing was "
                         + "done; try again in a moment, or use another node."
                 );
+
+    /// <inheritdoc cref="Explain(Failure, string?, Failure?)"/>
+    public static Failure Explain(HttpContext context, Failure verdict) =>
+        verdict.Code == FailureCode.Unauthorized && context.Features.Get<ClientAccess>() is { Token: null }
+            ? Explain(
+                verdict,
+                BearerToken.Of(context.Request),
+                context.RequestServices.GetRequiredService<AccessControl>().Authorize(context.Request, TokenRole.Read).Refusal
+            )
+            : verdict;
 
     /// <summary>Middleware. All routes come after it.</summary>
     public Task InvokeAsync(HttpContext context, RequestDelegate next)
@@ -171,18 +181,15 @@ internal sealed class AccessControl(
             (access, refusal) = (null, full);
         }
 
-        if (access is not null)
+        if (access is null)
         {
-            context.Features.Set(
-                access.Token is null ? access with { Recheck = () => Authorize(context.Request, TokenRole.Read).Refusal } : access
-            );
-        }
-        else if (rule.Needed is not null)
-        {
-            return RefuseAsync(context, refusal!);
+            return rule.Needed is null ? next(context) : RefuseAsync(context, refusal!);
         }
 
-        return next(context);
+        var client = AddressOf(context);
+        var watch = rule.Needed is null ? null : new RequestWatch(context, StoredToken.CallerOf(client, access.Token), node.Authority);
+        context.Features.Set(access with { Client = client, Watch = watch });
+        return watch is null ? next(context) : WatchAsync(context, watch, next);
     }
 
     /// <summary>Authorizes a client with the current tokens.</summary>
@@ -192,6 +199,23 @@ internal sealed class AccessControl(
         var tokens = node.Tokens;
         return Authorize(ModeOf(tokens), tokens ?? TokenSet.Empty, BearerToken.Of(request), needed, node.Now);
     }
+
+    private static async Task WatchAsync(HttpContext context, RequestWatch watch, RequestDelegate next)
+    {
+        if (await watch.RunAsync(next).ConfigureAwait(false) is { } ended)
+        {
+            await RequestErrors.AnswerAsync(context, ended).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>The client's IP address. IPv4 addresses on an IPv6 socket are converted back.</summary>
+    private static string AddressOf(HttpContext context) =>
+        context.Connection.RemoteIpAddress switch
+        {
+            null => "",
+            { IsIPv4MappedToIPv6: true } mapped => mapped.MapToIPv4().ToString(),
+            var address => address.ToString(),
+        };
 
     private AccessMode ModeOf(TokenSet? tokens) => ModeOf(tokens, isLoopback, node.AwaitsFirstToken);
 

@@ -15,10 +15,16 @@ internal sealed record ClientAccess(StoredToken? Token)
     public static ClientAccess Unlimited { get; } = new(Token: null);
 
     /// <summary>The permissions of the application that contains this node.</summary>
-    public static ClientAccess Application { get; } = new(Token: null) { IsApplication = true };
+    public static ClientAccess Application { get; } = new(Token: null) { IsApplication = true, Client = ClientAddress.Application };
 
     /// <summary>Whether the client is the application that contains this node.</summary>
     public bool IsApplication { get; private init; }
+
+    /// <summary>The client's address, or <see cref="ClientAddress.Application"/>.</summary>
+    public string Client { get; init; } = "";
+
+    /// <summary>The client and its token, for reads. Changes get theirs from <see cref="BeginChange"/>.</summary>
+    public Caller Caller => StoredToken.CallerOf(Client, Token);
 
     /// <summary>The token's name, or null.</summary>
     public string? TokenName => Token?.Name;
@@ -32,11 +38,8 @@ internal sealed record ClientAccess(StoredToken? Token)
     /// <summary>The databases that it can use; empty for all.</summary>
     public IReadOnlyList<string> Databases => Token?.Databases ?? [];
 
-    /// <summary>
-    /// Repeats the authorization after the data was read. Set if the client sent no token, because the cluster may have tokens by then. For
-    /// writes, the leader does this.
-    /// </summary>
-    public Func<Failure?>? Recheck { get; init; }
+    /// <summary>Ends the request with its token; null if it needs none in any case.</summary>
+    public RequestWatch? Watch { get; init; }
 
     /// <summary>The permissions for an authorized request.</summary>
     /// <exception cref="InvalidOperationException">The request was not authorized.</exception>
@@ -53,8 +56,19 @@ internal sealed record ClientAccess(StoredToken? Token)
         }
     }
 
-    /// <summary>Whether the client can use a database.</summary>
-    public bool MayUse(string database) => Databases.Count == 0 || Databases.Contains(database);
+    /// <summary>
+    /// Checks the token before a change, and returns the caller for the leader. From now on, the request does not end by itself with its
+    /// token: a client whose change was committed must not be told that nothing was done. Its statements are still checked and ended.
+    /// </summary>
+    /// <exception cref="OperationCanceledException">The token has ended. The client gets 401.</exception>
+    public Caller BeginChange()
+    {
+        Watch?.Release();
+        return Caller;
+    }
+
+    /// <summary>Whether the client can use the database that has a name now, which need not be the one at the request's start.</summary>
+    public bool MayUse(string database) => RefusalOf(database) is null;
 
     /// <summary>Rejects the request if the client cannot use the database, or if the database is internal.</summary>
     /// <exception cref="RequestRejectedException">The client cannot use it.</exception>
@@ -65,15 +79,15 @@ internal sealed record ClientAccess(StoredToken? Token)
             throw new RequestRejectedException(DatabaseSet.NoSuchDatabase(database.Value));
         }
 
-        if (!MayUse(database.Value))
+        if (RefusalOf(database.Value) is { } refusal)
         {
-            throw new RequestRejectedException(
-                new(
-                    FailureCode.Forbidden,
-                    $"This token is not valid for the database \"{database}\". It is valid for "
-                        + $"{string.Join(", ", Databases.Select(d => $"\"{d}\""))}. Nothing was done."
-                )
-            );
+            throw new RequestRejectedException(refusal);
         }
     }
+
+    private Failure? RefusalOf(string database) =>
+        Token is not { Databases.Count: > 0 } ? null
+        : Watch is not null ? Watch.Authority.Check(Caller, database)
+        : Token.MayUse(database) ? null
+        : Token.RefusalOf(database);
 }

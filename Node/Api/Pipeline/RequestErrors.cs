@@ -26,11 +26,14 @@ internal static class RequestErrors
         }
         catch (OperationCanceledException) when (context.RequestAborted.IsCancellationRequested)
         {
-            // The client has disconnected.
+            // The client has disconnected, or its token has ended, which RequestWatch answers.
             return;
         }
 
-        var write = context.Features.Get<Writer>() ?? Problem.AnswerAsync;
-        await write(context, failure).ConfigureAwait(false);
+        await AnswerAsync(context, failure).ConfigureAwait(false);
     }
+
+    /// <summary>Writes an error response in the format of the request's endpoint.</summary>
+    public static Task AnswerAsync(HttpContext context, Failure failure) =>
+        (context.Features.Get<Writer>() ?? Problem.AnswerAsync)(context, AccessControl.Explain(context, failure));
 }

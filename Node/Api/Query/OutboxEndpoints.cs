@@ -45,7 +45,7 @@ internal static class OutboxEndpoints
         }
 
         var access = ClientAccess.Of(context);
-        var queues = node.Offline.Outbox.List(name => database is null ? access.MayUse(name) : name == database);
+        var queues = node.Offline.Outbox.List(name => (database is null || name == database) && access.MayUse(name), SeesOrphans(access));
         var all = queues.SelectMany(queue => queue.Writes, (queue, write) => (Write: write, Queue: queue));
         var conflictCount = all.Count(item => item.Write.Conflict is not null);
         long bytes = 0;
@@ -64,31 +64,56 @@ internal static class OutboxEndpoints
 
     private static IResult Retry(HttpContext context, ClusterNode node)
     {
-        var parameters = ReadParameters(context, node, "database", "id", "all", "accept_keys");
-        var (database, acceptsKeys) = (DatabaseOf(context, parameters), IsSet(parameters, "accept_keys"));
-        var access = ClientAccess.Of(context);
-        return Answer(node.Offline.Outbox.Retry(database, IdOf(parameters), Change));
+        var parameters = ReadParameters(context, node, "database", "id", "all", "accept_keys", "take_over");
+        var (database, id, acceptsKeys) = (DatabaseOf(context, parameters), IdOf(parameters), IsSet(parameters, "accept_keys"));
+        var (access, takesOver) = (ClientAccess.Of(context), IsSet(parameters, "take_over"));
+        var (caller, databaseId) = (access.BeginChange(), node.Offline.IdOf(database));
+        return Answer(node.Offline.Outbox.Retry(database, id, Change, SeesOrphans(access)));
 
-        // The write's own token or database may be the cause of the conflict.
-        OfflineWrite Change(OfflineWrite write) =>
-            write with
+        OfflineWrite Change(OfflineWrite write)
+        {
+            if (write.IsOrphan && node.Authority.CreationOf(database) is null)
             {
-                DatabaseId = node.Offline.IdOf(database),
-                TokenHash = access.Token?.Hash ?? default,
+                throw new RequestRejectedException(Outbox.Dropped);
+            }
+
+            var (ended, isMoved) = (node.Authority.Check(write.Command.Caller, database), write.DatabaseId != databaseId);
+
+            // A client that names a conflict has seen its reason. Otherwise, it may not know whose writes it would commit.
+            var isKnown = id is not null && write.Conflict?.Failure.Code is FailureCode.Unauthorized or FailureCode.NoSuchDatabase;
+            if ((ended is not null || isMoved) && !takesOver && !isKnown)
+            {
+                var origin = isMoved
+                    ? "for an earlier database with this name, or before the cluster was recovered"
+                    : $"with {(write.Command.Token is { } token ? $"the token \"{token}\"" : "no token")}, which is no longer accepted";
+                throw new RequestRejectedException(
+                    FailureCode.Conflict,
+                    $"The write \"{write.Id}\" was made {origin}. Nothing was done; check the writes (GET /outbox), and discard them or "
+                        + "commit them with your own token: add take_over=true (distdb outbox --take-over)."
+                );
+            }
+
+            return write with
+            {
+                DatabaseId = databaseId,
                 Command = write.Command with
                 {
-                    Client = QueryEndpoint.ClientOf(context),
-                    Token = access.TokenName,
-                    Role = access.Role,
+                    Caller = ended is null ? write.Command.Caller : caller,
                     Statements = [.. write.Command.Statements.Select(s => acceptsKeys ? s with { ExpectedKeys = null } : s)],
                 },
             };
+        }
     }
+
+    /// <summary>A token for some databases was not made for the earlier ones with their names.</summary>
+    private static bool SeesOrphans(ClientAccess access) => access.Databases.Count == 0;
 
     private static IResult Discard(HttpContext context, ClusterNode node)
     {
         var parameters = ReadParameters(context, node, "database", "id", "all");
-        return Answer(node.Offline.Outbox.Discard(DatabaseOf(context, parameters), IdOf(parameters)));
+        var (database, id, access) = (DatabaseOf(context, parameters), IdOf(parameters), ClientAccess.Of(context));
+        _ = access.BeginChange();
+        return Answer(node.Offline.Outbox.Discard(database, id, SeesOrphans(access)));
     }
 
     private static IResult Answer(Failure? failure) => failure is null ? Results.NoContent() : Problem.ToResult(failure);

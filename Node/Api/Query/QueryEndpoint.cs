@@ -72,7 +72,7 @@ internal sealed class QueryEndpoint(
         }
 
         ClientAccess.Of(context).Require(database);
-        var write = queued.Find(database.Value, id)
+        var write = queued.Find(database.Value, id, node.Authority.CreationOf(database.Value), ClientAccess.Of(context).Token?.Id)
             ?? throw new RequestRejectedException(
                 FailureCode.NoSuchWrite,
                 $"Node {node.Id} does not know the write \"{id}\" in the database \"{database}\" (?database=). Ask the node that "
@@ -121,7 +121,7 @@ internal sealed class QueryEndpoint(
         var limits = new ReadLimits(node.TimeoutOf(request.Timeout, ClientAccess.Of(context).Token))
         {
             RowsMax = request.RowsMax,
-            Caller = new(ClientOf(context), ClientAccess.Of(context).TokenName),
+            Caller = ClientAccess.Of(context).Caller,
             Memory = memory,
         };
         var read = await reads
@@ -133,13 +133,6 @@ internal sealed class QueryEndpoint(
                 context.RequestAborted
             )
             .ConfigureAwait(false);
-        if (ClientAccess.Of(context).Recheck?.Invoke() is { } refusal)
-        {
-            // This node has caught up in the meantime and has received tokens.
-            (read as QueryResult.Begun)?.Rest.Dispose();
-            await FailAsync(context, request, refusal).ConfigureAwait(false);
-            return;
-        }
 
         switch (read)
         {
@@ -166,7 +159,7 @@ internal sealed class QueryEndpoint(
                     FailureCode.BadRequest,
                     "\"max_rows\" is valid only for statements that read; this one writes. Nothing was done; omit it."
                 );
-            case QueryResult.NotARead { IsSchema: true } when !schema.IsOpenTo(ClientOf(context)):
+            case QueryResult.NotARead { IsSchema: true } when !schema.IsOpenTo(ClientAccess.Of(context).Client):
                 ClientAccess.Of(context).Require(TokenRole.Schema, "Changing the schema");
                 await FailAsync(context, request, schema.Refusal()).ConfigureAwait(false);
                 break;
@@ -202,14 +195,15 @@ internal sealed class QueryEndpoint(
             WithoutForeignKeys = request.WithoutForeignKeys,
             IdempotencyKey = request.Id,
             Operation = request.Operation,
-            Role = access.Role,
-            Client = ClientOf(context),
-            Token = access.TokenName,
+            Caller = access.BeginChange(),
         };
         var timeout = node.TimeoutOf(request.Timeout, access.Token);
         if (request.IsQueued)
         {
-            var added = queued.Add(request.Id ?? Guid.NewGuid().ToString("N"), request, writes.QueueAsync(write, timeout));
+            // Its client is answered now, so it belongs to the database that has the name now.
+            var creation = node.Authority.CreationOf(write.Target ?? DatabaseName.Main.Value);
+            var pending = writes.QueueAsync(write with { AsOf = creation }, timeout);
+            var added = queued.Add(request.Id ?? Guid.NewGuid().ToString("N"), request, pending, creation, write.TokenId);
             if (write.Operation is not null)
             {
                 // It is in another lane than the later writes to its database, so only this keeps their order.
@@ -222,7 +216,7 @@ internal sealed class QueryEndpoint(
 
         var result = await (
             request.IsOffline && write.Operation is null
-                ? node.Offline.Writer.WriteAsync(write, timeout, access.Token?.Hash ?? default, memory)
+                ? node.Offline.Writer.WriteAsync(write, timeout, memory)
                 : writes.WriteAsync(write, timeout, memory, context.RequestAborted)
         ).ConfigureAwait(false);
         if (
@@ -259,11 +253,7 @@ internal sealed class QueryEndpoint(
                 WriteResults(json, request, results, asObjects)
             ),
             WriteResult.Tentative tentative => AnswerAsync(context, request, tentative, started),
-            WriteResult.NotDone { Failure: var failure } => FailAsync(
-                context,
-                request,
-                AccessControl.Explain(failure, BearerToken.Of(context.Request), ClientAccess.Of(context).Recheck?.Invoke())
-            ),
+            WriteResult.NotDone { Failure: var failure } => FailAsync(context, request, failure),
             _ => throw new UnreachableException(result.GetType().Name),
         };
 
@@ -286,21 +276,14 @@ internal sealed class QueryEndpoint(
     {
         if (node.RecordsReads)
         {
-            node.RecordRead(ClientOf(context), ClientAccess.Of(context).TokenName, request.Database.Value, request.Statements[0].Sql);
+            node.RecordRead(
+                ClientAccess.Of(context).Client,
+                ClientAccess.Of(context).TokenName,
+                request.Database.Value,
+                request.Statements[0].Sql
+            );
         }
     }
-
-    /// <summary>
-    /// The client's address, or <see cref="ClientAddress.Application"/>. IPv4 addresses on an IPv6 socket are converted back.
-    /// </summary>
-    internal static string ClientOf(HttpContext context) =>
-        context.Connection.RemoteIpAddress switch
-        {
-            _ when ClientAccess.Of(context).IsApplication => ClientAddress.Application,
-            null => "",
-            { IsIPv4MappedToIPv6: true } mapped => mapped.MapToIPv4().ToString(),
-            var address => address.ToString(),
-        };
 
     private static void WriteResults(Utf8JsonWriter json, QueryRequest request, IReadOnlyList<StatementResult> results, bool asObjects)
     {
@@ -356,6 +339,8 @@ internal sealed class QueryEndpoint(
 
         switch (failure.Code)
         {
+            case FailureCode.Unauthorized:
+                return RequestErrors.AnswerAsync(context, failure);
             case FailureCode.NotMaster:
                 return Problem
                     .ToResult(schema.Refusal() with { StatementIndex = failure.StatementIndex }, [new("master", schema.MasterAddress)])

@@ -22,10 +22,16 @@ internal sealed class QueuedWrites(TimeProvider time, int resultsMax = 50_000)
 
     /// <summary>Adds a write that has begun.</summary>
     /// <param name="id">The id to find it with. It replaces an earlier write to the same database with this id.</param>
-    public QueuedRequest Add(string id, QueryRequest request, Task<WriteResult> result)
+    /// <param name="creation">The creation of its database; null if this node does not have that yet.</param>
+    /// <param name="tokenId">Its client's <see cref="Commands.Caller.TokenId"/>.</param>
+    public QueuedRequest Add(string id, QueryRequest request, Task<WriteResult> result, long? creation = 0, string? tokenId = null)
     {
         // The statements are not needed for the response.
-        var queued = new QueuedRequest(id, request with { Statements = [] }, WithoutRowsAsync(result));
+        var queued = new QueuedRequest(id, request with { Statements = [] }, WithoutRowsAsync(result))
+        {
+            Creation = creation,
+            TokenId = tokenId,
+        };
         _requests[(queued.Database, id)] = queued;
         _ = queued.Result.ContinueWith(
             _ => Finish(queued),
@@ -37,10 +43,16 @@ internal sealed class QueuedWrites(TimeProvider time, int resultsMax = 50_000)
     }
 
     /// <summary>Finds a write that this process has received; null if there is none, or its result is no longer kept.</summary>
-    public QueuedRequest? Find(string database, string id)
+    /// <param name="creation">The creation of the database that has the name now; null if there is none.</param>
+    /// <param name="tokenId">The client's token. If either database is unknown, only the write's own token finds it.</param>
+    public QueuedRequest? Find(string database, string id, long? creation = 0, string? tokenId = null)
     {
         RemoveOld();
-        return _requests.GetValueOrDefault((database, id));
+        return
+            _requests.GetValueOrDefault((database, id)) is { } found
+            && (creation is null || found.Creation is null ? found.TokenId == tokenId : found.Creation == creation)
+            ? found
+            : null;
     }
 
     private static async Task<WriteResult> WithoutRowsAsync(Task<WriteResult> write)
@@ -97,6 +109,12 @@ internal sealed class QueuedWrites(TimeProvider time, int resultsMax = 50_000)
 /// <param name="Request">The request, without its statements.</param>
 internal sealed record QueuedRequest(string Id, QueryRequest Request, Task<WriteResult> Result)
 {
+    /// <summary>The creation of its database; null if its node did not have that yet.</summary>
+    public long? Creation { get; init; }
+
+    /// <inheritdoc cref="Commands.Caller.TokenId"/>
+    public string? TokenId { get; init; }
+
     /// <summary>The database that the id belongs to. Databases are created and dropped in <c>main</c>.</summary>
     public string Database => (Request.Operation is null ? Request.Database : DatabaseName.Main).Value;
 }

@@ -64,7 +64,7 @@ internal sealed partial class RowStreamWriter(ClusterNode node, ILogger<RowStrea
             var batch = rest!.Next();
             if (batch.Failure is { } failure)
             {
-                Break(context, failure.Detail);
+                Break(context, failure.ToLogText());
                 return;
             }
 

@@ -50,6 +50,8 @@ internal sealed class StreamOwnerProxy(ClusterNode node, TlsStore tls) : IDispos
             }
         }
 
+        // The owner checks the token, and only it knows whether a commit has succeeded.
+        _ = ClientAccess.Of(context).BeginChange();
         HttpResponseMessage response;
         try
         {

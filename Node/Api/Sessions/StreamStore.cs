@@ -37,11 +37,7 @@ internal sealed class StreamStore(ClusterNode node, int streamsMax = 10_000, lon
         _streams[stream.Id] = stream;
         if (
             _streams.Count > streamsMax
-            && _streams
-                .Values.Where(s => !s.HasLiveTransaction)
-                .GroupBy(s => s.Token?.Name)
-                .MaxBy(own => own.Count())
-                ?.MinBy(s => s.UsedAtMs)
+            && _streams.Values.Where(s => !s.HasLiveTransaction).GroupBy(s => s.Token?.Id).MaxBy(own => own.Count())?.MinBy(s => s.UsedAtMs)
                 is { } oldest
             && _streams.TryRemove(oldest.Id, out _)
         )
@@ -115,7 +111,7 @@ internal sealed class StreamStore(ClusterNode node, int streamsMax = 10_000, lon
         var expired = _transactions.Values.Where(t => !t.IsInUse && now - t.UsedAtMs > (long)transactionMax.TotalMilliseconds);
         var surplus = _transactions
             .Values.Where(t => t.Transaction.IsOver)
-            .GroupBy(t => t.Transaction.Options.Token?.Name)
+            .GroupBy(t => t.Transaction.Options.Token?.Id)
             .SelectMany(own => own.OrderByDescending(t => t.UsedAtMs).Skip(endedMax));
         foreach (var transaction in expired.Union(surplus))
         {

@@ -116,7 +116,7 @@ internal static class TransactionEndpoints
             WithoutForeignKeys = !request.ForeignKeys,
             HidesIds = !request.LastInsertId,
             MinIndex = new(request.MinIndex),
-            Client = QueryEndpoint.ClientOf(context),
+            Client = access.Client,
             Token = access.Token,
         };
     }
@@ -153,10 +153,7 @@ internal static class TransactionEndpoints
             return;
         }
 
-        if (
-            store.Find(stream.Id) is not { } native
-            || !StoredToken.AreSame(native.Transaction.Options.Token, ClientAccess.Of(context).Token)
-        )
+        if (store.Find(stream.Id) is not { } native || native.Transaction.Options.Token?.Id != ClientAccess.Of(context).Token?.Id)
         {
             throw new RequestRejectedException(
                 new(
@@ -288,6 +285,8 @@ internal static class TransactionEndpoints
             }
             else if (steps.EndsWithCommit)
             {
+                _ = ClientAccess.Of(context).BeginChange();
+
                 // Wait even if the client disconnects, because a repeated commit must get this result.
                 switch (await transaction.CommitAsync(steps.Id, limit, CancellationToken.None).ConfigureAwait(false))
                 {

@@ -13,7 +13,7 @@ internal static class EventsEndpoint
 
     public static void Map(IEndpointRouteBuilder routes) => routes.MapGet("/events", ListenAsync).Needs(TokenRole.Read);
 
-    private static async Task ListenAsync(HttpContext context, ClusterFeed feed, AccessControl door, IHostApplicationLifetime lifetime)
+    private static async Task ListenAsync(HttpContext context, ClusterFeed feed, IHostApplicationLifetime lifetime)
     {
         var response = context.Response;
         response.ContentType = ContentType;
@@ -25,21 +25,15 @@ internal static class EventsEndpoint
         {
             await foreach (var picture in feed.ListenAsync(end.Token).ConfigureAwait(false))
             {
-                // The client's token may have expired or been revoked.
-                if (door.Authorize(context.Request, TokenRole.Read).Access is not { } access)
-                {
-                    break;
-                }
-
                 await response.Body.WriteAsync(_before, end.Token).ConfigureAwait(false);
-                await response.Body.WriteAsync(picture.WriteFor(access), end.Token).ConfigureAwait(false);
+                await response.Body.WriteAsync(picture.WriteFor(ClientAccess.Of(context)), end.Token).ConfigureAwait(false);
                 await response.Body.WriteAsync(_after, end.Token).ConfigureAwait(false);
                 await response.Body.FlushAsync(end.Token).ConfigureAwait(false);
             }
         }
         catch (OperationCanceledException) when (end.IsCancellationRequested)
         {
-            // The client has disconnected, or the node stops.
+            // The client has disconnected, its token has ended, or the node stops.
         }
     }
 }

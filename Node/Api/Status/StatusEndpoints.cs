@@ -27,8 +27,9 @@ internal static class StatusEndpoints
             : throw new RequestRejectedException(FailureCode.BadRequest, $"\"after_ms\" must be a sample's time_ms, not \"{text}\".");
     }
 
-    private static FileContentHttpResult Status(HttpContext context, StatusBuilder status) =>
-        TypedResults.Bytes(status.WriteNode(ClientAccess.Of(context)), "application/json; charset=utf-8");
+    // Not as a file, which would break the connection instead of returning 401 if the token has just ended.
+    private static Utf8ContentHttpResult Status(HttpContext context, StatusBuilder status) =>
+        TypedResults.Text(status.WriteNode(ClientAccess.Of(context)), "application/json; charset=utf-8");
 
     private static JsonHttpResult<ClusterStatus> Cluster(HttpContext context, StatusBuilder status) =>
         TypedResults.Json(status.Cluster().For(ClientAccess.Of(context)), ApiJsonContext.Default.ClusterStatus);

@@ -20,6 +20,9 @@ internal sealed record ReadLimits
     /// <summary>Who has sent the query. Only clients' queries are listed as activity, and counted in the statistics.</summary>
     public Caller Caller { get; init; }
 
+    /// <summary>See <see cref="WriteCommand.AsOf"/>; null for the database that has the name when the query begins.</summary>
+    public long? AsOf { get; init; }
+
     /// <summary>Whether the caller sends the query again if it fails or its rows are streamed. Only that attempt is counted then.</summary>
     public bool IsTrial { get; init; }
 

@@ -17,9 +17,9 @@ internal sealed class OperationExecutor(ClusterState state)
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public Failure? Execute(Operation operation, EntryContext entry, WriteRights rights)
     {
-        if (rights.Role < TokenRole.Admin)
+        if (rights.Role < operation.NeededRole)
         {
-            return TokenRoles.Refusal("This", TokenRole.Admin, rights.Role);
+            return TokenRoles.Refusal("This", operation.NeededRole, rights.Role);
         }
 
         switch (operation)

@@ -166,7 +166,13 @@ internal sealed class QueryHistory(Connection connection) : IDisposable
     }
 
     private static bool IsOfClient(LoggedWrite write) =>
-        write.Command.Client is not null || write.Command.Operation is RecordReadsOperation;
+        write.Command.Operation switch
+        {
+            RecordReadsOperation => true,
+            CreateDatabaseOperation create when DatabaseName.IsStaging(create.Name) => false,
+            null or CreateDatabaseOperation or DropDatabaseOperation or LoadDatabaseOperation => write.Command.Client is not null,
+            _ => false,
+        };
 
     private static (string Database, StatementSummary Summary, string Query) Describe(LoggedWrite write) =>
         write.Command.Operation switch

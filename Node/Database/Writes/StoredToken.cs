@@ -16,8 +16,25 @@ internal sealed record StoredToken(
     ReadOnlyMemory<byte> Hash
 )
 {
+    /// <summary>Bytes of the hash that make up the <see cref="Id"/>.</summary>
+    public const int IdBytes = 16;
+
+    /// <summary>See <see cref="Caller.TokenId"/>. Each token is generated when it is created, so its hash identifies that creation.</summary>
+    public string Id { get; } = IdOf(Hash.Span);
+
     /// <inheritdoc cref="SharedLimit.ShareOf"/>
-    public string? Share => SharedLimit.ShareOf(Name, Role);
+    public string? Share => SharedLimit.ShareOf(Id, Role);
+
+    /// <summary>Whether it may exceed the default time limits. A tenant may not, because long statements use what all share.</summary>
+    public bool MayTakeLong => Role >= TokenRole.Schema && Databases.Count == 0;
+
+    /// <summary>The <see cref="Id"/> of the token with a hash.</summary>
+    public static string IdOf(ReadOnlySpan<byte> hash) => Convert.ToHexStringLower(hash[..IdBytes]);
+
+    /// <summary>A client with a token, or without one.</summary>
+    /// <param name="client">See <see cref="Caller.Client"/>.</param>
+    public static Caller CallerOf(string? client, StoredToken? token) =>
+        new(client, token?.Name) { TokenId = token?.Id, Role = token?.Role ?? TokenRole.Admin };
 
     /// <summary>The token that an entry creates at a time, in milliseconds since 1970 UTC.</summary>
     public static StoredToken Of(CreateTokenOperation create, long timeMs) =>
@@ -26,12 +43,14 @@ internal sealed record StoredToken(
     /// <summary>Whether it has expired.</summary>
     public bool HasExpired(DateTimeOffset now) => now.ToUnixTimeMilliseconds() >= ExpiresMs;
 
-    /// <summary>
-    /// Whether two requests use the same token, or none. The name is not enough: after a token is revoked, a new one can have the same
-    /// name.
-    /// </summary>
-    public static bool AreSame(StoredToken? one, StoredToken? other) =>
-        one is null || other is null
-            ? one is null && other is null
-            : one.Hash.Span.SequenceEqual(other.Hash.Span) && one.Role == other.Role && one.Databases.SequenceEqual(other.Databases);
+    /// <summary>Whether it gives access to the database that has a name now. A drop removes the name from all tokens.</summary>
+    public bool MayUse(string database) => Databases.Count == 0 || Databases.Contains(database);
+
+    /// <summary>The error for a database that it gives no access to.</summary>
+    public Failure RefusalOf(string database) =>
+        new(
+            FailureCode.Forbidden,
+            $"This token is not valid for the database \"{database}\". It is valid for "
+                + $"{string.Join(", ", Databases.Select(d => $"\"{d}\""))}. Nothing was done."
+        );
 }

@@ -7,13 +7,13 @@ namespace DistDb.Node.Database.Writes;
 internal sealed class TokenSet
 {
     private readonly Dictionary<Guid, List<StoredToken>> _byHash;
-    private readonly HashSet<string> _names;
+    private readonly Dictionary<string, StoredToken> _byId;
 
     /// <param name="tokens">Sorted by name.</param>
     public TokenSet(IReadOnlyList<StoredToken> tokens)
     {
         All = tokens;
-        _names = [.. tokens.Select(t => t.Name)];
+        _byId = tokens.DistinctBy(t => t.Id).ToDictionary(t => t.Id);
         _byHash = tokens.GroupBy(t => KeyOf(t.Hash.Span)).ToDictionary(g => g.Key, g => g.ToList());
     }
 
@@ -23,8 +23,15 @@ internal sealed class TokenSet
     /// <summary>Sorted by name.</summary>
     public IReadOnlyList<StoredToken> All { get; }
 
-    /// <summary>Whether there is a token with a name, even if it has expired.</summary>
-    public bool Contains(string name) => _names.Contains(name);
+    /// <summary>Finds a token by its <see cref="StoredToken.Id"/>, even if it has expired; null if it was revoked.</summary>
+    public StoredToken? FindById(string id) => _byId.GetValueOrDefault(id);
+
+    /// <summary>The tokens after a database was dropped, as <see cref="TokenTable.RemoveDatabase"/> leaves them.</summary>
+    public TokenSet Without(string database) =>
+        new([
+            .. All.Where(t => !(t.Databases is [var only] && only == database))
+                .Select(t => t.Databases.Contains(database) ? t with { Databases = [.. t.Databases.Where(d => d != database)] } : t),
+        ]);
 
     /// <summary>Finds a token by its hash, even if it has expired; null if there is none.</summary>
     /// <param name="hash">SHA-256 of the client's token. The lookup time depends on the hash, which reveals nothing about a token, because
@@ -42,11 +49,6 @@ internal sealed class TokenSet
 
         return found;
     }
-
-    /// <summary>Whether a client that was accepted earlier is still accepted.</summary>
-    /// <param name="token">Its token, or null.</param>
-    public bool StillAccepts(StoredToken? token, DateTimeOffset now) =>
-        token is null ? All.Count == 0 : !token.HasExpired(now) && StoredToken.AreSame(token, Find(token.Hash.Span));
 
     private static Guid KeyOf(ReadOnlySpan<byte> hash) =>
         hash.Length == CreateTokenOperation.HashBytes

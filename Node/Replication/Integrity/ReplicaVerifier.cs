@@ -18,7 +18,7 @@ internal sealed class ReplicaVerifier : IDisposable
     private readonly DatabaseSet _databases;
     private readonly Func<Membership> _members;
     private readonly ReplicaPosition _position;
-    private readonly Func<CompareOperation, Task<WriteResult>> _submit;
+    private readonly Func<CompareOperation, Caller, Task<WriteResult>> _submit;
     private readonly IPeerTransport _transport;
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
@@ -57,7 +57,7 @@ internal sealed class ReplicaVerifier : IDisposable
         Func<Membership> members,
         ReplicaPosition position,
         IVerificationEvents events,
-        Func<CompareOperation, Task<WriteResult>> submit,
+        Func<CompareOperation, Caller, Task<WriteResult>> submit,
         IPeerTransport transport,
         Action<string> problem,
         TimeProvider time,
@@ -171,7 +171,7 @@ internal sealed class ReplicaVerifier : IDisposable
     /// <param name="repairs">Whether nodes that differ from a majority, or have damaged files, replace their content.</param>
     /// <param name="cancellationToken">Cancels the wait, and the verification unless it has begun.</param>
     /// <exception cref="OperationCanceledException">Cancelled, or the node stops.</exception>
-    public async Task<VerifyAnswer> VerifyAsync(bool repairs, CancellationToken cancellationToken)
+    public async Task<VerifyAnswer> VerifyAsync(bool repairs, Caller caller, CancellationToken cancellationToken)
     {
         await _operatorTurn.WaitAsync(cancellationToken).ConfigureAwait(false);
         var running = RunAsync();
@@ -182,7 +182,7 @@ internal sealed class ReplicaVerifier : IDisposable
         {
             try
             {
-                var run = _requested = Create(PlanAll(checksIndexes: true, repairs));
+                var run = _requested = Create(PlanAll(checksIndexes: true, repairs), caller);
                 run.Hurry();
                 return await Start(run).ConfigureAwait(false);
             }
@@ -373,7 +373,8 @@ internal sealed class ReplicaVerifier : IDisposable
         }
     }
 
-    private VerificationRun Create(VerificationPlan plan) => new(plan, _members, _submit, _client, _local, _time, Publish);
+    private VerificationRun Create(VerificationPlan plan, Caller caller = default) =>
+        new(plan, _members, operation => _submit(operation, caller), _client, _local, _time, Publish);
 
     private Task<VerifyAnswer> Start(VerificationRun run) => Task.Run(() => run.RunAsync(_databases.ByteCount, _stop.Token));
 

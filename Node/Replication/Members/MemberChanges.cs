@@ -40,12 +40,12 @@ internal sealed partial class MemberChanges(
     public bool WasRemoved => _expelled.Task.IsCompleted;
 
     /// <summary>Makes a change. Returns null when it is committed, otherwise the reason for the failure.</summary>
-    public async Task<Failure?> ChangeAsync(MembershipChange change, CancellationToken cancellationToken)
+    public async Task<Failure?> ChangeAsync(MembershipChange change, Caller caller, CancellationToken cancellationToken)
     {
         using var timeout = time.DeadlineAfter(requestTimeout).CancelAfter(cancellationToken, availability.Stopped);
         try
         {
-            return await manager.ChangeAsync(change, timeout.Token).ConfigureAwait(false);
+            return await manager.ChangeAsync(change, caller, timeout.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (WasRemoved && change == new RemoveChange(self))
         {
@@ -68,7 +68,7 @@ internal sealed partial class MemberChanges(
     {
         _isLeaving = true;
         using var waiting = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        var change = manager.ChangeAsync(new RemoveChange(self), waiting.Token);
+        var change = manager.ChangeAsync(new RemoveChange(self), Caller.Node, waiting.Token);
 
         // The leader sends a removed node no more entries, so the news often comes from the next handshake instead of the log.
         await Task.WhenAny(change, _expelled.Task).ConfigureAwait(false);

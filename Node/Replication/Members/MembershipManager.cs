@@ -18,6 +18,8 @@ internal sealed partial class MembershipManager(
     IPeerTransport transport,
     Action<Membership, Membership> propose,
     Func<NodeId> master,
+    Func<bool> mayAuthorize,
+    Func<Caller, Failure?> authorize,
     TimeSpan removeDeadAfter,
     TimeProvider time,
     ILogger logger
@@ -37,9 +39,9 @@ internal sealed partial class MembershipManager(
 
     /// <summary>Makes a change. Returns null when it is committed, otherwise the reason for the failure.</summary>
     /// <exception cref="OperationCanceledException">The change was not seen in time; it may still happen.</exception>
-    public async Task<Failure?> ChangeAsync(MembershipChange change, CancellationToken cancellationToken)
+    public async Task<Failure?> ChangeAsync(MembershipChange change, Caller caller, CancellationToken cancellationToken)
     {
-        var wish = new PendingChange(change);
+        var wish = new PendingChange(change, caller);
         long number;
         lock (_lock)
         {
@@ -64,7 +66,7 @@ internal sealed partial class MembershipManager(
     /// <summary>Processes a peer's request. Only the leader responds, and only to reject it: the success is visible in the log.</summary>
     public void OnRequest(NodeId from, MembershipRequest request)
     {
-        if (Handle(request.Change) is { } failure)
+        if (Handle(request) is { } failure)
         {
             transport.Send(from, new MembershipRefused(request.Number, failure));
         }
@@ -145,7 +147,7 @@ internal sealed partial class MembershipManager(
     private void Carry(long number, PendingChange wish)
     {
         wish.AskedAtMs = time.GetTickMs();
-        if (Submit(new(number, wish.Change)) is { } failure)
+        if (Submit(new(number, wish.Change) { Caller = wish.Caller }) is { } failure)
         {
             wish.Outcome.TrySetResult(failure);
         }
@@ -156,7 +158,7 @@ internal sealed partial class MembershipManager(
         var leadership = raft.Leadership;
         if (leadership.IsLeader)
         {
-            return Handle(request.Change);
+            return Handle(request);
         }
 
         if (leadership.Leader is { } leader)
@@ -168,12 +170,18 @@ internal sealed partial class MembershipManager(
     }
 
     /// <summary>The leader's part. Returns null if the change is in progress or will be requested again.</summary>
-    private Failure? Handle(MembershipChange change)
+    private Failure? Handle(MembershipRequest request)
     {
-        var view = raft.View;
-        if (!raft.Leadership.IsLeader || !MayPropose(view))
+        var (view, change) = (raft.View, request.Change);
+        if (!raft.Leadership.IsLeader || !MayPropose(view) || (request.Caller.Client is not null && !mayAuthorize()))
         {
             return null;
+        }
+
+        // The repetition of a request that has taken effect must not report that nothing was done.
+        if (!MembershipPolicy.IsDone(view.Membership, change) && authorize(request.Caller) is { } refusal)
+        {
+            return refusal;
         }
 
         var (membership, failure) = MembershipPolicy.Evaluate(view.Membership, change, Facts(view));
@@ -244,8 +252,10 @@ internal sealed partial class MembershipManager(
     )]
     private partial void LogRemovingDead(NodeId node, TimeSpan removeDeadAfter);
 
-    private sealed class PendingChange(MembershipChange change)
+    private sealed class PendingChange(MembershipChange change, Caller caller)
     {
+        public Caller Caller { get; } = caller;
+
         public MembershipChange Change { get; } = change;
 
         public long AskedAtMs { get; set; }

@@ -29,6 +29,9 @@ internal sealed record ActivityItem(
 
     private const int SqlLengthMax = 2000;
 
+    /// <summary>See <see cref="Caller.TokenId"/>. Not part of the response.</summary>
+    internal string? TokenId { get; init; }
+
     /// <summary>The idempotency key of a write, or null.</summary>
     public string? Key { get; init; }
 
@@ -59,6 +62,7 @@ internal sealed record ActivityItem(
         )
         {
             Key = write.IdempotencyKey,
+            TokenId = write.TokenId,
         };
 
     /// <summary>Limits the length of SQL.</summary>

@@ -26,9 +26,18 @@ internal sealed class RunningReads(NodeId self, StatementStatistics statistics, 
     /// <summary>Cancels a query. False if it has ended.</summary>
     public bool Cancel(string id) => _reads.FirstOrDefault(entry => ActivityId.OfRead(self.Value, entry.Key) == id).Value?.Cancel() == true;
 
-    private void End(Read read, string database, string sql)
+    /// <summary>Cancels the queries of callers that are no longer accepted. Called every few dozen milliseconds.</summary>
+    public void Sweep(Func<Caller, Failure?> check)
     {
-        if (_reads.TryRemove(read.Number, out _) && read.IsCounted)
+        foreach (var (_, read) in _reads.Where(entry => check(entry.Value.Caller) is not null))
+        {
+            _ = read.Cancel();
+        }
+    }
+
+    private void End(Read read, string sql)
+    {
+        if (_reads.TryRemove(read.Number, out _) && read is { IsCounted: true, Database: { } database })
         {
             statistics.Add(database, sql, new(time.GetElapsedTime(read.Started), read.Rows, read.ScannedRows, read.Failure));
         }
@@ -48,6 +57,11 @@ internal sealed class RunningReads(NodeId self, StatementStatistics statistics, 
         private readonly CancellationTokenSource _stop = CancellationTokenSource.CreateLinkedTokenSource(client);
 
         public long Number => number;
+
+        public Caller Caller => caller;
+
+        /// <summary>The database that it reads; null until that is known.</summary>
+        public DatabaseId? Database { get; set; }
 
         /// <summary>When it arrived, as a timestamp.</summary>
         public long Started => started;
@@ -75,7 +89,7 @@ internal sealed class RunningReads(NodeId self, StatementStatistics statistics, 
 
         public void Dispose()
         {
-            owner.End(this, database, sql);
+            owner.End(this, sql);
             _stop.Dispose();
         }
 
@@ -93,6 +107,7 @@ internal sealed class RunningReads(NodeId self, StatementStatistics statistics, 
             {
                 State = WaitsFor is null ? ActivityItem.Running : ActivityItem.Waiting,
                 WaitsFor = WaitsFor,
+                TokenId = caller.TokenId,
             };
 
         internal bool Cancel()

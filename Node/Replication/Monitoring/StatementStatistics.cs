@@ -38,7 +38,7 @@ internal sealed partial class StatementStatistics(TimeProvider time, ILogger log
     private static readonly TimeSpan _slow = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan _logInterval = TimeSpan.FromSeconds(1);
 
-    private readonly ConcurrentDictionary<(string Database, string Sql), Entry> _entries = [];
+    private readonly ConcurrentDictionary<(DatabaseId Database, string Sql), Entry> _entries = [];
 
     /// <summary>The normal forms of recent texts, at a position that depends on the text. Most calls need only this lookup.</summary>
     private readonly NormalForm?[] _recent = new NormalForm[1024];
@@ -46,28 +46,26 @@ internal sealed partial class StatementStatistics(TimeProvider time, ILogger log
     private long _loggedAt;
 
     /// <summary>Counts a call.</summary>
-    public void Add(string database, string sql, StatementCall call) => AddNormalized(database, Normalize(sql), call);
+    public void Add(DatabaseId database, string sql, StatementCall call) => AddNormalized(database, Normalize(sql), call);
 
     /// <summary>Counts a write. Its statements count as one, because they share their wait and their commit.</summary>
-    public void Add(WriteCommand write, StatementCall call)
+    public void Add(DatabaseId database, IReadOnlyList<Statement> statements, StatementCall call)
     {
-        if (write.Statements is [var only])
+        if (statements is [var only])
         {
-            Add(write.Database, only.Sql, call);
+            Add(database, only.Sql, call);
             return;
         }
 
         // An import has thousands of statements that differ only in their values.
-        var sql = string.Join("; ", write.Statements.Take(5 * StatementsMax).Select(s => Normalize(s.Sql)).Distinct().Take(StatementsMax));
-        AddNormalized(
-            write.Database,
-            sql.Length > SqlNormalizer.LengthMax ? sql[..SqlNormalizer.LengthMax] + SqlNormalizer.Cut : sql,
-            call
-        );
+        var sql = string.Join("; ", statements.Take(5 * StatementsMax).Select(s => Normalize(s.Sql)).Distinct().Take(StatementsMax));
+        AddNormalized(database, sql.Length > SqlNormalizer.LengthMax ? sql[..SqlNormalizer.LengthMax] + SqlNormalizer.Cut : sql, call);
     }
 
     /// <summary>The current totals.</summary>
-    public IEnumerable<StatementTotals> List() => _entries.Select(entry => entry.Value.Read(entry.Key.Database, entry.Key.Sql));
+    /// <param name="includes">Selects the databases. Some may have been dropped.</param>
+    public IEnumerable<StatementTotals> List(Func<DatabaseId, bool> includes) =>
+        _entries.Where(entry => includes(entry.Key.Database)).Select(entry => entry.Value.Read(entry.Key.Database.Name, entry.Key.Sql));
 
     private string Normalize(string sql)
     {
@@ -80,7 +78,7 @@ internal sealed partial class StatementStatistics(TimeProvider time, ILogger log
         return (slot is { } known && known.Sql == sql ? known : slot = new(sql, SqlNormalizer.Normalize(sql))).Normalized;
     }
 
-    private void AddNormalized(string database, string sql, StatementCall call)
+    private void AddNormalized(DatabaseId database, string sql, StatementCall call)
     {
         if (call.Failure == FailureCode.NoSuchDatabase)
         {
@@ -95,11 +93,11 @@ internal sealed partial class StatementStatistics(TimeProvider time, ILogger log
             && Interlocked.CompareExchange(ref _loggedAt, time.GetTimestamp(), last) == last
         )
         {
-            LogSlow(logger, (long)call.Time.TotalMilliseconds, database, call.ScannedRows, sql);
+            LogSlow(logger, (long)call.Time.TotalMilliseconds, database.Name, call.ScannedRows, sql);
         }
     }
 
-    private Entry Create(string database, string sql)
+    private Entry Create(DatabaseId database, string sql)
     {
         lock (_addLock)
         {

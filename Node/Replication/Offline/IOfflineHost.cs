@@ -35,7 +35,4 @@ internal interface IOfflineHost
     /// that is not tentative, the write is undone.</param>
     /// <returns>The result of <paramref name="keep"/>, or another answer for the client.</returns>
     Task<WriteResult> ExecuteTentativelyAsync(WriteCommand write, TimeSpan timeout, Func<WriteResult.Tentative, WriteResult> keep);
-
-    /// <summary>Why the token of a write is no longer valid, or null.</summary>
-    Failure? Authorize(OfflineWrite write);
 }

@@ -14,6 +14,9 @@ internal sealed record OfflineWrite(string Id, WriteCommand Command, IReadOnlyLi
     /// <summary>The memory of a write without its statements and results.</summary>
     private const int OverheadBytes = 600;
 
+    /// <summary>The <see cref="DatabaseId"/> of an orphan begins with this.</summary>
+    private const string OrphanPrefix = "orphan/";
+
     /// <summary>Its place in the outbox. Writes are submitted in this order, which is that of their tentative execution.</summary>
     public long Position { get; init; }
 
@@ -22,9 +25,6 @@ internal sealed record OfflineWrite(string Id, WriteCommand Command, IReadOnlyLi
 
     /// <summary>Its time limit.</summary>
     public TimeSpan Timeout { get; init; }
-
-    /// <summary>SHA-256 of its client's token; empty if there was none.</summary>
-    public ReadOnlyMemory<byte> TokenHash { get; init; }
 
     /// <inheritdoc cref="IOfflineHost.IdOf"/>
     public string DatabaseId { get; init; } = "";
@@ -36,6 +36,12 @@ internal sealed record OfflineWrite(string Id, WriteCommand Command, IReadOnlyLi
     public OfflineConflict? Conflict { get; init; }
 
     public string Database => Command.Database;
+
+    /// <summary>Whether its database is gone. Then it is a conflict that neither blocks nor shows in a later database of that name.</summary>
+    public bool IsOrphan => DatabaseId.StartsWith(OrphanPrefix, StringComparison.Ordinal);
+
+    /// <summary>The name of its queue in the outbox.</summary>
+    public string Queue => IsOrphan ? $"{Database}/{DatabaseId}" : Database;
 
     /// <inheritdoc cref="OfflineContext.Number"/>
     public long Number => Command.Offline!.Number;
@@ -52,6 +58,9 @@ internal sealed record OfflineWrite(string Id, WriteCommand Command, IReadOnlyLi
     /// <summary>Whether a first attempt with the same <see cref="Request"/> was recent enough for its idempotency key to count.</summary>
     public bool Repeats(Receipt attempt) =>
         Command.Offline!.TimeMs - attempt.TimeMs < (long)DatabaseOptions.RequestRetention.TotalMilliseconds;
+
+    /// <summary>Returns it as an orphan.</summary>
+    public OfflineWrite ToOrphan(OfflineConflict conflict) => this with { DatabaseId = OrphanPrefix + DatabaseId, Conflict = conflict };
 
     /// <summary>Returns it with another context.</summary>
     public OfflineWrite With(Func<OfflineContext, OfflineContext> change) =>

@@ -46,16 +46,10 @@ internal sealed class OfflineWriter(Outbox outbox, IOfflineHost host, OfflineOpt
     /// <summary>Executes a client's write of statements. It ends by itself, so a client that disconnects cannot interrupt it.</summary>
     /// <param name="write">The write.</param>
     /// <param name="timeout">The time limit of its replication, and again of its tentative execution.</param>
-    /// <param name="tokenHash">SHA-256 of the client's token; empty for none.</param>
     /// <param name="memory">Memory reservation for the result rows; null for no limit.</param>
-    public async Task<WriteResult> WriteAsync(
-        WriteCommand write,
-        TimeSpan timeout,
-        ReadOnlyMemory<byte> tokenHash,
-        MemoryReservation? memory
-    )
+    public async Task<WriteResult> WriteAsync(WriteCommand write, TimeSpan timeout, MemoryReservation? memory)
     {
-        var request = new Request(write, timeout, tokenHash, memory);
+        var request = new Request(write, timeout, memory);
         if (write.IdempotencyKey is not { } key)
         {
             return await ExecuteAsync(request).ConfigureAwait(InContext);
@@ -196,7 +190,7 @@ internal sealed class OfflineWriter(Outbox outbox, IOfflineHost host, OfflineOpt
             {
                 Index = tentative.Index,
                 Timeout = request.Timeout,
-                TokenHash = request.TokenHash,
+
                 DatabaseId = host.IdOf(database),
             };
             if (doubt is not null && (kept.HasKeys || kept.DatabaseId != idBeforeAttempt))
@@ -219,5 +213,5 @@ internal sealed class OfflineWriter(Outbox outbox, IOfflineHost host, OfflineOpt
         }
     }
 
-    private sealed record Request(WriteCommand Write, TimeSpan Timeout, ReadOnlyMemory<byte> TokenHash, MemoryReservation? Memory);
+    private sealed record Request(WriteCommand Write, TimeSpan Timeout, MemoryReservation? Memory);
 }

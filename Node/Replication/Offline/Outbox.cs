@@ -46,7 +46,7 @@ internal sealed class Outbox : IDisposable
         foreach (var write in store.Load())
         {
             Insert(write);
-            QueueOf(write.Database).HasDoubts |= write.Conflict is null;
+            QueueOf(write.Queue).HasDoubts |= write.Conflict is null;
         }
     }
 
@@ -55,6 +55,21 @@ internal sealed class Outbox : IDisposable
     /// The handler must not call the outbox.
     /// </summary>
     public event Action<string>? Rearranged;
+
+    /// <summary>Raised with the first of some writes that have become orphans. The handler must not call the outbox.</summary>
+    public event Action<OfflineWrite>? Orphaned;
+
+    /// <summary>The conflict of a write whose database no longer exists.</summary>
+    public static Failure Dropped { get; } =
+        new(
+            FailureCode.NoSuchDatabase,
+            "The write's database was dropped. To keep the write, create or restore the database before you retry it."
+        );
+
+    /// <summary>
+    /// Returns a conflict if the database with a name and an <see cref="OfflineWrite.DatabaseId"/> is certainly gone; otherwise null.
+    /// </summary>
+    public Func<string, string, OfflineConflict?> FindLoss { get; set; } = (_, _) => null;
 
     /// <summary>The totals of all databases. Reading them never waits for the disk.</summary>
     public OutboxTotals Totals { get; private set; } = new(0, 0, 0);
@@ -66,6 +81,7 @@ internal sealed class Outbox : IDisposable
     {
         lock (_lock)
         {
+            SetOrphansAside(database);
             var (id, number) = Draw();
             var queue = QueueOf(database);
             queue.Unsettled.Add(number, _seen.GetValueOrDefault(database));
@@ -119,6 +135,7 @@ internal sealed class Outbox : IDisposable
     {
         lock (_lock)
         {
+            SetOrphansAside(database);
             return _queues.GetValueOrDefault(database)?.ById.GetValueOrDefault(id);
         }
     }
@@ -144,29 +161,35 @@ internal sealed class Outbox : IDisposable
     }
 
     /// <summary>The queues of some databases, sorted by name.</summary>
-    public List<OutboxQueue> List(Func<string, bool> includes)
+    /// <param name="withOrphans">Whether to include the writes to earlier databases with these names.</param>
+    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
+    public List<OutboxQueue> List(Func<string, bool> includes, bool withOrphans = false)
     {
         lock (_lock)
         {
+            _queues.Keys.ToList().ForEach(SetOrphansAside);
             return
             [
                 .. _queues
-                    .Where(q => q.Value.Writes.Count > 0 && includes(q.Key))
-                    .Select(q => new OutboxQueue([.. q.Value.Writes.Values], IsBlocked(q.Value), q.Value.Obstacle)),
+                    .Values.Where(q =>
+                        q.Writes.Values.FirstOrDefault() is { } first && (withOrphans || !first.IsOrphan) && includes(first.Database)
+                    )
+                    .Select(q => new OutboxQueue([.. q.Writes.Values], IsBlocked(q), q.Obstacle)),
             ];
         }
     }
 
     /// <summary>Makes conflicts wait again, in their old places.</summary>
     /// <param name="id">One conflict; null for all of the database. Then the writes behind them are changed too.</param>
-    /// <param name="change">Returns the write to submit, for example with another token.</param>
+    /// <param name="change">Returns the write to submit, for example with another token. It may throw; then nothing is changed.</param>
+    /// <param name="withOrphans">Whether to select orphans if no other write matches.</param>
     /// <returns>Why that is not possible, or null.</returns>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public Failure? Retry(string database, string? id, Func<OfflineWrite, OfflineWrite> change)
+    public Failure? Retry(string database, string? id, Func<OfflineWrite, OfflineWrite> change, bool withOrphans = false)
     {
         lock (_lock)
         {
-            var writes = Select(database, id);
+            var writes = Select(database, id, withOrphans);
             if (Array.TrueForAll(writes, write => write.Conflict is null))
             {
                 return Refuse(
@@ -178,7 +201,12 @@ internal sealed class Outbox : IDisposable
                 );
             }
 
-            Change([.. writes.Select(change).Select(write => write.Conflict is null ? write : Renumber(write))], []);
+            if (Array.Find(writes, write => write.IsOrphan && Find(database, write.Id) is not null) is { } twin)
+            {
+                return new(FailureCode.Conflict, $"The id \"{twin.Id}\" belongs to another write in the outbox. Nothing was done.");
+            }
+
+            Move(writes, [.. writes.Select(change).Select(write => write.Conflict is null ? write : Renumber(write))]);
             Rearranged?.Invoke(database);
             return null;
         }
@@ -193,13 +221,16 @@ internal sealed class Outbox : IDisposable
 
     /// <summary>Deletes writes that were certainly not executed: conflicts, and those that wait behind one.</summary>
     /// <param name="id">One write; null for all such writes of the database.</param>
+    /// <param name="withOrphans">Whether to select orphans if no other write matches.</param>
     /// <returns>Why that is not possible, or null.</returns>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public Failure? Discard(string database, string? id)
+    public Failure? Discard(string database, string? id, bool withOrphans = false)
     {
         lock (_lock)
         {
-            var (selected, queue) = (Select(database, id), _queues.GetValueOrDefault(database));
+            var selected = Select(database, id, withOrphans);
+            var name = selected.FirstOrDefault()?.Queue ?? database;
+            var queue = _queues.GetValueOrDefault(name);
             OfflineWrite[] writes = [.. selected.Where(write => write.Conflict is not null || IsBlocked(queue!))];
             if (writes.Length == 0 || ((queue!.HasDoubts || queue.IsSending) && Array.Exists(writes, write => write.Conflict is null)))
             {
@@ -213,7 +244,7 @@ internal sealed class Outbox : IDisposable
             }
 
             Change([], writes);
-            RemoveIfUnused(database);
+            RemoveIfUnused(name);
             Rearranged?.Invoke(database);
             return null;
         }
@@ -246,6 +277,7 @@ internal sealed class Outbox : IDisposable
     {
         lock (_lock)
         {
+            SetOrphansAside(database);
             if (_queues.GetValueOrDefault(database) is not { } queue || !IsDue(queue))
             {
                 return null;
@@ -307,14 +339,20 @@ internal sealed class Outbox : IDisposable
     /// <param name="rejected">The next write, with its conflict; null if it was not rejected for good.</param>
     /// <param name="obstacle">Why the round must be repeated, or null.</param>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public void EndRound(string database, IEnumerable<OfflineWrite> committed, OfflineWrite? rejected, Failure? obstacle)
+    public void EndRound(string database, IReadOnlyList<OfflineWrite> committed, OfflineWrite? rejected, Failure? obstacle)
     {
         lock (_lock)
         {
             var queue = _queues[database];
+
+            // Their database was dropped during the round, but after their commit.
+            var orphans = committed
+                .Where(write => !queue.Writes.ContainsKey(write.Position))
+                .SelectMany(write => _queues.Values.Select(other => other.Writes.GetValueOrDefault(write.Position)));
+            Move([.. orphans.OfType<OfflineWrite>()], []);
             Settle(
                 database,
-                [.. committed.Select(write => queue.Writes[write.Position])],
+                [.. committed.Select(write => queue.Writes.GetValueOrDefault(write.Position)).OfType<OfflineWrite>()],
                 rejected is not null && queue.Writes.TryGetValue(rejected.Position, out var kept)
                     ? [kept with { Conflict = rejected.Conflict }]
                     : []
@@ -373,16 +411,49 @@ internal sealed class Outbox : IDisposable
         }
     }
 
-    private void Change(OfflineWrite[] saved, OfflineWrite[] deleted)
+    /// <summary>
+    /// Makes the writes to an earlier database of this name orphans. Every use of a queue begins with this, so the clients of the next
+    /// database, who may be another tenant, never get these writes as their own.
+    /// </summary>
+    private void SetOrphansAside(string database)
+    {
+        if (_queues.GetValueOrDefault(database) is not { } queue)
+        {
+            return;
+        }
+
+        foreach (var id in queue.DatabaseIds.Keys.ToList())
+        {
+            if (FindLoss(database, id) is { } loss)
+            {
+                OfflineWrite[] writes = [.. queue.Writes.Values.Where(write => write.DatabaseId == id)];
+                Move(writes, [.. writes.Select(write => write.ToOrphan(loss))]);
+                Rearranged?.Invoke(database);
+                Orphaned?.Invoke(writes[0]);
+            }
+        }
+    }
+
+    /// <summary>Replaces writes with versions that may belong to other queues, or deletes them if there are none.</summary>
+    private void Move(OfflineWrite[] old, OfflineWrite[] saved)
+    {
+        if (old.Length > 0)
+        {
+            Change(saved, saved.Length == 0 ? old : [], replaced: old);
+            old.Select(write => write.Queue).Distinct().ToList().ForEach(RemoveIfUnused);
+        }
+    }
+
+    private void Change(OfflineWrite[] saved, OfflineWrite[] deleted, OfflineWrite[]? replaced = null)
     {
         _ = Guard(() =>
         {
             _store.Save(saved, deleted);
             return true;
         });
-        foreach (var write in saved.Concat(deleted))
+        foreach (var write in replaced ?? saved.Concat(deleted))
         {
-            if (_queues[write.Database] is var queue && queue.Writes.Remove(write.Position, out var old))
+            if (_queues[write.Queue] is var queue && queue.Writes.Remove(write.Position, out var old))
             {
                 queue.ById.Remove(old.Id);
                 queue.Unsettled.Remove(old.Number);
@@ -397,7 +468,7 @@ internal sealed class Outbox : IDisposable
 
     private void Insert(OfflineWrite write)
     {
-        var queue = QueueOf(write.Database);
+        var queue = QueueOf(write.Queue);
         queue.Writes.Add(write.Position, write);
         queue.ById.Add(write.Id, write);
         if (write.Conflict is null)
@@ -414,6 +485,11 @@ internal sealed class Outbox : IDisposable
     {
         var waiting = write.Conflict is null ? count : 0;
         queue.WaitingCount += waiting;
+        if (!write.IsOrphan && (queue.DatabaseIds[write.DatabaseId] = queue.DatabaseIds.GetValueOrDefault(write.DatabaseId) + count) == 0)
+        {
+            queue.DatabaseIds.Remove(write.DatabaseId);
+        }
+
         Totals = new(Totals.WaitingCount + waiting, Totals.ConflictCount + count - waiting, _size.Bytes);
     }
 
@@ -439,10 +515,16 @@ internal sealed class Outbox : IDisposable
         return (id, number);
     }
 
-    private OfflineWrite[] Select(string database, string? id) =>
-        id is null ? [.. _queues.GetValueOrDefault(database)?.Writes.Values.AsEnumerable() ?? []]
-        : Find(database, id) is { } write ? [write]
-        : [];
+    /// <summary>The matching writes of one queue: the database's own, or else those of an earlier one with its name.</summary>
+    private OfflineWrite[] Select(string database, string? id, bool withOrphans)
+    {
+        SetOrphansAside(database);
+        return _queues
+            .Where(q => q.Key == database || (withOrphans && q.Key.StartsWith($"{database}/", StringComparison.Ordinal)))
+            .Select(q => q.Value.Writes.Values.Where(write => id is null || write.Id == id).ToArray())
+            .FirstOrDefault(writes => writes.Length > 0)
+            ?? [];
+    }
 
     private static Failure Refuse(OfflineWrite[] selected, string database, string? id, string reason) =>
         selected.Length > 0
@@ -475,6 +557,9 @@ internal sealed class Outbox : IDisposable
         public SortedDictionary<long, OfflineWrite> Writes { get; } = [];
 
         public Dictionary<string, OfflineWrite> ById { get; } = [];
+
+        /// <summary>The number of writes for each <see cref="OfflineWrite.DatabaseId"/>, without orphans.</summary>
+        public Dictionary<string, int> DatabaseIds { get; } = [];
 
         /// <summary>The numbers of the waiting writes, and of those that have only begun, with what the replica had seen then.</summary>
         public SortedDictionary<long, long> Unsettled { get; } = [];

@@ -3,6 +3,7 @@ using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Statements;
+using DistDb.Node.Database.Writes;
 using DistDb.Node.Platform;
 using Microsoft.Data.Sqlite;
 
@@ -12,7 +13,7 @@ namespace DistDb.Node.Replication.Offline;
 /// The outbox in a SQLite file, which is created for the first offline write. Not thread safe.
 /// <code>
 /// outbox  id, first number of the last reservation
-/// writes  position, id, command (LogCommandCodec), results (ResultCodec), entry, timeout in ms, token hash, id of the database,
+/// writes  position, id, command (LogCommandCodec), results (ResultCodec), entry, timeout in ms, start of the token hash, id of the database,
 ///         and for a conflict: its time in ms, FailureCode, detail, SQLite's code, statement
 /// </code>
 /// </summary>
@@ -86,7 +87,7 @@ internal sealed class OutboxFile(string path) : IOutboxStore
             ResultCodec.Encode(write.Results).ToArray(),
             write.Index.Value,
             (long)write.Timeout.TotalMilliseconds,
-            write.TokenHash.ToArray(),
+            Convert.FromHexString(write.Command.TokenId ?? ""),
             write.DatabaseId,
             write.Conflict?.Time.ToUnixTimeMilliseconds(),
             (int?)failure?.Code,
@@ -99,12 +100,20 @@ internal sealed class OutboxFile(string path) : IOutboxStore
     private static OfflineWrite ToWrite(SqliteDataReader row)
     {
         var command = new WireReader((byte[])row[2]);
-        return new(row.GetString(1), LogCommandCodec.ReadCommand(ref command), ResultCodec.Decode((byte[])row[3]))
+        var tokenId = (byte[])row[6] is [_, ..] hash ? StoredToken.IdOf(hash) : null;
+        return new(
+            row.GetString(1),
+            LogCommandCodec.ReadCommand(ref command) with
+            {
+                TokenId = tokenId,
+            },
+            ResultCodec.Decode((byte[])row[3])
+        )
         {
             Position = row.GetInt64(0),
             Index = new(row.GetInt64(4)),
             Timeout = TimeSpan.FromMilliseconds(row.GetInt64(5)),
-            TokenHash = (byte[])row[6],
+
             DatabaseId = row.GetString(7),
             Conflict = row.IsDBNull(8)
                 ? null

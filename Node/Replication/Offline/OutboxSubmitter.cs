@@ -30,11 +30,6 @@ internal sealed partial class OutboxSubmitter(
             + "Check whether the data already has it before you retry it."
     );
 
-    private static readonly Failure _dropped = new(
-        FailureCode.NoSuchDatabase,
-        "The write's database was dropped. To keep the write, create or restore the database before you retry it."
-    );
-
     private readonly Dictionary<string, Task> _rounds = [];
 
     // The database whose round has begun last. They take turns in the order of their names.
@@ -61,6 +56,9 @@ internal sealed partial class OutboxSubmitter(
         }
     }
 
+    /// <summary>Logs the first of some writes that have become orphans.</summary>
+    public void ReportOrphan(OfflineWrite write) => LogConflict(write.Id, write.Database, Outbox.Dropped.Detail.TrimEnd('.'));
+
     /// <summary>Whether the same write may succeed later, without anybody's help.</summary>
     /// <param name="isFirst">Whether it had its whole time limit, because no other write of its batch ran before it.</param>
     private static bool IsTemporary(Failure failure, bool isFirst) =>
@@ -82,19 +80,21 @@ internal sealed partial class OutboxSubmitter(
             return;
         }
 
+        var databaseId = host.IdOf(database);
         var answer = await host.QueueAsync(fence, requestTimeout).ConfigureAwait(InContext);
         var (committed, failed, failure) = answer is WriteResult.Done { Results: [var receipts] }
             ? await SendAsync(outbox.Reconcile(fence, OutboxReceipts.Of(receipts), time.GetUtcNow())).ConfigureAwait(InContext)
             : ([], null, ((WriteResult.NotDone)answer).Failure);
-        if (failed is null && failure?.Code == FailureCode.NoSuchDatabase)
+        // A later database with this name may already have writes here.
+        if (failed is null && failure?.Code == FailureCode.NoSuchDatabase && databaseId == host.IdOf(database))
         {
-            (failed, failure) = (outbox.FindNext(database), _dropped);
+            (failed, failure) = (outbox.FindNext(database), Outbox.Dropped);
         }
 
         if (failed is not null && !IsTemporary(failure!, isFirst: committed.Count == 0))
         {
             outbox.EndRound(database, committed, failed with { Conflict = new(failure!, time.GetUtcNow()) }, obstacle: null);
-            LogConflict(failed.Id, database, failure!.Detail.TrimEnd('.'));
+            LogConflict(failed.Id, database, failure!.ToLogText().TrimEnd('.'));
             return;
         }
 
@@ -105,16 +105,16 @@ internal sealed partial class OutboxSubmitter(
         }
     }
 
-    /// <summary>Sends a batch, up to a write whose database or token is no longer the same.</summary>
+    /// <summary>Sends a batch, up to a write whose database is no longer the same.</summary>
     /// <returns>The writes before the first that has failed, and that one with its error.</returns>
     private async Task<(List<OfflineWrite> Committed, OfflineWrite? Failed, Failure? Failure)> SendAsync(List<OfflineWrite> batch)
     {
         List<Task<WriteResult>> answers = [];
         foreach (var write in batch)
         {
-            if ((write.DatabaseId == host.IdOf(write.Database) ? host.Authorize(write) : _replaced) is { } refusal)
+            if (write.DatabaseId != host.IdOf(write.Database))
             {
-                answers.Add(Task.FromResult<WriteResult>(new WriteResult.NotDone(refusal)));
+                answers.Add(Task.FromResult<WriteResult>(new WriteResult.NotDone(_replaced)));
                 break;
             }
 

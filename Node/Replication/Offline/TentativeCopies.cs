@@ -254,6 +254,7 @@ internal sealed class TentativeCopies(
 
         bool MayLag(Copy copy) =>
             copy.Index >= minIndex
+            && copy.Index.Value >= databases.CreationOf(database)
             && !copy.ReusedUntil.HasPassed
             && outbox.CountWaiting(database) is > 0 and var count
             && (count > FewWritesMax || databases.ByteCount(database) > SmallBytesMax);
@@ -278,7 +279,7 @@ internal sealed class TentativeCopies(
     private async Task<Copy> RenewAsync(string database, Slot slot)
     {
         slot.DeleteCopy();
-        var (started, revision) = (time.GetTimestamp(), slot.Revision);
+        var (started, revision, creation) = (time.GetTimestamp(), slot.Revision, databases.CreationOf(database));
 
         // Before the copy, so that a write which is committed in between is in both. Its receipt shows that.
         var writes = outbox.List(name => name == database).SelectMany(queue => queue.Writes).Where(write => write.Conflict is null);
@@ -289,7 +290,7 @@ internal sealed class TentativeCopies(
             LogIndex index;
             using (var content = await pinner.PinAsync(database, hasInternals: true, stopping).ConfigureAwait(false))
             {
-                if (content is not { Names.Count: 1 })
+                if (content is not { Names.Count: 1 } || databases.CreationOf(database) != creation)
                 {
                     throw new IOException("The database is being changed or replaced.");
                 }

@@ -30,7 +30,8 @@ internal sealed class ReadService(
     NodeAvailability availability,
     TimeProvider time,
     RequestMeter meter,
-    RunningReads running
+    RunningReads running,
+    Authority authority
 )
 {
     /// <summary>
@@ -58,7 +59,13 @@ internal sealed class ReadService(
             return await QueryAsync(database, statement, consistency, limits, read: null, cancellationToken).ConfigureAwait(false);
         }
 
+        if (authority.Check(limits.Caller, database, limits.AsOf) is { } refusal)
+        {
+            return new QueryResult.NotDone(refusal);
+        }
+
         var read = running.Begin(database, statement.Sql, limits.Caller, cancellationToken);
+        read.Database = authority.IdOf(database);
         QueryResult? result = null;
         try
         {
@@ -66,7 +73,7 @@ internal sealed class ReadService(
         }
         catch (OperationCanceledException) when (read.IsCancelled)
         {
-            return result = new QueryResult.NotDone(ActivityItem.Cancellation("query"));
+            return result = new QueryResult.NotDone(authority.Check(limits.Caller) ?? ActivityItem.Cancellation("query"));
         }
         finally
         {
@@ -99,6 +106,9 @@ internal sealed class ReadService(
             return new QueryResult.NotDone(failure);
         }
 
+        // Only now, because the client may wait for a database that this node did not have yet.
+        var id = authority.IdOf(database);
+        read?.Database = id;
         var (copy, index, uncopied) = consistency.IsTentative
             ? await copies.LeaseAsync(database, consistency.MinIndex, deadline, cancellationToken).ConfigureAwait(false)
             : (null, position.AppliedOf(database), null);
@@ -117,12 +127,14 @@ internal sealed class ReadService(
                 cancellationToken
             )
             .ConfigureAwait(false);
-        if (outcome is null || !health.Current.CanServe)
+        var refusal = authority.Check(limits.Caller, database, limits.AsOf ?? id?.Creation);
+        if (refusal is not null || outcome is null || !health.Current.CanServe)
         {
-            // The content was found to be bad in the meantime.
+            // The token or the database has ended in the meantime, or the content was found to be bad.
+
             (outcome as ReadOutcome.RowsBegun)?.Rest.Dispose();
             lease?.Dispose();
-            return new QueryResult.NotDone(availability.Unavailable());
+            return new QueryResult.NotDone(refusal ?? availability.Unavailable());
         }
 
         if (outcome is ReadOutcome.RowsRead or ReadOutcome.RowsBegun)

@@ -35,6 +35,10 @@ internal sealed class Transaction : IDisposable
     private Reading? _reading;
     private (NodeId Leader, Term Term)? _leader;
     private long? _basis;
+
+    // The database that it belongs to; null until this node has it.
+    private DatabaseId? _database;
+    private long? _asOf;
     private int _number;
     private TimeSpan _leaderTime;
     private int _isEnded;
@@ -50,6 +54,7 @@ internal sealed class Transaction : IDisposable
         _owner = owner;
         _desk = desk;
         _options = options;
+        _asOf = options.AsOf;
         _begunAt = owner.Time.GetTimestamp();
         _progress = new("BEGIN", ActivityItem.Idle, _begunAt);
     }
@@ -89,7 +94,14 @@ internal sealed class Transaction : IDisposable
         var deadline = _owner.Time.DeadlineAfter(limit);
         if (_options.BeginsOnLeader)
         {
-            if (_options.Mode == TransactionMode.Concurrent || isStatementNext)
+            // Otherwise the leader chooses the database at once. It may know a newer one than this node.
+            if (_options.Mode == TransactionMode.Concurrent && !isStatementNext)
+            {
+                Bind();
+                return null;
+            }
+
+            if (isStatementNext)
             {
                 return null;
             }
@@ -111,6 +123,7 @@ internal sealed class Transaction : IDisposable
             return Lose(behind);
         }
 
+        Bind();
         return _options.Mode == TransactionMode.ReadOnly
             ? await OpenSnapshotAsync(deadline, cancellationToken).ConfigureAwait(false)
             : null;
@@ -126,7 +139,7 @@ internal sealed class Transaction : IDisposable
     /// <param name="cancellationToken">Cancels the statement, and with it the transaction.</param>
     public async Task<StepOutcome> RunAsync(Statement statement, TimeSpan limit, CancellationToken cancellationToken)
     {
-        if (IsOver)
+        if (IsOver || Authorize() is not null)
         {
             return new(null, _loss ?? new(FailureCode.NoSuchTransaction, "The transaction has ended."), IsOver: true);
         }
@@ -134,11 +147,16 @@ internal sealed class Transaction : IDisposable
         var started = Enter(ActivityItem.Running, statement.Sql);
         var outcome = await ExecuteAsync(statement, limit, cancellationToken).ConfigureAwait(false);
         var time = _owner.Time.GetElapsedTime(started, Enter(ActivityItem.Idle, statement.Sql));
-        _owner.Statistics.Add(
-            _options.Database,
-            statement.Sql,
-            StatementCall.Of(time, outcome.Result is { } result ? [result] : [], outcome.Failure)
-        );
+        _database ??= outcome.Failure is null ? _owner.Authority.IdOf(_options.Database) : null;
+        if (_database is { } database)
+        {
+            _owner.Statistics.Add(
+                database,
+                statement.Sql,
+                StatementCall.Of(time, outcome.Result is { } result ? [result] : [], outcome.Failure)
+            );
+        }
+
         return outcome;
     }
 
@@ -163,6 +181,7 @@ internal sealed class Transaction : IDisposable
                 (long)_owner.Time.GetElapsedTime(_begunAt).TotalMilliseconds
             )
             {
+                TokenId = _options.Token?.Id,
                 State = state,
                 WaitsFor = state switch
                 {
@@ -181,6 +200,19 @@ internal sealed class Transaction : IDisposable
             return _progress.State != ActivityItem.Committing
                 && Lose(ActivityItem.Cancellation("transaction")).Code == FailureCode.Cancelled;
         }
+    }
+
+    /// <summary>The error for a transaction whose token or database has ended.</summary>
+    internal static Failure RolledBack(Failure refusal) => refusal with { Detail = $"{refusal.Detail} The transaction was rolled back." };
+
+    /// <summary>Ties the transaction to the database that has its name now.</summary>
+    private void Bind() => _asOf ??= _owner.Authority.CreationOf(_options.Database);
+
+    /// <summary>Ends the transaction if its token or its database has ended. Returns the reason, or null.</summary>
+    private Failure? Authorize()
+    {
+        _database ??= _owner.Authority.IdOf(_options.Database);
+        return _owner.Authority.Check(_options.Caller, _options.Database, _asOf) is { } refusal ? Lose(RolledBack(refusal)) : null;
     }
 
     /// <summary>Changes what operators see, and returns the timestamp.</summary>
@@ -250,6 +282,11 @@ internal sealed class Transaction : IDisposable
         CancellationToken cancellationToken
     )
     {
+        if (Authorize() is { } refusal)
+        {
+            return (null, refusal);
+        }
+
         if (_leader is not null && !IsOver)
         {
             var outcome = await SendAsync(statement, _owner.Time.DeadlineAfter(limit), cancellationToken, describes: true)
@@ -262,9 +299,10 @@ internal sealed class Transaction : IDisposable
             return (reading.Snapshot.Describe(statement.Sql, out var failure), failure);
         }
 
-        return await _owner
+        var described = await _owner
             .Reads.DescribeAsync(_options.Database, statement.Sql, _owner.Time.DeadlineAfter(limit), cancellationToken)
             .ConfigureAwait(false);
+        return Authorize() is { } ended ? (null, ended) : described;
     }
 
     /// <summary>Commits the transaction without an idempotency key.</summary>
@@ -300,13 +338,11 @@ internal sealed class Transaction : IDisposable
             IsTransaction = true,
             Interactive = new(_id),
             IdempotencyKey = key,
-            Role = _options.Role,
-            Client = _options.Client,
-            Token = _options.Token?.Name,
+            Caller = _options.Caller,
         };
 
         // The leader compares the results, executes the statements again, and also records their changes.
-        limit += _options.Role.MayTakeLong() ? CommitTimeFactor * _leaderTime : TimeSpan.Zero;
+        limit += _options.MayTakeLong ? CommitTimeFactor * _leaderTime : TimeSpan.Zero;
         var result = await _owner.CommitAsync(commit, limit, cancellationToken).ConfigureAwait(false);
         switch (result)
         {
@@ -377,7 +413,7 @@ internal sealed class Transaction : IDisposable
     /// <summary>Reads from the snapshot. The client is not idle meanwhile.</summary>
     private async Task<ReadOutcome> ReadAsync(Reading reading, Statement statement, Deadline deadline, CancellationToken cancellationToken)
     {
-        var (left, mayTakeLong, started) = (End.Remaining, _options.Role.MayTakeLong(), _owner.Time.GetTimestamp());
+        var (left, mayTakeLong, started) = (End.Remaining, _options.MayTakeLong, _owner.Time.GetTimestamp());
         Idle = deadline.Plus(_owner.Limits.Idle);
         End = mayTakeLong && left > TimeSpan.Zero ? deadline.Plus(left) : End;
         try
@@ -398,6 +434,7 @@ internal sealed class Transaction : IDisposable
     {
         Touch();
         End = _owner.Time.DeadlineAfter(_owner.Limits.Timeout);
+        Bind();
         var (snapshot, lease, refusal) = await _owner
             .Reads.OpenSnapshotAsync(_options.Database, deadline, cancellationToken)
             .ConfigureAwait(false);
@@ -407,8 +444,9 @@ internal sealed class Transaction : IDisposable
         }
 
         Interlocked.Exchange(ref _reading, new(snapshot!, lease!));
-        if (!IsOver)
+        if (!IsOver && Authorize() is null)
         {
+            Bind();
             return null;
         }
 
@@ -470,15 +508,10 @@ internal sealed class Transaction : IDisposable
                         return new(null, _loss ?? Lost(), IsOver: true);
                     }
 
-                    start = new(
-                        _options.Database,
-                        _options.Role,
-                        _options.Client,
-                        _options.Token?.Name,
-                        _options.WithoutForeignKeys,
-                        _basis
-                    )
+                    start = new(_options.Database, _options.Caller, _options.WithoutForeignKeys, _basis)
                     {
+                        AsOf = _asOf,
+                        MayTakeLong = _options.MayTakeLong,
                         IsConcurrent = _options.Mode != TransactionMode.Immediate,
                         HidesIds = _options.HidesIds,
                         Reads = _reads,

@@ -24,6 +24,7 @@ internal sealed class TransactionManager(
     WriteQueue queue,
     WriteScheduler scheduler,
     AppliedState applied,
+    Authority authority,
     TransactionLimits limits,
     NodeInstruments instruments,
     TimeProvider time,
@@ -102,18 +103,30 @@ internal sealed class TransactionManager(
                 "transaction",
                 start.Database,
                 ActivityItem.Shorten(entry.Sql ?? "BEGIN"),
-                start.Token,
-                start.Client,
+                start.Caller.Token,
+                start.Caller.Client,
                 entry.Transaction.Origin.Value,
                 AgeMs: 0
-            ).WaitingFor(blocker),
+            )
+            {
+                TokenId = start.Caller.TokenId,
+            }.WaitingFor(blocker),
         ];
     }
 
     /// <summary>Ends the transactions that have reached a deadline. Called every few dozen milliseconds.</summary>
-    public void Sweep() =>
+    /// <param name="mayAuthorize">Whether to end those whose callers are no longer accepted, too.</param>
+    public void Sweep(bool mayAuthorize) =>
         Change(() =>
         {
+            foreach (var transaction in mayAuthorize ? _all.Values.Where(t => !t.IsCommitting).ToList() : [])
+            {
+                if (authority.Check(transaction.Start.Caller) is { } refusal)
+                {
+                    Abort(transaction, refusal);
+                }
+            }
+
             _all.Values.Where(IsDue).ToList().ForEach(Expire);
             foreach (
                 var transaction in _all.Values.Where(t => t is { Request: not null, QueuedUntil: not null } && !_conflicts.MustWait(t))
@@ -245,14 +258,7 @@ internal sealed class TransactionManager(
                     FailureCode.TransactionLost,
                     $"The database \"{database}\" was dropped or replaced in the meantime. The transaction was rolled back; begin it again."
                 );
-                if (transaction.Request is null)
-                {
-                    End(transaction, reason);
-                }
-                else
-                {
-                    Answer(transaction, null, reason, isOver: true);
-                }
+                Abort(transaction, reason);
             }
         });
 
@@ -458,8 +464,7 @@ internal sealed class TransactionManager(
     }
 
     private Failure? Refusal(TransactionStart start) =>
-        applied.Rules.RefusalOf(start.Client, start.Token) is { } refusal ? refusal
-        : start.Database == DatabaseName.Cluster ? DatabaseSet.NoSuchDatabase(start.Database)
+        start.Database == DatabaseName.Cluster ? DatabaseSet.NoSuchDatabase(start.Database)
         : !SharedLimit.Allows(limits.CountMax, _all.Count, CountOfShare(start), 1)
             ? new(
                 FailureCode.Overloaded,
@@ -469,12 +474,17 @@ internal sealed class TransactionManager(
         : null;
 
     private int CountOfShare(TransactionStart start) =>
-        SharedLimit.ShareOf(start.Token, start.Role) is { } share ? _all.Values.Count(t => t.Start.Token == share) : 0;
+        start.Caller.Share is { } share ? _all.Values.Count(t => t.Start.Caller.Share == share) : 0;
 
     /// <summary>Executes a request without the lock.</summary>
     private StepOutcome Execute(LeaderTransaction transaction, TransactionRequest request, bool hasTurn, CancellationToken interruption)
     {
         var start = transaction.Start;
+        if (authority.Check(start.Caller, start.Database, start.AsOf) is { } refusal)
+        {
+            return new(null, refusal, IsOver: true);
+        }
+
         if (!databases.Names.Contains(start.Database))
         {
             return new(null, DatabaseSet.NoSuchDatabase(start.Database), IsOver: true);
@@ -498,8 +508,8 @@ internal sealed class TransactionManager(
 
         content.Master = request.Via == applied.Rules.Master ? request.Via.Value.Value : content.Master;
         var rights = new WriteRights(
-            applied.Rules.MayChangeSchema(content.Master ?? transaction.Origin.Value, start.Client),
-            start.Role,
+            applied.Rules.MayChangeSchema(content.Master ?? transaction.Origin.Value, start.Caller.Client),
+            start.Caller.Role,
             limits.ResultBytesMax
         )
         {
@@ -510,7 +520,7 @@ internal sealed class TransactionManager(
         var outcome = request.Describes
             ? databases.Describe(start.Database, content, statement, rights, limit)
             : databases.Step(start.Database, content, statement, rights, limit);
-        if (start.Role.MayTakeLong())
+        if (start.MayTakeLong)
         {
             // Its statements have their own limits, so only the time between them counts.
             transaction.End = time.DeadlineAfter(left);
@@ -550,6 +560,19 @@ internal sealed class TransactionManager(
         }
 
         Reply(transaction.Origin, reply);
+    }
+
+    /// <summary>Ends a transaction, and answers its request if it has one.</summary>
+    private void Abort(LeaderTransaction transaction, Failure reason)
+    {
+        if (transaction.Request is null)
+        {
+            End(transaction, reason);
+        }
+        else
+        {
+            Answer(transaction, null, reason, isOver: true);
+        }
     }
 
     private bool IsDue(LeaderTransaction transaction) =>

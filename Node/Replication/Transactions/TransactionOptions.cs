@@ -26,6 +26,15 @@ internal sealed record TransactionOptions
     /// <summary>The client's token, or null.</summary>
     public StoredToken? Token { get; init; }
 
+    /// <summary>The client and its token.</summary>
+    public Caller Caller => StoredToken.CallerOf(Client, Token);
+
+    /// <inheritdoc cref="StoredToken.MayTakeLong"/>
+    public bool MayTakeLong => Token?.MayTakeLong ?? true;
+
+    /// <summary>See <see cref="WriteCommand.AsOf"/>; null for the database that has the name when the transaction begins.</summary>
+    public long? AsOf { get; init; }
+
     /// <summary>The client's permissions.</summary>
     public TokenRole Role => Token?.Role ?? TokenRole.Admin;
 

@@ -18,7 +18,7 @@ internal sealed class TransactionRegistry(
     ReadBarrier barrier,
     WriteService writer,
     ReplicaPosition position,
-    TokenDirectory tokens,
+    Authority authority,
     NodeAvailability availability,
     StatementStatistics statistics,
     TimeProvider time
@@ -41,6 +41,9 @@ internal sealed class TransactionRegistry(
 
     /// <inheritdoc cref="StatementStatistics"/>
     public StatementStatistics Statistics => statistics;
+
+    /// <inheritdoc cref="Writes.Authority"/>
+    public Authority Authority => authority;
 
     /// <summary>The open transactions.</summary>
     public IEnumerable<ActivityItem> List() => _transactions.Keys.Select(t => t.Describe(self)).OfType<ActivityItem>();
@@ -105,19 +108,14 @@ internal sealed class TransactionRegistry(
                 $"The transaction was not begun: {availability.DescribeQuorum()} Begin it again when more nodes are up; reads still work."
             );
 
-    /// <summary>Ends transactions that are past their deadline or whose token was revoked. Called every few dozen milliseconds.</summary>
+    /// <summary>Ends transactions that are past their deadline or whose token has ended. Called every few dozen milliseconds.</summary>
     public void Sweep()
     {
-        // While this node does not know the tokens, the leader checks the writes of its clients.
         foreach (var (transaction, _) in _transactions)
         {
-            var (client, token) = (transaction.Options.Client, transaction.Options.Token);
-            if (ClientAddress.NeedsToken(client) && tokens.Current?.StillAccepts(token, tokens.Now) == false)
+            if (authority.Check(transaction.Options.Caller) is { } refusal)
             {
-                var reason = token is null
-                    ? "The cluster now requires tokens."
-                    : $"The token \"{token.Name}\" was revoked or has expired, or one of its databases was dropped.";
-                transaction.Lose(new(FailureCode.TransactionLost, $"{reason} The transaction was rolled back."));
+                transaction.Lose(Transaction.RolledBack(refusal));
             }
         }
 

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Writes;
@@ -12,6 +13,9 @@ namespace DistDb.Node.Replication.Writes;
 /// <param name="Tokens">The tokens. While the databases are being replaced, the previous ones. Null until this node has had any.</param>
 internal sealed record WriteRules(ClusterPhase Phase, NodeId Master, SchemaPolicy SchemaPolicy, TokenSet? Tokens)
 {
+    /// <summary>The databases whose drop is committed, but which this node may still have. Later tokens are not meant for them.</summary>
+    public ImmutableHashSet<string> Dropping { get; init; } = [];
+
     /// <summary>Whether a client may change the schema.</summary>
     /// <param name="node">The node that it uses.</param>
     /// <param name="client">Its address, or <see cref="ClientAddress.Application"/>.</param>
@@ -25,25 +29,17 @@ internal sealed record WriteRules(ClusterPhase Phase, NodeId Master, SchemaPolic
                 (SetSchemaPolicyOperation set, _) => rules with { SchemaPolicy = set.Policy },
                 (RevokeTokenOperation revoke, { } all) => rules with { Tokens = new([.. all.Where(t => t.Name != revoke.Name)]) },
 
-                // Otherwise a revocation could leave none. A token for one database must wait: this node may still have an older one of
-                // that name.
-                (CreateTokenOperation { Databases.Count: 0 } create, { } all) => rules with
+                (DropDatabaseOperation drop, not null) when batch.Scope.Others.Contains(drop.Name) => rules with
+                {
+                    Tokens = rules.Tokens!.Without(drop.Name),
+                    Dropping = rules.Dropping.Add(drop.Name),
+                },
+                (CreateTokenOperation create, { } all) => rules with
                 {
                     Tokens = new([.. all.Append(StoredToken.Of(create, batch.TimeMs)).OrderBy(t => t.Name, StringComparer.Ordinal)]),
                 },
                 _ => rules,
             });
-
-    /// <summary>Why a client is no longer accepted, although its node has accepted it; or null.</summary>
-    /// <param name="client">Its address; null for the node itself.</param>
-    /// <param name="token">The name of its token, or null.</param>
-    public Failure? RefusalOf(string? client, string? token) =>
-        Tokens is not { All.Count: > 0 } ? null
-        : token is not null
-            ? Tokens.Contains(token) ? null
-                : new(FailureCode.Unauthorized, $"The token \"{token}\" was revoked. Nothing was done.")
-        : ClientAddress.NeedsToken(client) ? new(FailureCode.Unauthorized, "This cluster now requires a token. Nothing was done.")
-        : null;
 }
 
 /// <summary>The cluster's state as of its last applied entry. The cluster's lane changes it; any thread may read it.</summary>

@@ -29,6 +29,7 @@ internal sealed class BatchExecutor(
     WriteQueue queue,
     TransactionManager transactions,
     AppliedState applied,
+    Authority authority,
     WriteResponder responder,
     MemberDirectory directory,
     EntryClock clock,
@@ -245,14 +246,13 @@ internal sealed class BatchExecutor(
     }
 
     /// <summary>
-    /// Whether a token was revoked, or the master has changed, while a write ran that depends on it. Executed again, it fails at once.
+    /// Whether a token has ended, or the master has changed, while a write ran that depends on it. Executed again, it fails at once.
     /// </summary>
     private bool HasLostRights(Run run) =>
         applied.Rules is var rules
-        && rules != run.Rules
         && run.Batch.Succeeded.Select(s => s.Write)
             .Any(write =>
-                rules.RefusalOf(write.Command.Client, write.Command.Token) is not null
+                authority.Check(write.Command) is not null
                 || (
                     run.Batch.Transaction!.Writer.HasChangedSchema
                     && run.Rules.MayChangeSchema(write.SchemaNode, write.Command.Client)
@@ -474,17 +474,19 @@ internal sealed class BatchExecutor(
 
     /// <summary>Why the state of the cluster does not allow a write, or null.</summary>
     private Failure? RefusalOf(WriteCommand command, WriteRules rules) =>
-        command switch
+        authority.Check(command)
+        ?? command switch
         {
             { Operation: PromoteOperation { Node: var candidate } } => RefusalToPromote(new(candidate)),
-            { Client: not null } when rules.Phase == ClusterPhase.Restoring => NodeAvailability.Restoring,
+            { Client: not null, Operation: null or CreateDatabaseOperation or DropDatabaseOperation or LoadDatabaseOperation }
+                when rules.Phase == ClusterPhase.Restoring => NodeAvailability.Restoring,
 
             // A late step of the first restore would overwrite the writes of clients.
             _ when command.Database == DatabaseName.RestoreMarker && rules.Phase != ClusterPhase.Restoring => new(
                 FailureCode.Conflict,
                 "The cluster is no longer new. Nothing was changed."
             ),
-            _ => rules.RefusalOf(command.Client, command.Token),
+            _ => null,
         };
 
     private Failure? RefusalToPromote(NodeId candidate)

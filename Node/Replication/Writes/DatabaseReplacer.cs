@@ -112,7 +112,8 @@ internal sealed class DatabaseReplacer(
 
             try
             {
-                databases.Replace(snapshot.Folder, snapshot.Index.Value);
+                // The old tokens must not give access to the new files.
+                databases.Replace(snapshot.Folder, snapshot.Index.Value, opened: () => applied.Refresh(clusterId: null));
             }
             catch (StorageFailedException e) when (e.IsDamage)
             {

@@ -182,6 +182,11 @@ internal sealed class EntryApplier(
         {
             applied.Refresh(transaction.IsBootstrap ? databases.Cluster.Id : null);
         }
+
+        if (transaction.Operation?.Operation is DropDatabaseOperation drop)
+        {
+            instruments.ForgetDatabase(drop.Name);
+        }
     }
 
     /// <summary>Reports executed entries to the scheduler. Only the last one has results that clients of this node wait for.</summary>

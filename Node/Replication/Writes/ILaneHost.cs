@@ -19,7 +19,8 @@ internal interface ILaneHost
     EntryScope? ScopeOf(Entry entry);
 
     /// <summary>An entry of the cluster's lane is committed. No lane has committed a later one to its file.</summary>
-    void Dispatching(Entry entry);
+    /// <returns>Its write if that changes tokens, which takes effect now, before the entry is applied; otherwise null.</returns>
+    WriteId? Dispatching(Entry entry);
 
     /// <summary>Starts a thread that performs steps as a new <see cref="Worker"/>.</summary>
     void StartWorker();

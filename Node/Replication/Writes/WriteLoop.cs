@@ -69,11 +69,12 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
             replayed
         );
         var time = options.TimeProvider;
+        Authority = new(applied, databases, time);
         _queue = new(options.Writes, time, pending.Dropped);
         var checkpoints = new CheckpointSchedule(options.Log, changedMax: 2 * databases.Options.OpenDatabasesMax, time);
         Scheduler = new(_queue, pending, position, health, log, checkpoints, this, _parallelMax, time);
         _responder = new(folder.Node, transport, pending, events);
-        _transactions = new(databases, _queue, Scheduler, applied, options.Transactions, instruments, time, _responder.Reply)
+        _transactions = new(databases, _queue, Scheduler, applied, Authority, options.Transactions, instruments, time, _responder.Reply)
         {
             OriginOf = node => node == folder.Node ? default : OriginState.Of(node, transport, raft, options.Transactions),
             NextTimeMs = () => clock.Next(databases.LastTimeMs),
@@ -87,6 +88,7 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
             _queue,
             _transactions,
             applied,
+            Authority,
             _responder,
             directory,
             clock,
@@ -125,6 +127,9 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
     /// <summary>The cluster's state as of its last applied entry.</summary>
     public AppliedState Applied { get; }
 
+    /// <inheritdoc cref="Writes.Authority"/>
+    public Authority Authority { get; }
+
     /// <summary>At the leader, the number and approximate bytes of writes that wait to be executed; zero at other nodes.</summary>
     public (int Writes, long Bytes) QueueSize => _queue.Size;
 
@@ -146,6 +151,8 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
             _transactions.CommitArrived(commit.Transaction, TimeSpan.FromMilliseconds(write.RemainingMs));
         }
 
+        // While it waits, its database may be dropped, and the name given to another tenant.
+        write = write.Command.AsOf is null ? write with { Command = write.Command with { AsOf = _log.LastIndex.Value } } : write;
         if (Scheduler.Enqueue(write) is { } refusal)
         {
             _responder.Refuse(write.Command.Id, write.Term, refusal);
@@ -153,7 +160,11 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
     }
 
     /// <inheritdoc cref="TransactionManager.Receive"/>
-    public void Enqueue(NodeId from, TransactionRequest request) => _transactions.Receive(from, request);
+    public void Enqueue(NodeId from, TransactionRequest request) =>
+        _transactions.Receive(
+            from,
+            request.Start is { AsOf: null } start ? request with { Start = start with { AsOf = _log.LastIndex.Value } } : request
+        );
 
     /// <inheritdoc cref="WriteScheduler.LeadershipChanged"/>
     public void LeadershipChanged(Leadership leadership)
@@ -171,15 +182,17 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
     /// <summary>On the leader, the databases in which something has waited for a second. Thread safe.</summary>
     public List<BlockedWrites> FindBlocked() => _queue.FindBlocked(TimeSpan.FromSeconds(1));
 
-    /// <summary>Ends the writes and transactions that have timed out, even while their lanes are busy. Thread safe.</summary>
+    /// <summary>Ends the writes and transactions whose time or token has ended, even while their lanes are busy. Thread safe.</summary>
     public void Sweep()
     {
-        foreach (var (id, term, failure) in Scheduler.Sweep(_log.EntryBytes))
+        var mayAuthorize = Scheduler.MayAuthorize;
+        var ended = mayAuthorize ? _queue.RefuseEnded(Authority.Check) : [];
+        foreach (var (id, term, failure) in ended.Concat(Scheduler.Sweep(_log.EntryBytes)))
         {
             _responder.Refuse(id, term, failure);
         }
 
-        _transactions.Sweep();
+        _transactions.Sweep(mayAuthorize);
     }
 
     /// <summary>Ends <see cref="RunAsync"/> as soon as the files contain all writes that this node has acknowledged. Thread safe.</summary>
@@ -204,11 +217,11 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
 
     EntryScope? ILaneHost.ScopeOf(Entry entry) => entry.ReadScope();
 
-    void ILaneHost.Dispatching(Entry entry)
+    WriteId? ILaneHost.Dispatching(Entry entry)
     {
         if (entry.ReadCommand() is not WriteBatch batch)
         {
-            return;
+            return null;
         }
 
         Applied.Anticipate(entry.Index, batch);
@@ -216,6 +229,8 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
         {
             _events.ComparisonCommitted(entry.Index, compare);
         }
+
+        return batch.Writes is [{ Command: { Operation: CreateTokenOperation or RevokeTokenOperation, Id: var id } }] ? id : null;
     }
 
     void ILaneHost.StartWorker()

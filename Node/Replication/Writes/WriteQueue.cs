@@ -321,6 +321,24 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
         }
     }
 
+    /// <summary>
+    /// Rejects the waiting writes whose callers are no longer accepted. A running one is interrupted, and fails when it is executed again.
+    /// </summary>
+    /// <param name="check">Returns why a write is no longer accepted, or null.</param>
+    /// <returns>The answers to send.</returns>
+    public List<WriteRefused> RefuseEnded(Func<WriteCommand, Failure?> check)
+    {
+        lock (_lock)
+        {
+            foreach (var batch in _running.Values.Where(batch => batch.Current is { } write && check(write) is not null))
+            {
+                batch.Interrupt();
+            }
+
+            return RefuseWhere((_, write) => write.Turn is null ? check(write.Command) : null);
+        }
+    }
+
     /// <summary>Whether others wait for the end of a transaction's turn.</summary>
     public bool IsAwaited(LeaderTransaction transaction)
     {
@@ -360,28 +378,23 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
     /// <returns>The answers to send.</returns>
     public List<WriteRefused> RefuseExpired(Func<WriteCommand, string?, Failure> explain)
     {
-        List<WriteRefused> refused = [];
         lock (_lock)
         {
-            foreach (var (name, lane) in _lanes)
-            {
-                for (var (node, next) = (lane.Writes.First, lane.Writes.First?.Next); node is not null; (node, next) = (next, next?.Next))
+            return RefuseWhere(
+                (lane, write) =>
                 {
-                    if (node.Value is ({ Deadline.HasPassed: true } or { IsCancelled.Value: true }) and { Command: var command } write)
+                    if (write is not ({ Deadline.HasPassed: true } or { IsCancelled.Value: true }))
                     {
-                        Remove(lane, node);
-                        lane.NoteExpired(time.GetElapsedTime(write.ArrivedAt));
-                        var failure = write.IsCancelled.Value ? ActivityItem.Cancellation("write") : explain(command, FindBlocker(name));
-                        refused.Add(new(command.Id, _term!.Value, failure));
-                        _duplicates.Refuse(command.Id, refused[^1].Failure);
+                        return null;
                     }
+
+                    lane.NoteExpired(time.GetElapsedTime(write.ArrivedAt));
+                    return write.IsCancelled.Value
+                        ? ActivityItem.Cancellation("write")
+                        : explain(write.Command, FindBlocker(write.Command.Lane));
                 }
-
-                Retire(name, lane);
-            }
+            );
         }
-
-        return refused;
     }
 
     /// <summary>
@@ -432,6 +445,28 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
                 _duplicates.Forget(id);
             }
         }
+    }
+
+    /// <summary>Rejects the waiting writes for which a function returns an error. The caller holds the lock.</summary>
+    private List<WriteRefused> RefuseWhere(Func<LaneQueue, QueuedWrite, Failure?> refusalOf)
+    {
+        List<WriteRefused> refused = [];
+        foreach (var (name, lane) in _lanes)
+        {
+            for (var (node, next) = (lane.Writes.First, lane.Writes.First?.Next); node is not null; (node, next) = (next, next?.Next))
+            {
+                if (refusalOf(lane, node.Value) is { } failure)
+                {
+                    var id = Remove(lane, node).Command.Id;
+                    refused.Add(new(id, _term!.Value, failure));
+                    _duplicates.Refuse(id, failure);
+                }
+            }
+
+            Retire(name, lane);
+        }
+
+        return refused;
     }
 
     private IEnumerable<QueuedWrite> WritesOf(string name) =>

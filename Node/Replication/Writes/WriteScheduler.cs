@@ -116,6 +116,18 @@ internal sealed class WriteScheduler
         }
     }
 
+    /// <summary>Whether this node leads, and knows all committed tokens. A new leader could take a new token for a revoked one.</summary>
+    public bool MayAuthorize
+    {
+        get
+        {
+            lock (_lock)
+            {
+                return _hasContent && MayPropose;
+            }
+        }
+    }
+
     /// <summary>Whether all lanes must end their entries, and begin no others.</summary>
     private bool IsClosing => _isStopping || _snapshot is not null;
 
@@ -785,9 +797,10 @@ internal sealed class WriteScheduler
         foreach (var entry in _log.Read(first.Next, _committed, DispatchedBytesMax).TakeWhile(_ => !_lanes.HasBarrier))
         {
             var scope = _host.ScopeOf(entry);
-            if (scope?.Lane == DatabaseName.Cluster)
+            if (scope?.Lane == DatabaseName.Cluster && _host.Dispatching(entry) is { } effective && _lanes.Cluster.Backlog.Count > 0)
             {
-                _host.Dispatching(entry);
+                // An earlier drop may wait for another tenant's long write. A revocation must not time out behind it.
+                (_acknowledged ??= []).Add(new(scope, entry.Index, entry.Term, [(effective, [])]));
             }
 
             _lanes.Dispatch(entry, scope);

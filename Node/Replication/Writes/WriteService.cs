@@ -85,6 +85,7 @@ internal sealed class WriteService(
         }
 
         var started = time.GetTimestamp();
+        var known = writes.Authority.IdOf(write.Database);
         var deadline = time.DeadlineAfter(timeout);
         using var span = raft.Leadership.Leader == self ? null : NodeTracing.Start("forward", ActivityKind.Client);
         span?.SetTag("distdb.leader", raft.Leadership.Leader?.Value);
@@ -124,28 +125,34 @@ internal sealed class WriteService(
             meter.CountWrite(started);
         }
 
-        if (write is { Client: not null, Operation: null })
+        // This node may have learned of the database only during the write.
+        known ??= result is WriteResult.Done ? writes.Authority.IdOf(write.Database) : null;
+        if (write is { Client: not null, Operation: null } && known is { } database)
         {
             var (results, failure) = ((result as WriteResult.Done)?.Results ?? [], (result as WriteResult.NotDone)?.Failure);
             if (write.Interactive is null)
             {
-                statistics.Add(write, StatementCall.Of(time.GetElapsedTime(started), results, failure));
+                statistics.Add(database, write.Statements, StatementCall.Of(time.GetElapsedTime(started), results, failure));
             }
             else
             {
                 // The rows of its statements were counted when the client sent them.
-                statistics.Add(write.Database, "COMMIT", StatementCall.Of(time.GetElapsedTime(started), [], failure));
+                statistics.Add(database, "COMMIT", StatementCall.Of(time.GetElapsedTime(started), [], failure));
             }
         }
 
         return result;
     }
 
-    /// <summary>Replicates an operation.</summary>
+    /// <summary>Replicates an operation, if the leader accepts its caller.</summary>
     /// <param name="cancellationToken">Cancels the wait, not the operation.</param>
-    public async Task<WriteResult> SubmitAsync(Operation operation, CancellationToken cancellationToken) =>
+    public async Task<WriteResult> SubmitAsync(Operation operation, Caller caller, CancellationToken cancellationToken) =>
         await pending
-            .SubmitAsync(new WriteCommand { Operation = operation }, time.DeadlineAfter(requestTimeout), abandoned: CancellationToken.None)
+            .SubmitAsync(
+                new WriteCommand { Operation = operation, Caller = caller },
+                time.DeadlineAfter(requestTimeout),
+                abandoned: CancellationToken.None
+            )
             .WaitAsync(cancellationToken)
             .ConfigureAwait(false);
 

@@ -78,7 +78,7 @@ public sealed class TokenTests : IDisposable
     }
 
     [Fact]
-    public void Operations_require_the_admin_role()
+    public void Operations_require_their_role()
     {
         Operation[] operations =
         [
@@ -88,12 +88,12 @@ public sealed class TokenTests : IDisposable
             new DropDatabaseOperation("x", true),
             Create("other", TokenRole.Admin),
             new RevokeTokenOperation("admin"),
-            new DeleteQueryOperation("main", "a"),
         ];
         foreach (var operation in operations)
         {
             Fail(operation, TokenRole.Schema).Code.Should().Be(FailureCode.Forbidden);
         }
+        Fail(new DeleteQueryOperation("main", "a"), TokenRole.Read).Code.Should().Be(FailureCode.Forbidden);
 
         Tokens.All.Should().BeEmpty();
     }

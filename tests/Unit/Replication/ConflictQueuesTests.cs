@@ -78,7 +78,7 @@ public sealed class ConflictQueuesTests
         var transactions = new[] { first, second }
             .Select(value =>
             {
-                var start = new TransactionStart("main", TokenRole.Admin, null, null, false, null) { HidesIds = hidesIds };
+                var start = new TransactionStart("main", Caller.Node, false, null) { HidesIds = hidesIds };
                 var transaction = new LeaderTransaction(Guid.NewGuid(), new(0), start)
                 {
                     RequestDeadline = _time.DeadlineAfter(TimeSpan.FromSeconds(5)),

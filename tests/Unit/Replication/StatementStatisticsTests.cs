@@ -33,34 +33,42 @@ public sealed class StatementStatisticsTests
         var other = new StatementStatistics(TimeProvider.System, _log);
         for (var i = 0; i < 100; i++)
         {
-            _statistics.Add("main", $"SELECT {i}", Call(1) with { Rows = 2, ScannedRows = 5 });
-            other.Add("main", "SELECT ?", i < 97 ? Call(1) : Call(100) with { Failure = i == 99 ? FailureCode.Busy : FailureCode.Timeout });
+            _statistics.Add(new("main"), $"SELECT {i}", Call(1) with { Rows = 2, ScannedRows = 5 });
+            other.Add(
+                new("main"),
+                "SELECT ?",
+                i < 97 ? Call(1) : Call(100) with { Failure = i == 99 ? FailureCode.Busy : FailureCode.Timeout }
+            );
         }
 
-        var totals = StatementTotals.Merge([.. _statistics.List(), .. other.List()]).Single();
+        var totals = StatementTotals.Merge([.. _statistics.List(_ => true), .. other.List(_ => true)]).Single();
 
         (totals with { P99Ms = 0 }).Should().Be(new StatementTotals("main", "SELECT ?", 200, 497, 200, 500, Errors: 3, Conflicts: 1));
         totals.P99Ms.Should().BeInRange(100, 119);
-        _statistics.List().Single().P99Ms.Should().BeInRange(1, 1.19);
+        _statistics.List(_ => true).Single().P99Ms.Should().BeInRange(1, 1.19);
     }
 
     [Fact]
     public void Many_cheap_statements_do_not_displace_a_costly_one()
     {
-        _statistics.Add("main", "SELECT costly", Call(500));
+        _statistics.Add(new("main"), "SELECT costly", Call(500));
         for (var i = 0; i < 3 * StatementStatistics.CountMax; i++)
         {
-            _statistics.Add("main", $"SELECT c{i}", Call(1));
+            _statistics.Add(new("main"), $"SELECT c{i}", Call(1));
         }
 
-        _statistics.List().Should().HaveCountLessThanOrEqualTo(StatementStatistics.CountMax).And.Contain(s => s.Sql == "SELECT costly");
+        _statistics
+            .List(_ => true)
+            .Should()
+            .HaveCountLessThanOrEqualTo(StatementStatistics.CountMax)
+            .And.Contain(s => s.Sql == "SELECT costly");
     }
 
     [Fact]
     public void A_slow_statement_is_logged_without_its_values()
     {
-        _statistics.Add("main", "SELECT 'fast'", Call(999));
-        _statistics.Add("main", "SELECT * FROM t WHERE a = 'secret'", Call(1500));
+        _statistics.Add(new("main"), "SELECT 'fast'", Call(999));
+        _statistics.Add(new("main"), "SELECT * FROM t WHERE a = 'secret'", Call(1500));
 
         _log.Collector.GetSnapshot().Should().ContainSingle().Which.Message.Should().Match("*1500 ms*: SELECT * FROM t WHERE a = ?");
     }

@@ -58,7 +58,11 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
 
     EntryScope? ILaneHost.ScopeOf(Entry entry) => _scopes[(entry.Index, entry.Term)];
 
-    void ILaneHost.Dispatching(Entry entry) => _position.Dispatched.Should().Be(entry.Index.Previous);
+    WriteId? ILaneHost.Dispatching(Entry entry)
+    {
+        _position.Dispatched.Should().Be(entry.Index.Previous);
+        return null;
+    }
 
     void ILaneHost.StartWorker() => _startCount++;
 

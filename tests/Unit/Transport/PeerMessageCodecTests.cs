@@ -166,7 +166,11 @@ public sealed class PeerMessageCodecTests
                 random.Long(),
                 random.Next(10_000),
                 random.Long(),
-                random.Command(),
+                random.Command() with
+                {
+                    TokenId = Caller().TokenId,
+                    AsOf = Bool() ? null : random.Next(1000),
+                },
                 random.Next(2) == 0
                     ? default
                     : new(ActivityTraceId.CreateRandom(), ActivitySpanId.CreateRandom(), ActivityTraceFlags.Recorded, isRemote: true)
@@ -217,14 +221,11 @@ public sealed class PeerMessageCodecTests
                 random.Next(10_000),
                 Bool()
                     ? null
-                    : new(
-                        random.Text(),
-                        random.Role(),
-                        Bool() ? null : random.Text(),
-                        Bool() ? null : random.Text(),
-                        Bool(),
-                        Bool() ? null : random.Next(1000)
-                    ),
+                    : new(random.Text(), Caller(), Bool(), Bool() ? null : random.Next(1000))
+                    {
+                        AsOf = Bool() ? null : random.Next(1000),
+                        MayTakeLong = Bool(),
+                    },
                 Bool() ? null
                     : random.Command().Statements is [var statement, ..] ? statement
                     : null
@@ -243,6 +244,13 @@ public sealed class PeerMessageCodecTests
             ),
             _ => new NodeReport(random.Long(), random.Next(2) == 0, random.Bytes(random.Next(40))),
         };
+
+        Caller Caller() =>
+            new(Bool() ? null : random.Text(), Bool() ? null : random.Text())
+            {
+                TokenId = Bool() ? null : random.Text(),
+                Role = random.Role(),
+            };
 
         RowSet Rows() =>
             new(

@@ -12,7 +12,7 @@ public sealed class StreamStoreTests
     private const int StreamsMax = 4;
 
     private static readonly StoredToken _greedy = new("greedy", TokenRole.Read, [], 0, null, new byte[32]);
-    private static readonly StoredToken _other = _greedy with { Name = "other" };
+    private static readonly StoredToken _other = new("other", TokenRole.Read, [], 0, null, Enumerable.Repeat((byte)1, 32).ToArray());
 
     [Theory]
     [InlineData(false)]

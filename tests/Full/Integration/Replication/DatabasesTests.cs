@@ -71,7 +71,7 @@ public sealed class DatabasesTests
         await cluster.StartAsync(1);
         await cluster.UntilAsync(() => cluster[1].IsReady, "the node is back");
 
-        var answer = await cluster[0].VerifyAsync(repairs: true, default);
+        var answer = await cluster[0].VerifyAsync(repairs: true, Caller.Node, default);
 
         var difference = answer.Should().BeOfType<VerifyAnswer.Done>().Subject.Result.Differences.Should().ContainSingle().Subject;
         (difference.Database, difference.Table).Should().Be(("a", "t"));
@@ -136,7 +136,10 @@ public sealed class DatabasesTests
     private static async Task ShouldBeEqualAsync(InProcessCluster cluster)
     {
         await cluster.SettleAsync();
-        var result = (await cluster[0].VerifyAsync(repairs: false, default)).Should().BeOfType<VerifyAnswer.Done>().Subject.Result;
+        var result = (await cluster[0].VerifyAsync(repairs: false, Caller.Node, default))
+            .Should()
+            .BeOfType<VerifyAnswer.Done>()
+            .Subject.Result;
         result.Outcome.Should().Be(VerificationOutcome.Equal, string.Join("; ", result.Differences));
     }
 }

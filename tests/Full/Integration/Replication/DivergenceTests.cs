@@ -317,7 +317,7 @@ public sealed class DivergenceTests
             .Subject.Rows.Rows.Select(row => row[0].ToString());
 
     private static async Task<VerificationResult> VerifyAsync(InProcessCluster cluster, int node) =>
-        (await cluster[node].VerifyAsync(false, default).WaitAsync(TimeSpan.FromSeconds(60)))
+        (await cluster[node].VerifyAsync(false, Caller.Node, default).WaitAsync(TimeSpan.FromSeconds(60)))
             .Should()
             .BeOfType<VerifyAnswer.Done>()
             .Subject.Result;

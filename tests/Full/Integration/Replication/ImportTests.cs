@@ -1,3 +1,4 @@
+using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Replication;
@@ -32,7 +33,8 @@ public sealed class ImportTests : IDisposable
         var options = InProcessCluster.Options with { Log = InProcessCluster.Options.Log with { TailBytesMax = 8 << 20 } };
         await using var cluster = await InProcessCluster.StartAsync(options: _ => options);
 
-        var import = cluster[0].Transfers.LoadAsync(path, "imported", replaces: false, foreignKeys: true, "127.0.0.1", null, default);
+        var import = cluster[0]
+            .Transfers.LoadAsync(path, "imported", replaces: false, foreignKeys: true, new("127.0.0.1", null), asOf: null, default);
         await cluster.UntilAsync(() => import.IsCompleted || cluster[2].Storage.LogEntryBytes > 8 << 20, "node 2 has some pieces");
         await cluster.CrashAsync(2);
         await cluster.StartAsync(2);

@@ -2,6 +2,7 @@ using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Database.Writes;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Reads;
@@ -68,7 +69,7 @@ public sealed class LaneTests
             await DoAsync(cluster[busy], new() { Operation = new RevokeTokenOperation("app") });
             await DoAsync(cluster[0], new() { Operation = new CreateDatabaseOperation("main", IfNotExists: true) });
             await DoAsync(cluster[0], new() { Operation = new DropDatabaseOperation(Other, IfExists: false) });
-            (await cluster[busy].MoveMemberAsync(new(2), "http://127.0.0.1:9", default)).Should().BeNull();
+            (await cluster[busy].MoveMemberAsync(new(2), "http://127.0.0.1:9", Caller.Node, default)).Should().BeNull();
 
             cluster[busy].Tokens!.All.Select(token => token.Name).Should().Equal("admin");
             await cluster.UntilAsync(() => !cluster[busy].Databases.Contains(Other), "the drop is applied");
@@ -167,7 +168,7 @@ public sealed class LaneTests
 
         var index = (await write).Should().BeOfType<WriteResult.Done>().Which.Index;
         (await DoAsync(cluster[1], keyed)).Index.Should().Be(index);
-        var verified = await cluster[0].VerifyAsync(repairs: false, default);
+        var verified = await cluster[0].VerifyAsync(repairs: false, Caller.Node, default);
         verified.Should().BeOfType<VerifyAnswer.Done>().Which.Result.Outcome.Should().Be(VerificationOutcome.Equal);
     }
 
@@ -185,6 +186,7 @@ public sealed class LaneTests
                 Statements = [Sql(LargeInsert)],
                 Client = "127.0.0.1",
                 Token = "app",
+                TokenId = StoredToken.IdOf(Token("app", 1).Hash.Span),
             }
         );
         using (hold)
@@ -247,7 +249,8 @@ public sealed class LaneTests
             .Writes.WriteAsync(new() { Database = Other, Statements = [whileEmpty] }, TimeSpan.FromHours(1), null, default);
         await cluster.UntilAsync(() => cluster[0].Queue is { PendingWrites: 1, LeaderWrites: 0 }, "the write runs");
 
-        var restored = await cluster[0].Transfers.LoadAsync(path, Other, replaces: true, foreignKeys: true, "127.0.0.1", null, default);
+        var restored = await cluster[0]
+            .Transfers.LoadAsync(path, Other, replaces: true, foreignKeys: true, new("127.0.0.1", null), asOf: null, default);
 
         restored.Should().BeOfType<WriteResult.Done>();
         (await write).Should().BeOfType<WriteResult.NotDone>().Which.Failure.Code.Should().Be(FailureCode.Conflict);
@@ -293,13 +296,34 @@ public sealed class LaneTests
             var revoked = await DoAsync(cluster[0], new() { Operation = new RevokeTokenOperation("old") });
 
             await cluster[1].Reads.QueryAsync("main", Sql("SELECT 1"), new(MinIndex: revoked.Index), new(_minute), default);
-            cluster[1].Tokens!.All.Select(token => token.Name).Should().Equal("new");
+            cluster[1].Tokens!.All.Select(token => token.Name).Should().Equal("app", "new");
+
+            // The follower also answers changes of tokens, and a tenant's new token works there, but not for the old database.
+            await DoAsync(cluster[0], new() { Operation = Token("next", 3) with { Role = TokenRole.Read, Databases = [Other] } });
+            (await cluster[1].ChangeTokensAsync(Token("brief", 4), Caller.Node, default)).Should().BeOfType<WriteResult.Done>();
+            (await cluster[1].ChangeTokensAsync(new RevokeTokenOperation("brief"), Caller.Node, default))
+                .Should()
+                .BeOfType<WriteResult.Done>();
+            var callers = cluster[1].Tokens!.All.ToDictionary(token => token.Name, token => StoredToken.CallerOf("::1", token));
+            (await cluster[1].Reads.QueryAsync("main", Sql("SELECT 1"), default, new(_minute) { Caller = callers["app"] }, default))
+                .Should()
+                .BeOfType<QueryResult.Done>();
+            (await cluster[1].Reads.QueryAsync(Other, Sql("SELECT 1"), default, new(_minute) { Caller = callers["next"] }, default))
+                .Should()
+                .BeOfType<QueryResult.NotDone>()
+                .Which.Failure.Code.Should()
+                .Be(FailureCode.NotReady);
+            (await cluster[1].ChangeTokensAsync(new RevokeTokenOperation("next"), Caller.Node, default))
+                .Should()
+                .BeOfType<WriteResult.Done>();
+
             await cluster.CrashAsync(0);
             await cluster.ElectAsync(1);
             await DoAsync(cluster[1], new() { Statements = [Sql("DELETE FROM w")] });
         }
 
-        await cluster.UntilAsync(() => cluster[1].Tokens!.All is [{ Name: "app" }, { Name: "new" }], "the later entries are applied");
+        await cluster.UntilAsync(() => cluster[1].AppliedIndex == cluster[1].CommitIndex, "the later entries are applied");
+        cluster[1].Tokens!.All.Select(token => token.Name).Should().Equal("app", "new");
     }
 
     [Fact]

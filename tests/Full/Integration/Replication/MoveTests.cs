@@ -1,3 +1,5 @@
+using DistDb.Node.Commands;
+
 namespace DistDb.Tests.Integration.Replication;
 
 /// <summary>Which addresses nodes connect to when members move.</summary>
@@ -10,8 +12,8 @@ public sealed class MoveTests
     {
         await using var cluster = await InProcessCluster.StartAsync();
         await cluster.CrashAsync(2);
-        (await cluster[0].MoveMemberAsync(new(1), "http://first-move", default)).Should().BeNull();
-        (await cluster[0].MoveMemberAsync(new(1), "http://second-move", default)).Should().BeNull();
+        (await cluster[0].MoveMemberAsync(new(1), "http://first-move", Caller.Node, default)).Should().BeNull();
+        (await cluster[0].MoveMemberAsync(new(1), "http://second-move", Caller.Node, default)).Should().BeNull();
         if (losesDisk)
         {
             cluster.Wipe(2);
@@ -24,7 +26,7 @@ public sealed class MoveTests
         cluster.Network.AddressDialled(2, 1).Should().Be("http://given");
         cluster.Network.AddressDialled(0, 1).Should().Be("http://second-move");
 
-        (await cluster[0].MoveMemberAsync(new(1), "http://third-move", default)).Should().BeNull();
+        (await cluster[0].MoveMemberAsync(new(1), "http://third-move", Caller.Node, default)).Should().BeNull();
         await cluster.UntilAsync(() => cluster.Network.AddressDialled(2, 1) == "http://third-move", "a move that is recorded now counts");
     }
 
@@ -32,7 +34,7 @@ public sealed class MoveTests
     public async Task A_leader_applies_address_changes_made_while_it_is_running()
     {
         await using var cluster = await InProcessCluster.StartAsync();
-        (await cluster[0].MoveMemberAsync(new(1), "http://first-move", default)).Should().BeNull();
+        (await cluster[0].MoveMemberAsync(new(1), "http://first-move", Caller.Node, default)).Should().BeNull();
         await cluster.CrashAsync(0);
         await cluster.ElectAsync(1);
         await cluster.StartAsync(0, (1, "http://given"));
@@ -41,7 +43,7 @@ public sealed class MoveTests
         await cluster.SettleAsync();
         cluster.Network.AddressDialled(0, 1).Should().Be("http://given");
 
-        (await cluster[0].MoveMemberAsync(new(1), "http://second-move", default)).Should().BeNull();
+        (await cluster[0].MoveMemberAsync(new(1), "http://second-move", Caller.Node, default)).Should().BeNull();
 
         cluster.Network.AddressDialled(0, 1).Should().Be("http://second-move");
     }

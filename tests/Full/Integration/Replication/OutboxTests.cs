@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
+using DistDb.Node.Database.Writes;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Transport;
@@ -77,7 +78,9 @@ public sealed class OutboxTests
         await using var cluster = await InProcessCluster.StartAsync();
         var deafness = cluster.Network.Hold(letter => letter.To == 2);
         var silence = cluster.Network.Drop(letter => letter is { From: 2, Message: ForwardedWrite });
-        (await cluster[0].Writes.SubmitAsync(new CreateDatabaseOperation("shop", false), default)).Should().BeOfType<WriteResult.Done>();
+        (await cluster[0].Writes.SubmitAsync(new CreateDatabaseOperation("shop", false), Caller.Node, default))
+            .Should()
+            .BeOfType<WriteResult.Done>();
         (await cluster[0].WriteAsync("shop", [InProcessCluster.Sql("CREATE TABLE t(n)")], false, null, default))
             .Should()
             .BeOfType<WriteResult.Done>();
@@ -135,16 +138,23 @@ public sealed class OutboxTests
     [InlineData(true, "has expired")]
     public async Task The_token_is_checked_again(bool expires, string reason)
     {
-        await using var cluster = await InProcessCluster.StartAsync();
+        var clock = new ShiftedTime();
+        await using var cluster = await InProcessCluster.StartAsync(_ => InProcessCluster.Options with { TimeProvider = clock });
         await CreateTokenAsync(cluster, "admin");
-        var hash = await CreateTokenAsync(cluster, "till", lifetimeMs: expires ? 1 : null);
+        var hash = await CreateTokenAsync(cluster, "till", lifetimeMs: expires ? 3_600_000 : null);
         await cluster.SettleAsync();
         cluster.Network.CutOff(2);
         (await WriteAsync(cluster, "INSERT INTO w(token) VALUES ('x')", hash)).Should().BeOfType<WriteResult.Tentative>();
-        if (!expires)
+        if (expires)
+        {
+            clock.Shift = TimeSpan.FromHours(1);
+        }
+        else
         {
             // A new token with the same name must not count.
-            (await cluster[0].ChangeTokensAsync(new RevokeTokenOperation("till"), default)).Should().BeOfType<WriteResult.Done>();
+            (await cluster[0].ChangeTokensAsync(new RevokeTokenOperation("till"), Caller.Node, default))
+                .Should()
+                .BeOfType<WriteResult.Done>();
             await CreateTokenAsync(cluster, "till");
         }
 
@@ -210,9 +220,9 @@ public sealed class OutboxTests
                     IdempotencyKey = id,
                     Client = "127.0.0.1",
                     Token = tokenHash is null ? null : "till",
+                    TokenId = tokenHash is null ? null : StoredToken.IdOf(tokenHash),
                 },
                 timeout ?? _timeout,
-                tokenHash,
                 memory: null
             );
 
@@ -226,7 +236,7 @@ public sealed class OutboxTests
     {
         var hash = RandomNumberGenerator.GetBytes(CreateTokenOperation.HashBytes);
         var create = new CreateTokenOperation(name, TokenRole.Admin, [], lifetimeMs, hash, MustBeFirst: false);
-        (await cluster[0].ChangeTokensAsync(create, default)).Should().BeOfType<WriteResult.Done>();
+        (await cluster[0].ChangeTokensAsync(create, Caller.Node, default)).Should().BeOfType<WriteResult.Done>();
         return hash;
     }
 

@@ -37,7 +37,7 @@ public sealed class SavedQueryTests
         var sql = new string('x', SavedQueryTable.TotalLengthMax / 4);
         await DoAsync(cluster, 0, new SaveQueryOperation(new("main", "a", sql)));
         await DoAsync(cluster, 0, new SaveQueryOperation(new("main", "b", sql)));
-        (await cluster[0].Writes.SubmitAsync(new SaveQueryOperation(new("main", "c", "x")), default))
+        (await cluster[0].Writes.SubmitAsync(new SaveQueryOperation(new("main", "c", "x")), Caller.Node, default))
             .Should()
             .BeOfType<WriteResult.NotDone>()
             .Which.Failure.Code.Should()
@@ -49,5 +49,5 @@ public sealed class SavedQueryTests
     }
 
     private static async Task DoAsync(InProcessCluster cluster, int node, Operation operation) =>
-        (await cluster[node].Writes.SubmitAsync(operation, default)).Should().BeOfType<WriteResult.Done>();
+        (await cluster[node].Writes.SubmitAsync(operation, Caller.Node, default)).Should().BeOfType<WriteResult.Done>();
 }

@@ -69,7 +69,7 @@ public sealed class SchemaPolicyTests
 
     private static async Task SetPolicyAsync(InProcessCluster cluster, int node, SchemaPolicy policy)
     {
-        Done(await cluster[node].Writes.SubmitAsync(new SetSchemaPolicyOperation(policy), default));
+        Done(await cluster[node].Writes.SubmitAsync(new SetSchemaPolicyOperation(policy), Caller.Node, default));
         await cluster.SettleAsync();
     }
 

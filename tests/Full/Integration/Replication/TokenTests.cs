@@ -1,6 +1,8 @@
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
+using DistDb.Node.Database.Writes;
 using DistDb.Node.Replication;
+using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Transactions;
 using DistDb.Node.Replication.Writes;
 using DistDb.Tests.Support.Sql;
@@ -49,11 +51,76 @@ public sealed class TokenTests
         refused.Should().BeOfType<WriteResult.NotDone>().Which.Failure.Code.Should().Be(FailureCode.Unauthorized);
         (
             await cluster[2]
-                .Writes.WriteAsync(write with { Token = "admin" }, InProcessCluster.Options.RequestTimeout, null, CancellationToken.None)
+                .Writes.WriteAsync(
+                    write with
+                    {
+                        Caller = StoredToken.CallerOf("127.0.0.1", cluster[0].Tokens!.All[0]),
+                    },
+                    InProcessCluster.Options.RequestTimeout,
+                    null,
+                    CancellationToken.None
+                )
         )
             .Should()
             .BeOfType<WriteResult.Done>();
         (await cluster.TokensAsync(2)).Should().Equal("x");
+    }
+
+    [Fact]
+    public async Task The_leader_rejects_every_operation_of_a_revoked_token_whose_name_was_reused()
+    {
+        await using var cluster = await InProcessCluster.StartAsync();
+        await MakeFirstAsync(cluster);
+        var create = new CreateTokenOperation(
+            "old",
+            TokenRole.Admin,
+            [],
+            null,
+            Enumerable.Repeat((byte)1, 32).ToArray(),
+            MustBeFirst: false
+        );
+        var caller = StoredToken.CallerOf("127.0.0.1", StoredToken.Of(create, timeMs: 0));
+        foreach (
+            var step in (Operation[])
+                [create, new RevokeTokenOperation("old"), create with { Hash = Enumerable.Repeat((byte)2, 32).ToArray() }]
+        )
+        {
+            (await cluster[0].ChangeTokensAsync(step, Caller.Node, default)).Should().BeOfType<WriteResult.Done>();
+        }
+
+        // These calls pass no check on their own node, as if it had missed the revocation.
+        Failure?[] failures =
+        [
+            (await cluster[2].ChangeTokensAsync(create with { Name = "new" }, caller, default) as WriteResult.NotDone)?.Failure,
+            (await cluster[2].Writes.SubmitAsync(new PromoteOperation(2), caller, default) as WriteResult.NotDone)?.Failure,
+            (await cluster[2].VerifyAsync(repairs: true, caller, default) as VerifyAnswer.NotDone)?.Failure,
+            await cluster[2].MoveMemberAsync(new(1), "http://elsewhere", caller, default),
+            await cluster[2].RemoveMemberAsync(new(1), caller, default),
+        ];
+
+        failures.Select(failure => failure?.Code).Should().AllBeEquivalentTo(FailureCode.Unauthorized);
+    }
+
+    [Fact]
+    public async Task A_waiting_write_is_not_executed_in_a_later_database_with_the_same_name()
+    {
+        await using var cluster = await InProcessCluster.StartAsync();
+        await DoAsync(new CreateDatabaseOperation("shop", IfNotExists: false));
+        var write = new WriteCommand
+        {
+            Database = "shop",
+            Statements = [TestDatabase.Sql("CREATE TABLE t(a)")],
+            AsOf = cluster[0].Authority.CreationOf("shop"),
+        };
+        await DoAsync(new DropDatabaseOperation("shop", IfExists: false));
+        await DoAsync(new CreateDatabaseOperation("shop", IfNotExists: false));
+
+        var result = await cluster[1].Writes.QueueAsync(write, InProcessCluster.Options.RequestTimeout);
+
+        result.Should().BeOfType<WriteResult.NotDone>().Which.Failure.Code.Should().Be(FailureCode.NoSuchDatabase);
+
+        async Task DoAsync(Operation operation) =>
+            (await cluster[0].Writes.SubmitAsync(operation, Caller.Node, default)).Should().BeOfType<WriteResult.Done>();
     }
 
     [Theory]
@@ -94,14 +161,15 @@ public sealed class TokenTests
         }
         else
         {
-            (await cluster[0].ChangeTokensAsync(new RevokeTokenOperation("app"), CancellationToken.None))
+            (await cluster[0].ChangeTokensAsync(new RevokeTokenOperation("app"), Caller.Node, CancellationToken.None))
                 .Should()
                 .BeOfType<WriteResult.Done>();
             await MakeAsync(cluster, "app", 3);
         }
 
         await cluster.UntilAsync(() => app.IsOver, "the transaction is over");
-        app.Loss!.Detail.Should().Contain("\"app\" was revoked or has expired");
+        app.Loss!.Code.Should().Be(FailureCode.Unauthorized);
+        app.Loss.Detail.Should().Match($"*\"app\" * {reason}.*");
         if (query is not null)
         {
             (await query).Should().BeEquivalentTo(new { IsOver = true, Failure = app.Loss });
@@ -123,7 +191,7 @@ public sealed class TokenTests
         (await transaction.BeginAsync(InProcessCluster.Options.RequestTimeout, CancellationToken.None)).Should().BeNull();
         await MakeFirstAsync(cluster);
         await cluster.UntilAsync(() => transaction.IsOver, "the transaction is over");
-        transaction.Loss!.Detail.Should().Contain("requires tokens");
+        transaction.Loss!.Detail.Should().Contain("requires a token");
     }
 
     [Fact]
@@ -201,6 +269,7 @@ public sealed class TokenTests
                         Enumerable.Repeat(hash, 32).ToArray(),
                         MustBeFirst: false
                     ),
+                    Caller.Node,
                     CancellationToken.None
                 )
         )
@@ -219,6 +288,7 @@ public sealed class TokenTests
             await cluster[0]
                 .ChangeTokensAsync(
                     new CreateTokenOperation("admin", TokenRole.Admin, [], null, new byte[32], MustBeFirst: true),
+                    Caller.Node,
                     CancellationToken.None
                 )
         )

@@ -826,7 +826,7 @@ public sealed class VerificationTests
         );
 
     private static async Task<VerificationResult> VerifyAsync(InProcessCluster cluster, int node, bool repairs = false) =>
-        (await cluster[node].VerifyAsync(repairs, default).WaitAsync(TimeSpan.FromSeconds(60)))
+        (await cluster[node].VerifyAsync(repairs, Caller.Node, default).WaitAsync(TimeSpan.FromSeconds(60)))
             .Should()
             .BeOfType<VerifyAnswer.Done>()
             .Subject.Result;

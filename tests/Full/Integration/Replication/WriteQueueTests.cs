@@ -49,7 +49,7 @@ public sealed class WriteQueueTests
         Failure? Enqueue(string token)
         {
             var write = Write(9900);
-            return queue.Enqueue(write with { Command = write.Command with { Token = token, Role = TokenRole.Write } });
+            return queue.Enqueue(write with { Command = write.Command with { TokenId = token, Role = TokenRole.Write } });
         }
     }
 
@@ -253,8 +253,7 @@ public sealed class WriteQueueTests
     private static IEnumerable<long> Take(WriteQueue queue, string lane = "main") =>
         queue.Take(lane, null, _term).Select(w => w.Command.Id.Sequence);
 
-    private static LeaderTransaction Transaction(string database) =>
-        new(Guid.NewGuid(), new(1), new(database, TokenRole.Write, null, null, false, null));
+    private static LeaderTransaction Transaction(string database) => new(Guid.NewGuid(), new(1), new(database, Caller.Node, false, null));
 
     private ForwardedWrite Write(int bytes, string database = "main") =>
         new(

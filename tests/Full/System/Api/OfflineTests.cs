@@ -224,14 +224,14 @@ public sealed class OfflineTests : IAsyncDisposable
 
         await InterfereAsync(["DROP DATABASE shop", .. isCreatedAgain ? (string[])["CREATE DATABASE shop"] : []]);
 
-        (await WaitForOutboxAsync(waiting: 1, conflicts: 1))
+        (await WaitForOutboxAsync(waiting: 0, conflicts: 2))
             .ToString()
             .Should()
             .Contain("no_such_database")
             .And.Contain("before you retry");
         (await Till.PostAsync("/outbox/retry?all=true", "")).Detail.Should().Contain("--database");
         (await InShopAsync("CREATE TABLE t (n)")).IsOk.Should().Be(isCreatedAgain);
-        await ToolAsync("--database", "shop", isCreatedAgain ? "--retry-all" : "--discard-all");
+        await ToolAsync(isCreatedAgain ? ["--database", "shop", "--retry-all", "--take-over"] : ["--database", "shop", "--discard-all"]);
         await WaitForOutboxAsync(0, 0);
         if (isCreatedAgain)
         {

@@ -1,0 +1,97 @@
+using System.Collections.Concurrent;
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+
+namespace DistDb.Node.Replication.Writes;
+
+/// <summary>
+/// Decides whether a caller may still do what it was admitted for, by the identity of its token and of its database (ADR 42). Every
+/// statement and operation passes here: on the leader if it writes, and on its own node if it reads. It knows all committed entries that
+/// this node has received, so it never waits for a lane. Thread safe.
+/// </summary>
+internal sealed class Authority(AppliedState applied, DatabaseSet databases, TimeProvider time)
+{
+    private static readonly Failure _tokenRequired = new(FailureCode.Unauthorized, "This cluster now requires a token. Nothing was done.");
+
+    private readonly ConcurrentDictionary<IWatched, byte> _watched = [];
+
+    /// <summary>Work on this node that must end with its caller's token.</summary>
+    public interface IWatched
+    {
+        Caller Caller { get; }
+
+        /// <summary>Ends the work without waiting. It may be called repeatedly, and just after the work has ended by itself.</summary>
+        void End(Failure reason);
+    }
+
+    /// <summary>The creation of the database that has a name now; null if this node has none, or only one that is being dropped.</summary>
+    public long? CreationOf(string database) => applied.Rules.Dropping.Contains(database) ? null : databases.CreationOf(database);
+
+    /// <summary>The database that has a name now; null as for <see cref="CreationOf"/>.</summary>
+    public DatabaseId? IdOf(string database) => CreationOf(database) is { } creation ? new(database, creation) : null;
+
+    /// <inheritdoc cref="Check(Caller, string?, long?)"/>
+    public Failure? Check(WriteCommand write) => Check(write.Caller, write.Target, write.AsOf);
+
+    /// <summary>
+    /// Why a caller is no longer accepted, or null. A read must pass before and after it takes its snapshot: the first check keeps a new
+    /// token from an old database, and the second an old token from rows that were written after its end.
+    /// </summary>
+    /// <param name="database">The database that it uses; null for none.</param>
+    /// <param name="asOf">See <see cref="WriteCommand.AsOf"/>; null for whichever database has the name.</param>
+    public Failure? Check(Caller caller, string? database = null, long? asOf = null) =>
+        CheckToken(caller, database)
+        ?? (
+            asOf is not null && databases.CreationOf(database ?? "") > asOf
+                ? new(
+                    FailureCode.NoSuchDatabase,
+                    $"The database \"{database}\" was dropped, and another one has its name now. Nothing was done; to use that one, "
+                        + "begin again with a new request or connection."
+                )
+                : null
+        );
+
+    /// <summary>Ends some work as soon as its caller is no longer accepted, until <see cref="Forget"/>.</summary>
+    public void Watch(IWatched work) => _watched.TryAdd(work, 0);
+
+    /// <summary>Reverses <see cref="Watch"/>.</summary>
+    public void Forget(IWatched work) => _watched.TryRemove(work, out _);
+
+    /// <summary>Ends the work of revoked and expired tokens. Called every few dozen milliseconds.</summary>
+    public void Sweep()
+    {
+        foreach (var (work, _) in _watched)
+        {
+            if (Check(work.Caller) is { } refusal)
+            {
+                work.End(refusal);
+            }
+        }
+    }
+
+    private Failure? CheckToken(Caller caller, string? database)
+    {
+        var rules = applied.Rules;
+        if (caller.TokenId is not { } id)
+        {
+            return rules.Tokens is { All.Count: > 0 } && ClientAddress.NeedsToken(caller.Client) ? _tokenRequired : null;
+        }
+
+        return rules.Tokens?.FindById(id) switch
+        {
+            null => new(FailureCode.Unauthorized, $"The token \"{caller.Token}\" was revoked. Nothing was done."),
+            var token when token.ExpiresMs is not null && token.HasExpired(time.GetUtcNow()) => new(
+                FailureCode.Unauthorized,
+                $"The token \"{token.Name}\" has expired. Nothing was done."
+            ),
+            var token when database is null || token.Databases.Count == 0 => null,
+            var token when !token.MayUse(database) => token.RefusalOf(database),
+            _ when rules.Dropping.Contains(database) => new(
+                FailureCode.NotReady,
+                $"This node still has an earlier database with the name \"{database}\". Nothing was done; try again in a moment, or "
+                    + "use another node."
+            ),
+            _ => null,
+        };
+    }
+}
