@@ -35,8 +35,8 @@ namespace DistDb.Node;
 /// <summary>Creates a node's components and its web server, and runs them until the node is stopped or fails.</summary>
 internal static partial class NodeHost
 {
-    // Queries block their thread. Without enough threads, a few long queries would delay the messages between nodes.
-    private const int ThreadsMin = 64;
+    // Reads block their thread, and the pool adds threads only slowly. This many are left for other requests and for the other nodes.
+    private const int SpareThreads = 40;
 
     private const int RequestBufferBytes = 64 * 1024;
     private const int HeadersBytesMax = 16 * 1024;
@@ -66,7 +66,9 @@ internal static partial class NodeHost
     /// <summary>Runs a node and returns the process's exit code.</summary>
     public static async Task<int> RunAsync(NodeSettings settings, CancellationToken cancellationToken)
     {
-        ThreadPool.SetMinThreads(ThreadsMin, ThreadsMin);
+        var threadsMin = SpareThreads + settings.Database.QueryThreads.CountMax + settings.Database.CompilerThreads.CountMax;
+        ThreadPool.SetMinThreads(threadsMin, threadsMin);
+        HostSystem.Current.ReturnLargeBlocks();
         PrivateFiles.RestrictNewFiles();
         try
         {
@@ -474,7 +476,10 @@ internal static partial class NodeHost
                 Upstream = settings.Upstream,
                 InitialTokenHash = secrets.InitialToken is { } token ? BearerToken.HashOf(token) : default(ReadOnlyMemory<byte>?),
             },
-            settings.Replication,
+            settings.Replication with
+            {
+                Transactions = settings.Replication.Transactions with { Memory = provider.GetRequiredService<MemoryBudget>() },
+            },
             settings.Database,
             provider.GetRequiredService<PeerTransport>(),
             provider.GetRequiredService<IHostApplicationLifetime>(),
@@ -499,7 +504,7 @@ internal static partial class NodeHost
         ));
         services.AddSingleton<SchemaGate>();
         services.AddSingleton(_ => new Gates(settings.Http.RequestsMax));
-        services.AddSingleton(_ => new MemoryBudget(settings.Http.RequestMemoryBytes));
+        services.AddSingleton(_ => new MemoryBudget(settings.Http.RequestMemoryBytes, MemoryBudget.NodeFreeBytes));
         services.AddSingleton(new QueuedWrites(settings.Replication.TimeProvider));
         services.AddSingleton<RowStreamWriter>();
         services.AddSingleton<QueryEndpoint>();

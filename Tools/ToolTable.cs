@@ -30,8 +30,8 @@ internal sealed class ToolTable(params string[] columns)
         }
 
         var buffer = new ArrayBufferWriter<byte>();
-        using var csv = new CsvRowsWriter(buffer);
-        csv.Begin(columns, []);
+        var csv = new CsvRowsWriter(buffer);
+        csv.Begin(columns);
         foreach (var row in _rows)
         {
             csv.Write(Array.ConvertAll(row, cell => SqlValue.From(cell.Text)));

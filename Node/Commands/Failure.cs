@@ -106,6 +106,18 @@ internal enum FailureCode : byte
 internal sealed record Failure(FailureCode Code, string Detail, int? SqliteCode = null, int? StatementIndex = null)
 {
     /// <summary>
+    /// Maximum characters of <see cref="Detail"/>. SQLite's messages can quote values of any size, and errors are kept in many places.
+    /// </summary>
+    public const int DetailLengthMax = 4000;
+
+    /// <summary>The text for the user. Of a longer one, the middle is left out, because the end says what to do.</summary>
+    public string Detail
+    {
+        get;
+        init => field = Shorten(value);
+    } = Shorten(Detail);
+
+    /// <summary>
     /// The size of the result in bytes, if the write was rolled back because its node had not reserved enough memory for the result. The
     /// node reserves it and sends the write again; clients never receive this failure.
     /// </summary>
@@ -119,4 +131,18 @@ internal sealed record Failure(FailureCode Code, string Detail, int? SqliteCode 
         Code is FailureCode.SqlError or FailureCode.Constraint or FailureCode.UnexpectedKeys or FailureCode.BadRequest
             ? $"{Code}{(SqliteCode is { } code ? $" with SQLite's code {code}" : "")}; the message is omitted, because it may contain values."
             : Detail;
+
+    private static string Shorten(string text)
+    {
+        const string Gap = " ... ";
+        if (text.Length <= DetailLengthMax)
+        {
+            return text;
+        }
+
+        var kept = (DetailLengthMax - Gap.Length) / 2;
+        var head = char.IsHighSurrogate(text[kept - 1]) ? kept - 1 : kept;
+        var tail = char.IsLowSurrogate(text[^kept]) ? kept - 1 : kept;
+        return string.Concat(text.AsSpan(0, head), Gap, text.AsSpan(text.Length - tail));
+    }
 }

@@ -28,7 +28,8 @@ internal sealed class SharedLimit(long max)
     /// <summary>Takes an amount until <see cref="GiveBack"/>. Returns false if it exceeds the limit or the share.</summary>
     /// <param name="share">See <see cref="ShareOf"/>.</param>
     /// <param name="amount">How much, from 0.</param>
-    public bool TryTake(string? share, long amount = 1)
+    /// <param name="spare">A part of the limit that this amount must leave to other uses.</param>
+    public bool TryTake(string? share, long amount = 1, long spare = 0)
     {
         if (amount == 0)
         {
@@ -37,13 +38,13 @@ internal sealed class SharedLimit(long max)
 
         if (share is null)
         {
-            return TryAdd(own: 0, amount);
+            return TryAdd(own: 0, amount, spare);
         }
 
         lock (_takenByShare)
         {
             var own = _takenByShare.GetValueOrDefault(share);
-            if (!TryAdd(own, amount))
+            if (!TryAdd(own, amount, spare))
             {
                 return false;
             }
@@ -69,9 +70,9 @@ internal sealed class SharedLimit(long max)
         }
     }
 
-    private bool TryAdd(long own, long amount)
+    private bool TryAdd(long own, long amount, long spare)
     {
-        if (Allows(max, Interlocked.Add(ref _taken, amount) - amount, own, amount))
+        if (Allows(max - spare, Interlocked.Add(ref _taken, amount) - amount, own, amount))
         {
             return true;
         }

@@ -16,6 +16,7 @@ internal static class WriteSize
         {
             bytes += StatementOverhead + statement.Sql.Length;
             bytes += Of(statement.Parameters.Named?.Values ?? statement.Parameters.Positional ?? []);
+            bytes += statement.Parameters.Named?.Keys.Sum(name => (long)name.Length) ?? 0;
             bytes += statement.References.Sum(reference => (long)ValueOverhead + (reference.ColumnName?.Length ?? 0));
         }
 
@@ -23,7 +24,23 @@ internal static class WriteSize
     }
 
     /// <summary>The size of a statement's result, in bytes.</summary>
-    public static long Of(StatementResult result) => ValueOverhead + (result.Rows?.Rows.Sum(row => Of(row)) ?? 0);
+    public static long Of(StatementResult result) =>
+        ValueOverhead + (result.Rows is { } rows ? OfColumns(rows) + rows.Rows.Sum(row => Of(row)) : 0);
+
+    /// <summary>The size of the names and types of a result's columns, in bytes. An alias can be as long as its statement.</summary>
+    public static long OfColumns(RowSet rows)
+    {
+        long bytes = 0;
+        for (var i = 0; i < rows.Columns.Count; i++)
+        {
+            bytes += OfColumn(rows.Columns[i], i < rows.Declared.Count ? rows.Declared[i] : rows.Types[i]);
+        }
+
+        return bytes;
+    }
+
+    /// <summary>The size of a column's name and type, in bytes.</summary>
+    public static long OfColumn(string name, string? type) => (long)ValueOverhead + name.Length + (type?.Length ?? 0);
 
     private static long Of(IEnumerable<SqlValue> values)
     {

@@ -38,12 +38,16 @@ internal sealed unsafe class Connection : IDisposable
     /// <summary>32 MiB.</summary>
     private const int RestoredPagesMax = 8192;
 
+    /// <summary>The rest of an error message is not read. It can quote a value of any size.</summary>
+    private const int ErrorBytesMax = 64 * 1024;
+
     private static int _fileHandleCount;
 
     private GCHandle _self;
     private readonly EntryRandom? _random;
     private nint _handle;
     private bool _isInspecting;
+    private bool _hadLongError;
 
     private Connection(string path, SqliteLibrary library, SqliteExtensions extensions, bool forWrites, bool foreignKeys)
     {
@@ -266,7 +270,15 @@ internal sealed unsafe class Connection : IDisposable
     }
 
     /// <summary>SQLite's message for the last error.</summary>
-    public string ErrorMessage => Sqlite3.Text(Sqlite.sqlite3_errmsg(_handle));
+    public string ErrorMessage
+    {
+        get
+        {
+            var message = MemoryMarshal.CreateReadOnlySpanFromNullTerminated(Sqlite.sqlite3_errmsg(_handle));
+            _hadLongError |= message.Length > ErrorBytesMax;
+            return Encoding.UTF8.GetString(message[..Math.Min(message.Length, ErrorBytesMax)]);
+        }
+    }
 
     /// <summary>
     /// Opens a file for writing, and creates it if necessary. Time and random numbers are set by <see cref="SeedEntry"/>.
@@ -308,6 +320,23 @@ internal sealed unsafe class Connection : IDisposable
     /// </summary>
     /// <param name="spilledPageCount"><see cref="SpilledPageCount"/> at the savepoint.</param>
     public bool HasChangedMuchSince(int spilledPageCount) => unchecked(SpilledPageCount - spilledPageCount) > RestoredPagesMax;
+
+    /// <summary>Removes the limits of a client's statements, which must be reset, and releases the memory that they have left.</summary>
+    public void EndStatements()
+    {
+        if (_hadLongError)
+        {
+            // SQLite keeps the buffer of its longest message, until that of a syntax error replaces it.
+            _hadLongError = false;
+            var invalid = "!"u8;
+            fixed (byte* text = invalid)
+            {
+                _ = Sqlite.Prepare(_handle, text, invalid.Length, 0, out _, out _);
+            }
+        }
+
+        Limit.Clear();
+    }
 
     /// <summary>Interrupts running statements. Thread safe.</summary>
     public void Interrupt() => Sqlite.sqlite3_interrupt(_handle);

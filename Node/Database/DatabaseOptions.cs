@@ -85,11 +85,21 @@ internal sealed record DatabaseOptions
     public int StatementCacheSize { get; init; } = 256;
 
     /// <summary>
-    /// Maximum number of concurrent queries. Default: twice the number of cores, so that queries that wait for the disk leave no core idle;
-    /// at least 4, so that a long query does not block others.
+    /// Maximum number of concurrent queries of a token, and in a database. Default: twice the number of cores, so that queries that wait
+    /// for the disk leave no core idle; at least 4, so that a long query does not block others.
     /// </summary>
     [Range(1, 1024)]
-    public int ReaderCount { get; init; } = Math.Max(4, 2 * Environment.ProcessorCount);
+    public int ReaderCount
+    {
+        get;
+        init => (field, QueryThreads, CompilerThreads) = (value, CreateQueryThreads(value), CreateCompilerThreads(value));
+    } = DefaultReaderCount;
+
+    /// <summary>The threads for the reads of all databases. Copies of the options have the same.</summary>
+    internal ReaderThreads QueryThreads { get; private init; } = CreateQueryThreads(DefaultReaderCount);
+
+    /// <summary>The threads that only compile statements, mostly writes, which must not wait for queries.</summary>
+    internal ReaderThreads CompilerThreads { get; private init; } = CreateCompilerThreads(DefaultReaderCount);
 
     /// <summary>Default timeout of a client's request.</summary>
     public static readonly TimeSpan DefaultRequestTimeout = TimeSpan.FromSeconds(10);
@@ -137,4 +147,11 @@ internal sealed record DatabaseOptions
     private const int LargestQueriesMax = 4;
 
     private const long DefaultStatementMemoryBytes = 2L * ValueBytesMax;
+
+    private static int DefaultReaderCount => Math.Max(4, 2 * Environment.ProcessorCount);
+
+    /// <summary>Three clients get all their threads, and further ones at least one, until this is used up.</summary>
+    private static ReaderThreads CreateQueryThreads(int readerCount) => new(4 * readerCount, readerCount);
+
+    private static ReaderThreads CreateCompilerThreads(int readerCount) => new(2 * readerCount, readerCount);
 }

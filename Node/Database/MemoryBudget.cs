@@ -3,21 +3,50 @@ using DistDb.Node.Commands;
 namespace DistDb.Node.Database;
 
 /// <summary>
-/// Limits the memory that a node's requests use at the same time for their bodies and result rows. Each request has a
-/// <see cref="MemoryReservation"/> and is rejected if it would exceed the limit, so that the others can finish. Thread safe.
+/// Limits the memory that a node buffers for its clients' requests and transactions, in every protocol (docs/adr/0041). Each has a
+/// <see cref="MemoryReservation"/> and is rejected if it would exceed the limit or its token's share, so that the others can finish. Thread
+/// safe.
 /// </summary>
 /// <param name="bytesMax">The limit in bytes.</param>
-internal sealed class MemoryBudget(long bytesMax)
+/// <param name="freeBytes">The bytes of each reservation that do not count. The numbers of requests and transactions bound them.</param>
+internal sealed class MemoryBudget(long bytesMax, long freeBytes = 0)
 {
+    /// <summary>Eight of the largest requests.</summary>
+    public const long DefaultBytesMax = 128 << 20;
+
+    /// <summary>
+    /// A node's <see cref="FreeBytes"/>. Most requests need less, so they work whatever other clients do, and take no lock.
+    /// </summary>
+    public const long NodeFreeBytes = 32 << 10;
+
+    /// <summary>The error if a request or transaction gets no memory before it has any effect.</summary>
+    public static Failure Exhausted { get; } = ExhaustedBut("Nothing was done; try again in a moment.");
+
+    /// <summary>The error if a transaction gets no memory for a statement or its result.</summary>
+    public static Failure ExhaustedInTransaction { get; } =
+        ExhaustedBut("The transaction was rolled back; run it again in a moment, or with less data.");
+
     /// <summary>The limit in bytes.</summary>
     public long BytesMax { get; } = bytesMax;
 
+    /// <summary>The bytes of each reservation that do not count.</summary>
+    public long FreeBytes { get; } = freeBytes;
+
     /// <summary>Bytes in use.</summary>
     public long Taken => Limit.Taken;
+
+    /// <summary>The bytes that the results of reads leave to writes. By default, that is the largest request.</summary>
+    internal long WriteBytes => BytesMax / 8;
 
     internal SharedLimit Limit { get; } = new(bytesMax);
 
     /// <summary>Creates an empty reservation.</summary>
     /// <param name="share">See <see cref="SharedLimit.ShareOf"/>.</param>
     public MemoryReservation Open(string? share = null) => new(this, share);
+
+    private static Failure ExhaustedBut(string state) =>
+        new(
+            FailureCode.Overloaded,
+            $"The node has reached its memory limit for requests (--request-memory), {SharedLimit.OrShare}. {state}"
+        );
 }

@@ -1,33 +1,54 @@
 namespace DistDb.Node.Database;
 
-/// <summary>A request's part of a <see cref="MemoryBudget"/>, released when it is disposed. Not thread safe.</summary>
+/// <summary>A request's or transaction's part of a <see cref="MemoryBudget"/>, released when it is disposed. Not thread safe.</summary>
 internal sealed class MemoryReservation : IDisposable
 {
     private readonly MemoryBudget _budget;
-    private readonly string? _share;
-    private long _bytes;
 
-    internal MemoryReservation(MemoryBudget budget, string? share) => (_budget, _share) = (budget, share);
+    internal MemoryReservation(MemoryBudget budget, string? share) => (_budget, Share) = (budget, share);
+
+    /// <summary>The client that it counts for; see <see cref="Commands.SharedLimit.ShareOf"/>.</summary>
+    public string? Share { get; }
+
+    /// <summary>The reserved bytes.</summary>
+    public long Bytes { get; private set; }
 
     /// <summary>The limit of the whole budget in bytes.</summary>
     public long BytesMax => _budget.BytesMax;
 
     /// <summary>Reserves more bytes, or none if that would exceed the budget or the client's share.</summary>
     /// <param name="bytes">How many, from 0.</param>
-    public bool TryGrow(long bytes)
+    public bool TryGrow(long bytes) => IsWithinHalf(bytes) && TryResize(Bytes + bytes);
+
+    /// <summary>Like <see cref="TryGrow"/>, for the result of a read. It leaves <see cref="MemoryBudget.WriteBytes"/> to writes.</summary>
+    public bool TryGrowForRead(long bytes) => IsWithinHalf(bytes) && TryResize(Bytes + bytes, _budget.WriteBytes);
+
+    /// <summary>Releases some of the reserved bytes.</summary>
+    public void Shrink(long bytes) => _ = TryResize(Bytes - bytes);
+
+    /// <summary>Changes the reserved bytes, unless more would exceed the budget or the client's share. Fewer always succeed.</summary>
+    /// <remarks>A token's first reservation only has to fit, so the caller must have a limit of its own, as for bodies.</remarks>
+    /// <param name="bytes">How many in total, from 0.</param>
+    public bool TryResize(long bytes) => TryResize(bytes, spare: 0);
+
+    public void Dispose() => Shrink(Bytes);
+
+    /// <summary>Without this, a single large value would be a token's first reservation, and could take the whole budget.</summary>
+    private bool IsWithinHalf(long moreBytes) => Share is null || moreBytes <= (BytesMax / 2) + _budget.FreeBytes;
+
+    private bool TryResize(long bytes, long spare)
     {
-        if (!_budget.Limit.TryTake(_share, bytes))
+        var change = Math.Max(bytes, _budget.FreeBytes) - Math.Max(Bytes, _budget.FreeBytes);
+        if (change < 0)
+        {
+            _budget.Limit.GiveBack(Share, -change);
+        }
+        else if (!_budget.Limit.TryTake(Share, change, spare))
         {
             return false;
         }
 
-        _bytes += bytes;
+        Bytes = bytes;
         return true;
-    }
-
-    public void Dispose()
-    {
-        _budget.Limit.GiveBack(_share, _bytes);
-        _bytes = 0;
     }
 }

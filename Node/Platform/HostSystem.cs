@@ -91,6 +91,9 @@ internal abstract class HostSystem
     /// <summary>Returns free memory of the C heap to the operating system, unless the heap does that by itself.</summary>
     public virtual void TrimHeap() { }
 
+    /// <summary>Has the C library return large blocks to the system when they are freed. Affects the whole process.</summary>
+    public virtual void ReturnLargeBlocks() { }
+
     /// <summary>Lowers the priority of the calling thread, and of those that it starts.</summary>
     public virtual void LowerThreadPriority() => Thread.CurrentThread.Priority = ThreadPriority.BelowNormal;
 

@@ -25,6 +25,18 @@ internal sealed class Linux : Unix
         }
     }
 
+    /// <summary>By default, glibc raises both thresholds with each large block, until each of its many heaps keeps up to 64 MiB.</summary>
+    public override unsafe void ReturnLargeBlocks()
+    {
+        const int TrimThreshold = -1;
+        const int MapThreshold = -3;
+        if (NativeLibrary.TryGetExport(NativeLibrary.GetMainProgramHandle(), "mallopt", out var set))
+        {
+            _ = ((delegate* unmanaged<int, int, int>)set)(MapThreshold, 2 << 20);
+            _ = ((delegate* unmanaged<int, int, int>)set)(TrimThreshold, 4 << 20);
+        }
+    }
+
     /// <summary>.NET ignores the priority here, but each thread has a niceness. A failure only leaves it as it was.</summary>
     public override void LowerThreadPriority()
     {

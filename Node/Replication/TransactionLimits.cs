@@ -1,3 +1,5 @@
+using DistDb.Node.Database;
+
 namespace DistDb.Node.Replication;
 
 /// <summary>Limits of interactive transactions.</summary>
@@ -40,4 +42,7 @@ internal sealed record TransactionLimits
     /// 4 MiB, so that heartbeats are not delayed.
     /// </summary>
     public long ResultBytesMax { get; init; } = 4 << 20;
+
+    /// <summary>The memory for what transactions keep between their requests. A node uses the same as for its requests.</summary>
+    internal MemoryBudget Memory { get; init; } = new(MemoryBudget.DefaultBytesMax);
 }

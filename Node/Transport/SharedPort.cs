@@ -21,6 +21,11 @@ internal sealed class SharedPort(Action<Socket> acceptPeer, IMemoryPoolFactory<b
     /// <summary>Maximum number of connections that wait to be accepted. The web server's default.</summary>
     private const int Backlog = 512;
 
+    /// <summary>
+    /// What a connection buffers of the requests after its current one. With the default of 1 MiB, all would need 10 GiB.
+    /// </summary>
+    private const int UnreadBytesMax = 64 * 1024;
+
     /// <exception cref="AddressInUseException">Another process uses the port.</exception>
     public ValueTask<IConnectionListener> BindAsync(EndPoint endpoint, CancellationToken cancellationToken = default)
     {
@@ -31,7 +36,11 @@ internal sealed class SharedPort(Action<Socket> acceptPeer, IMemoryPoolFactory<b
             socket.Listen(Backlog);
 
             // A buffer of 4 KiB for each idle connection saves a system call for each request.
-            var options = new SocketConnectionFactoryOptions { WaitForDataBeforeAllocatingBuffer = false };
+            var options = new SocketConnectionFactoryOptions
+            {
+                WaitForDataBeforeAllocatingBuffer = false,
+                MaxReadBufferSize = UnreadBytesMax,
+            };
             return new(new Listener(arrivals, acceptPeer, memory.Create(), new(options, logger)));
         }
         catch (SocketException e) when (e.SocketErrorCode == SocketError.AddressAlreadyInUse)

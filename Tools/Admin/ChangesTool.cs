@@ -2,7 +2,7 @@ using System.Buffers;
 using System.CommandLine;
 using System.Text;
 using System.Text.Json;
-using DistDb.Node.Api.Query;
+using DistDb.Node.Api.Pipeline;
 using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Admin;
@@ -160,7 +160,7 @@ internal static class ChangesTool
             var lines = new ArrayBufferWriter<byte>();
             foreach (var change in entry.GetProperty("changes").EnumerateArray())
             {
-                using (var json = new Utf8JsonWriter(lines, ResultJson.Options(isPretty: false)))
+                using (var json = new Utf8JsonWriter(lines, JsonOutput.Options(isPretty: false)))
                 {
                     json.WriteStartObject();
                     foreach (var field in (ReadOnlySpan<string>)["index", "time"])

@@ -13,7 +13,7 @@ internal sealed class DatabaseOptionGroup
     private readonly Option<int> _readers = SettingOption.Create(
         "--readers",
         _database.ReaderCount,
-        "Maximum number of concurrent queries; others wait. Default: twice the number of cores, at least 4."
+        "Maximum number of concurrent queries of a token or database; others wait. Default: twice the number of cores, at least 4."
     );
 
     private readonly Option<int> _openDatabases = SettingOption.Create(

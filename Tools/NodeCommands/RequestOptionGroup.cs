@@ -50,7 +50,7 @@ internal sealed class RequestOptionGroup
     private readonly Option<long> _requestMemory = SettingOption.Create(
         "--request-memory",
         _http.RequestMemoryBytes,
-        "Memory limit in bytes for request bodies and buffered rows; requests beyond it are rejected as \"overloaded\"."
+        "Memory limit in bytes for requests, their results and open transactions; those beyond it are rejected as \"overloaded\"."
     );
 
     private readonly Option<int> _pendingWritesMax = SettingOption.Create(

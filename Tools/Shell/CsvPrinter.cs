@@ -13,7 +13,7 @@ internal sealed class CsvPrinter(TextWriter output) : RowsPrinter(output)
 
     public override void End()
     {
-        using var csv = new CsvRowsWriter(_buffer);
+        var csv = new CsvRowsWriter(_buffer);
         ShowNames(csv);
         Flush();
     }
@@ -22,7 +22,7 @@ internal sealed class CsvPrinter(TextWriter output) : RowsPrinter(output)
 
     protected override bool Take(SqlValue[] row)
     {
-        using var csv = new CsvRowsWriter(_buffer);
+        var csv = new CsvRowsWriter(_buffer);
         ShowNames(csv);
         csv.Write(row);
         Flush();
@@ -34,7 +34,7 @@ internal sealed class CsvPrinter(TextWriter output) : RowsPrinter(output)
         if (!_hasNames)
         {
             _hasNames = true;
-            csv.Begin(Columns, []);
+            csv.Begin(Columns);
         }
     }
 

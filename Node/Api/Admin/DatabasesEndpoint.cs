@@ -1,6 +1,5 @@
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
 using DistDb.Node.Raft;
 
 namespace DistDb.Node.Api.Admin;
@@ -10,10 +9,10 @@ internal static class DatabasesEndpoint
 {
     public static void Map(IEndpointRouteBuilder routes) => routes.MapGet("/databases", ListAsync).Needs(TokenRole.Read);
 
-    private static async Task<IResult> ListAsync(HttpContext context, DatabaseCatalog catalog, Gates gates, MemoryBudget budget)
+    private static async Task<IResult> ListAsync(HttpContext context, DatabaseCatalog catalog, Gates gates)
     {
         using var slot = gates.Requests.Enter(context);
-        using var memory = budget.Open(ClientAccess.Of(context).Share);
+        var memory = RequestBody.OpenMemory(context);
         var answer = await catalog.ReadAsync(ClientAccess.Of(context), memory, context.RequestAborted).ConfigureAwait(false);
         AnswerHeaders.Set(context.Response, new LogIndex(answer.Index), new NodeId(answer.Node));
         return Results.Json(answer, ApiJsonContext.Default.DatabasesAnswer);

@@ -1,5 +1,5 @@
-using System.Text.Json;
 using DistDb.Data.Core;
+using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Database.Changes;
 
 namespace DistDb.Node.Api.Changes;
@@ -7,8 +7,9 @@ namespace DistDb.Node.Api.Changes;
 /// <summary>Writes changes as JSON, with values as in <c>POST /query</c>.</summary>
 internal static class ChangeJson
 {
-    public static void Write(Utf8JsonWriter json, Change change)
+    public static async ValueTask WriteAsync(JsonOutput output, Change change)
     {
+        var json = output.Json;
         json.WriteStartObject();
         json.WriteNumber("write"u8, change.Write);
         if (change.WriteId is { } id)
@@ -25,31 +26,34 @@ internal static class ChangeJson
                 json.WriteString("name"u8, name);
             }
 
-            json.WriteString("sql"u8, change.Sql);
+            json.WritePropertyName("sql"u8);
+            await output.WriteAsync(change.Sql).ConfigureAwait(false);
         }
         else
         {
             json.WriteString("table"u8, change.Table);
-            Write(json, "key"u8, change.Key);
-            Write(json, "old_key"u8, change.OldKey);
-            Write(json, "values"u8, change.Values);
+            await WriteAsync(output, "key", change.Key).ConfigureAwait(false);
+            await WriteAsync(output, "old_key", change.OldKey).ConfigureAwait(false);
+            await WriteAsync(output, "values", change.Values).ConfigureAwait(false);
         }
 
         json.WriteEndObject();
+        await output.SendIfFullAsync().ConfigureAwait(false);
     }
 
-    private static void Write(Utf8JsonWriter json, ReadOnlySpan<byte> name, IReadOnlyList<(string Name, SqlValue Value)>? values)
+    private static async ValueTask WriteAsync(JsonOutput output, string name, IReadOnlyList<(string Name, SqlValue Value)>? values)
     {
         if (values is null)
         {
             return;
         }
 
+        var json = output.Json;
         json.WriteStartObject(name);
         foreach (var (column, value) in values)
         {
             json.WritePropertyName(column);
-            SqlValueJson.Write(json, value);
+            await output.WriteAsync(value, ValueFormat.Plain).ConfigureAwait(false);
         }
 
         json.WriteEndObject();

@@ -1,8 +1,8 @@
+using System.Diagnostics;
 using System.IO.Pipelines;
 using System.Text;
 using System.Text.Json;
 using DistDb.Node.Api.Pipeline;
-using DistDb.Node.Api.Query;
 using DistDb.Node.Api.Status;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
@@ -18,10 +18,7 @@ namespace DistDb.Node.Api.Changes;
 /// </summary>
 internal static class ChangesEndpoint
 {
-    /// <summary>Bytes of an event to buffer before waiting for the client.</summary>
-    private const int FlushBytes = 64 << 10;
-
-    /// <summary>Interval of heartbeats. They also show whether the client is still  connected.</summary>
+    /// <summary>Interval of heartbeats. They also show whether the client is still connected.</summary>
     private static readonly TimeSpan _heartbeat = TimeSpan.FromSeconds(15);
 
     /// <summary>How long to wait before the response begins, so that errors can still have their own status code.</summary>
@@ -66,6 +63,17 @@ internal static class ChangesEndpoint
 
         public async Task RunAsync()
         {
+            // Each step is a call of its own, so that no variable keeps its changes after their memory is released.
+            var goesOn = await BeginAsync().ConfigureAwait(false);
+            while (goesOn)
+            {
+                goesOn = await FollowAsync().ConfigureAwait(false);
+            }
+        }
+
+        /// <summary>Begins the response. False if it has also ended.</summary>
+        private async Task<bool> BeginAsync()
+        {
             var isFromNow = request.From is null;
             if (
                 await node.Barrier.WaitAsync(_database, default, node.Time.DeadlineAfter(node.RequestTimeout), end).ConfigureAwait(false) is
@@ -73,14 +81,14 @@ internal static class ChangesEndpoint
             )
             {
                 await Problem.AnswerAsync(context, refusal).ConfigureAwait(false);
-                return;
+                return false;
             }
 
             _position = request.From ?? new(node.AcknowledgedOf(_database).Value);
             if (await node.Reads.FindBeyondLogAsync(_position, end).ConfigureAwait(false) is { } beyond)
             {
                 await RefuseAsync(beyond.Failure, beyond.Oldest).ConfigureAwait(false);
-                return;
+                return false;
             }
 
             // A node that is behind knows neither the newest changes nor which old ones were deleted.
@@ -92,12 +100,7 @@ internal static class ChangesEndpoint
                 {
                     case ChangesResult.Read { Pieces: var pieces }:
                         await StartAsync(isFromNow).ConfigureAwait(false);
-                        if (await SendAsync(pieces, next).ConfigureAwait(false))
-                        {
-                            await FollowAsync().ConfigureAwait(false);
-                        }
-
-                        break;
+                        return await SendAsync(pieces, next).ConfigureAwait(false);
                     case ChangesResult.Gone { Failure: var failure, Oldest: var oldest }:
                         await RefuseAsync(failure, oldest).ConfigureAwait(false);
                         break;
@@ -109,7 +112,7 @@ internal static class ChangesEndpoint
                         break;
                 }
 
-                return;
+                return false;
             }
 
             await StartAsync(isFromNow).ConfigureAwait(false);
@@ -118,40 +121,35 @@ internal static class ChangesEndpoint
                 await CommentAsync("waiting").ConfigureAwait(false);
             }
 
-            await FollowAsync().ConfigureAwait(false);
+            return true;
         }
 
-        private async Task FollowAsync()
+        /// <summary>Sends the next changes, or waits for them. False if the stream has ended.</summary>
+        private async Task<bool> FollowAsync()
         {
-            while (true)
+            // Before reading the changes, so that none are missed.
+            var next = node.NextChanges(_database);
+            switch (await ReadAsync().ConfigureAwait(false))
             {
-                // Before reading the changes, so that none are missed.
-                var next = node.NextChanges(_database);
-                switch (await ReadAsync().ConfigureAwait(false))
-                {
-                    case ChangesResult.Read { Pieces: var pieces }:
-                        if (!await SendAsync(pieces, next).ConfigureAwait(false))
+                case ChangesResult.Read { Pieces: var pieces }:
+                    return await SendAsync(pieces, next).ConfigureAwait(false);
+                case ChangesResult.Gone { Failure: var failure, Oldest: var oldest }:
+                    await SendEndAsync("gone", json =>
                         {
-                            return;
-                        }
-
-                        break;
-                    case ChangesResult.Gone { Failure: var failure, Oldest: var oldest }:
-                        await SendEndAsync("gone", json =>
-                            {
-                                json.WriteString("code"u8, Problem.Of(failure.Code).Code);
-                                json.WriteString("detail"u8, failure.Detail);
-                                json.WriteNumber("oldest"u8, oldest);
-                            })
-                            .ConfigureAwait(false);
-                        return;
-                    case ChangesResult.NoDatabase:
-                        await SendEndAsync("dropped", _ => { }).ConfigureAwait(false);
-                        return;
-                    case ChangesResult.NotDone { Failure: var failure }:
-                        await CommentAsync(failure.Detail).ConfigureAwait(false);
-                        return;
-                }
+                            json.WriteString("code"u8, Problem.Of(failure.Code).Code);
+                            json.WriteString("detail"u8, failure.Detail);
+                            json.WriteNumber("oldest"u8, oldest);
+                        })
+                        .ConfigureAwait(false);
+                    return false;
+                case ChangesResult.NoDatabase:
+                    await SendEndAsync("dropped", _ => { }).ConfigureAwait(false);
+                    return false;
+                case ChangesResult.NotDone { Failure: var failure }:
+                    await CommentAsync(failure.Detail).ConfigureAwait(false);
+                    return false;
+                case var result:
+                    throw new UnreachableException(result.GetType().Name);
             }
         }
 
@@ -200,7 +198,7 @@ internal static class ChangesEndpoint
             }
 
             using var memory = budget.Open(ClientAccess.Of(context).Share);
-            if (!memory.TryGrow(pieces.Sum(p => (long)p.Bytes.Length)))
+            if (!memory.TryGrowForRead(pieces.Sum(p => (long)p.Bytes.Length)))
             {
                 await CommentAsync("This node has reached its memory limit for requests (--request-memory).").ConfigureAwait(false);
                 return false;
@@ -231,7 +229,8 @@ internal static class ChangesEndpoint
             }
 
             Write($"event: change\nid: {_position}\ndata: ");
-            using var json = new Utf8JsonWriter(_body, ResultJson.Options(isPretty: false));
+            using var output = new JsonOutput(context) { Stopped = end };
+            var json = output.Json;
             json.WriteStartObject();
             json.WriteNumber("index"u8, piece.Position.Index);
             json.WriteNumber("piece"u8, piece.Number);
@@ -239,16 +238,9 @@ internal static class ChangesEndpoint
             json.WriteString("database"u8, _database);
             json.WriteString("time"u8, DateTimeOffset.FromUnixTimeMilliseconds(piece.TimeMs).UtcDateTime);
             json.WriteStartArray("changes"u8);
-            long flushed = 0;
             foreach (var change in changes.Where(request.Wants))
             {
-                ChangeJson.Write(json, change);
-                if (json.BytesCommitted + json.BytesPending - flushed > FlushBytes)
-                {
-                    json.Flush();
-                    flushed = json.BytesCommitted;
-                    await _body.FlushAsync(end).ConfigureAwait(false);
-                }
+                await ChangeJson.WriteAsync(output, change).ConfigureAwait(false);
             }
 
             json.WriteEndArray();
@@ -302,7 +294,7 @@ internal static class ChangesEndpoint
         private void Event(string name, ChangePosition position, Action<Utf8JsonWriter> write)
         {
             Write($"event: {name}\nid: {position}\ndata: ");
-            using (var json = new Utf8JsonWriter(_body, ResultJson.Options(isPretty: false)))
+            using (var json = new Utf8JsonWriter(_body, JsonOutput.Options(isPretty: false)))
             {
                 json.WriteStartObject();
                 json.WriteString("database"u8, _database);

@@ -1,12 +1,11 @@
-using System.Buffers;
 using System.Diagnostics;
 using System.Text.Json;
 using DistDb.Data.Core;
 using DistDb.Node.Api.Pipeline;
-using DistDb.Node.Api.Query;
 using DistDb.Node.Api.Sessions;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
+using DistDb.Node.Database.Reads;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Replication;
 
@@ -18,9 +17,6 @@ namespace DistDb.Node.Api.Hrana;
 /// </summary>
 internal static class HranaEndpoints
 {
-    /// <summary>Bytes of a cursor's rows to buffer before they are sent.</summary>
-    private const int FlushBytes = 64 * 1024;
-
     /// <summary>Executes a request and sends its response.</summary>
     /// <param name="bytes">The body as it was received.</param>
     public delegate Task Handler(byte[] bytes, JsonElement body, DatabaseName database, HranaRequest request);
@@ -153,52 +149,47 @@ internal static class HranaEndpoints
     }
 
     /// <summary>Sends a response. Clients read the body of an error only if the content type is exactly this, without a charset.</summary>
-    public static async Task AnswerAsync(HttpContext context, Action<Utf8JsonWriter> write)
+    public static async Task AnswerAsync(HttpContext context, Func<JsonOutput, ValueTask> write)
     {
         context.Response.ContentType = "application/json";
-        using (var json = new Utf8JsonWriter(context.Response.BodyWriter, ResultJson.Options(isPretty: false)))
-        {
-            write(json);
-        }
-
-        await context.Response.BodyWriter.FlushAsync(context.RequestAborted).ConfigureAwait(false);
+        using var output = new JsonOutput(context);
+        await write(output).ConfigureAwait(false);
+        await output.EndAsync().ConfigureAwait(false);
     }
 
     private static async Task RunPipelineAsync(Exchange exchange)
     {
         var (context, body, _, request, _) = exchange;
-        var results = new ArrayBufferWriter<byte>();
-        var json = new Utf8JsonWriter(results, ResultJson.Options(isPretty: false));
-        await using (json.ConfigureAwait(false))
+        List<JsonElement> items = [.. HranaJson.Items(body, "requests")];
+        var types = items.ConvertAll(i => HranaJson.Text(HranaJson.Member(i, "type"), "type"));
+        var lastStatement = types.Contains("close") ? types.FindLastIndex(t => t is "execute" or "batch" or "sequence") : -1;
+        var results = new ItemResult[items.Count];
+        for (var i = 0; i < items.Count; i++)
         {
-            json.WriteStartArray();
-            List<JsonElement> items = [.. HranaJson.Items(body, "requests")];
-            var types = items.ConvertAll(i => HranaJson.Text(HranaJson.Member(i, "type"), "type"));
-            var lastStatement = types.Contains("close") ? types.FindLastIndex(t => t is "execute" or "batch" or "sequence") : -1;
-            for (var i = 0; i < items.Count; i++)
+            if (i == 2 && types is ["batch", "get_autocommit", "close"])
             {
-                if (i == 2 && types is ["batch", "get_autocommit", "close"])
-                {
-                    RejectUnintendedClose(items[0], exchange.Stream);
-                }
-
-                await RunAsync(json, items[i], types[i], exchange, request with { IsLast = i == lastStatement }).ConfigureAwait(false);
+                RejectUnintendedClose(items[0], exchange.Stream);
             }
 
-            json.WriteEndArray();
+            results[i] = await RunAsync(items[i], types[i], exchange, request with { IsLast = i == lastStatement }).ConfigureAwait(false);
         }
 
         var baton = exchange.End();
-        await AnswerAsync(context, Write).ConfigureAwait(false);
+        await AnswerAsync(context, WriteAsync).ConfigureAwait(false);
 
-        void Write(Utf8JsonWriter answer)
+        async ValueTask WriteAsync(JsonOutput output)
         {
-            answer.WriteStartObject();
-            answer.WriteString("baton"u8, baton);
-            answer.WriteNull("base_url"u8);
-            answer.WritePropertyName("results"u8);
-            answer.WriteRawValue(results.WrittenSpan, skipInputValidation: true);
-            answer.WriteEndObject();
+            output.Json.WriteStartObject();
+            output.Json.WriteString("baton"u8, baton);
+            output.Json.WriteNull("base_url"u8);
+            output.Json.WriteStartArray("results"u8);
+            for (var i = 0; i < results.Length; i++)
+            {
+                await WriteItemAsync(output, types[i], results[i]).ConfigureAwait(false);
+            }
+
+            output.Json.WriteEndArray();
+            output.Json.WriteEndObject();
         }
     }
 
@@ -226,80 +217,82 @@ internal static class HranaEndpoints
         }
     }
 
-    /// <summary>Executes a request of a pipeline and writes its result.</summary>
-    private static async Task RunAsync(Utf8JsonWriter json, JsonElement item, string type, Exchange exchange, HranaRequest request)
+    /// <summary>Executes a request of a pipeline.</summary>
+    private static async Task<ItemResult> RunAsync(JsonElement item, string type, Exchange exchange, HranaRequest request)
     {
         var stream = exchange.Stream;
-        HranaFailure? failure = null;
-        Action? write = null;
         var started = Stopwatch.GetTimestamp();
         if (exchange.IsClosed)
         {
-            failure = new("STREAM_CLOSED", "The stream was closed by an earlier request.");
+            return new(new("STREAM_CLOSED", "The stream was closed by an earlier request."));
         }
-        else
+
+        switch (type)
         {
-            switch (type)
+            case "close":
+                stream.Reset();
+                exchange.IsClosed = true;
+                return default;
+            case "execute":
             {
-                case "close":
-                    stream.Reset();
-                    exchange.IsClosed = true;
-                    break;
-                case "execute":
-                    var statement = HranaJson.ReadStatement(
-                        HranaJson.Member(item, "stmt") ?? throw new HranaException("\"execute\" must have a \"stmt\"."),
-                        stream
-                    );
-                    var outcome = await stream.ExecuteAsync(statement, request).ConfigureAwait(false);
-                    failure = outcome.Failure;
-                    write = () =>
-                        HranaJson.WriteResult(
-                            json,
-                            outcome.Result!,
-                            statement.WantRows,
-                            Stopwatch.GetElapsedTime(started).TotalMilliseconds
-                        );
-                    break;
-                case "batch":
-                    var steps = HranaJson.ReadBatch(HranaJson.Member(item, "batch"), stream);
-                    var outcomes = await stream.ExecuteAsync(steps, request).ConfigureAwait(false);
-                    write = () => HranaJson.WriteBatch(json, steps, outcomes, Stopwatch.GetElapsedTime(started).TotalMilliseconds);
-                    break;
-                case "sequence":
-                    failure = HranaJson.ReadSql(item, stream) is { } script
-                        ? await stream.ExecuteSequenceAsync(script, request).ConfigureAwait(false)
-                        : stream.MissingText;
-                    break;
-                case "describe":
-                    if (HranaJson.ReadSql(item, stream) is not { } sql)
-                    {
-                        failure = stream.MissingText;
-                        break;
-                    }
-
-                    var (description, refusal) = await stream.DescribeAsync(sql, request).ConfigureAwait(false);
-                    failure = refusal is null ? null : HranaFailure.Of(refusal, sql);
-                    write = () => HranaJson.WriteDescription(json, description!);
-                    break;
-                case "store_sql":
-                    failure = stream.StoreSql(
-                        HranaJson.Int(HranaJson.Member(item, "sql_id"), "sql_id"),
-                        HranaJson.Text(HranaJson.Member(item, "sql"), "sql")
-                    );
-                    break;
-                case "close_sql":
-                    stream.CloseSql(HranaJson.Int(HranaJson.Member(item, "sql_id"), "sql_id"));
-                    break;
-                case "get_autocommit":
-                    break;
-                default:
-                    throw new HranaException($"Unknown request type \"{type}\".");
+                var statement = HranaJson.ReadStatement(
+                    HranaJson.Member(item, "stmt") ?? throw new HranaException("\"execute\" must have a \"stmt\"."),
+                    stream
+                );
+                var (result, failure) = await stream.ExecuteAsync(statement, request).ConfigureAwait(false);
+                var (wantRows, elapsedMs) = (statement.WantRows, Stopwatch.GetElapsedTime(started).TotalMilliseconds);
+                return new(failure, output => HranaJson.WriteResultAsync(output, result!, wantRows, elapsedMs));
             }
-        }
 
+            case "batch":
+            {
+                var steps = HranaJson.ReadBatch(HranaJson.Member(item, "batch"), stream);
+                var outcomes = await stream.ExecuteAsync(steps, request).ConfigureAwait(false);
+                var elapsedMs = Stopwatch.GetElapsedTime(started).TotalMilliseconds;
+                return new(null, output => HranaJson.WriteBatchAsync(output, steps, outcomes, elapsedMs));
+            }
+
+            case "sequence":
+                return new(
+                    HranaJson.ReadSql(item, stream) is { } script
+                        ? await stream.ExecuteSequenceAsync(script, request).ConfigureAwait(false)
+                        : request.Keep(stream.MissingText)
+                );
+            case "describe":
+            {
+                if (HranaJson.ReadSql(item, stream) is not { } sql)
+                {
+                    return new(request.Keep(stream.MissingText));
+                }
+
+                var outcome = await stream.DescribeAsync(sql, request).ConfigureAwait(false);
+                return outcome is ReadOutcome.Described { Description: var description } && request.Memory.TryGrowForRead(description.Bytes)
+                    ? new(null, output => HranaJson.WriteDescriptionAsync(output, description))
+                    : new(request.Keep(HranaFailure.Of((outcome as ReadOutcome.Failed)?.Failure ?? MemoryBudget.Exhausted, sql)));
+            }
+
+            case "store_sql":
+                var refusal = stream.StoreSql(
+                    HranaJson.Int(HranaJson.Member(item, "sql_id"), "sql_id"),
+                    HranaJson.Text(HranaJson.Member(item, "sql"), "sql")
+                );
+                return new(refusal is null ? null : request.Keep(refusal));
+            case "close_sql":
+                stream.CloseSql(HranaJson.Int(HranaJson.Member(item, "sql_id"), "sql_id"));
+                return default;
+            case "get_autocommit":
+                return new(null, IsAutocommit: stream.IsAutocommit);
+            default:
+                throw new HranaException($"Unknown request type \"{type}\".");
+        }
+    }
+
+    private static async ValueTask WriteItemAsync(JsonOutput output, string type, ItemResult result)
+    {
+        var json = output.Json;
         json.WriteStartObject();
-        json.WriteString("type"u8, failure is null ? "ok"u8 : "error"u8);
-        if (failure is not null)
+        json.WriteString("type"u8, result.Failure is null ? "ok"u8 : "error"u8);
+        if (result.Failure is { } failure)
         {
             json.WritePropertyName("error"u8);
             failure.Write(json);
@@ -308,20 +301,21 @@ internal static class HranaEndpoints
         {
             json.WriteStartObject("response"u8);
             json.WriteString("type"u8, type);
-            if (write is not null)
+            if (result.Write is { } write)
             {
                 json.WritePropertyName("result"u8);
-                write();
+                await write(output).ConfigureAwait(false);
             }
-            else if (type == "get_autocommit")
+            else if (result.IsAutocommit is { } isAutocommit)
             {
-                json.WriteBoolean("is_autocommit"u8, stream.IsAutocommit);
+                json.WriteBoolean("is_autocommit"u8, isAutocommit);
             }
 
             json.WriteEndObject();
         }
 
         json.WriteEndObject();
+        await output.SendIfFullAsync().ConfigureAwait(false);
     }
 
     private static async Task RunCursorAsync(Exchange exchange)
@@ -333,71 +327,57 @@ internal static class HranaEndpoints
         var outcomes = await stream.ExecuteAsync(steps, request).ConfigureAwait(false);
         var baton = exchange.End();
         context.Response.ContentType = "application/x-ndjson";
-        var output = context.Response.BodyWriter;
-        WriteLine(json =>
-        {
-            json.WriteString("baton"u8, baton);
-            json.WriteNull("base_url"u8);
-        });
+        using var output = new JsonOutput(context);
+        var json = output.Json;
+        json.WriteStartObject();
+        json.WriteString("baton"u8, baton);
+        json.WriteNull("base_url"u8);
+        await EndLineAsync().ConfigureAwait(false);
         foreach (var (step, outcome) in outcomes.Index().Where(o => o.Item != default))
         {
             await WriteStepAsync(step, outcome).ConfigureAwait(false);
         }
 
-        await output.FlushAsync(request.Cancellation).ConfigureAwait(false);
+        await output.EndAsync().ConfigureAwait(false);
 
         async Task WriteStepAsync(int step, HranaOutcome outcome)
         {
+            BeginLine(outcome.Failure is null ? "step_begin"u8 : "step_error"u8);
+            json.WriteNumber("step"u8, step);
             if (outcome.Failure is { } failure)
             {
-                WriteLine(json =>
-                {
-                    json.WriteString("type"u8, "step_error"u8);
-                    json.WriteNumber("step"u8, step);
-                    json.WritePropertyName("error"u8);
-                    failure.Write(json);
-                });
+                json.WritePropertyName("error"u8);
+                failure.Write(json);
+                await EndLineAsync().ConfigureAwait(false);
                 return;
             }
 
             var result = outcome.Result!;
-            WriteLine(json =>
-            {
-                json.WriteString("type"u8, "step_begin"u8);
-                json.WriteNumber("step"u8, step);
-                HranaJson.WriteColumns(json, result.Rows);
-            });
+            await HranaJson.WriteColumnsAsync(output, result.Rows).ConfigureAwait(false);
+            await EndLineAsync().ConfigureAwait(false);
             foreach (var row in steps[step].Statement.WantRows ? result.Rows?.Rows ?? [] : [])
             {
-                WriteLine(json =>
-                {
-                    json.WriteString("type"u8, "row"u8);
-                    json.WritePropertyName("row"u8);
-                    HranaJson.WriteRow(json, row);
-                });
-                if (output.UnflushedBytes > FlushBytes)
-                {
-                    await output.FlushAsync(request.Cancellation).ConfigureAwait(false);
-                }
+                BeginLine("row"u8);
+                json.WritePropertyName("row"u8);
+                await output.WriteRowsAsync([row], HranaJson.Values).ConfigureAwait(false);
+                await EndLineAsync().ConfigureAwait(false);
             }
 
-            WriteLine(json =>
-            {
-                json.WriteString("type"u8, "step_end"u8);
-                HranaJson.WriteCounts(json, result);
-            });
+            BeginLine("step_end"u8);
+            HranaJson.WriteCounts(json, result);
+            await EndLineAsync().ConfigureAwait(false);
         }
 
-        void WriteLine(Action<Utf8JsonWriter> write)
+        void BeginLine(ReadOnlySpan<byte> type)
         {
-            using (var json = new Utf8JsonWriter(output, ResultJson.Options(isPretty: false)))
-            {
-                json.WriteStartObject();
-                write(json);
-                json.WriteEndObject();
-            }
+            json.WriteStartObject();
+            json.WriteString("type"u8, type);
+        }
 
-            output.Write("\n"u8);
+        ValueTask EndLineAsync()
+        {
+            json.WriteEndObject();
+            return output.EndLineAsync();
         }
     }
 
@@ -411,15 +391,24 @@ internal static class HranaEndpoints
     private static Task RefuseAsync(HttpContext context, HranaFailure failure)
     {
         context.Response.StatusCode = failure.Status;
-        return AnswerAsync(context, json =>
+        return AnswerAsync(context, output =>
         {
+            var json = output.Json;
             json.WriteStartObject();
             json.WriteString("message"u8, failure.Message);
             json.WriteString("code"u8, failure.Code);
             json.WriteString("error"u8, failure.Message);
             json.WriteEndObject();
+            return default;
         });
     }
+
+    /// <summary>
+    /// The result of a request of a pipeline. It is written after the last one, because the response begins with the baton.
+    /// </summary>
+    /// <param name="Write">Writes its member <c>result</c>; null if it has none.</param>
+    /// <param name="IsAutocommit">The answer to <c>get_autocommit</c>.</param>
+    private readonly record struct ItemResult(HranaFailure? Failure, Func<JsonOutput, ValueTask>? Write = null, bool? IsAutocommit = null);
 
     /// <summary>A request to a stream, and its response. At the end, the stream either waits for its next request or is closed.</summary>
     private sealed record Exchange(

@@ -11,6 +11,9 @@ namespace DistDb.Node.Api.Hrana;
 /// <summary>Hrana's JSON: values, statements, conditions and results. Invalid input throws an <see cref="HranaException"/>.</summary>
 internal static class HranaJson
 {
+    /// <summary>Hrana's values: objects with a type.</summary>
+    public static ValueFormat Values { get; } = new(WriteValue, BeginLongValue, PadsBase64: false);
+
     /// <summary>Parses the body of a request, which must be an object.</summary>
     public static JsonDocument Parse(byte[] body)
     {
@@ -137,7 +140,7 @@ internal static class HranaJson
         }
     }
 
-    public static void WriteValue(Utf8JsonWriter json, SqlValue value)
+    private static void WriteValue(Utf8JsonWriter json, SqlValue value)
     {
         json.WriteStartObject();
         switch (value.Kind)
@@ -182,16 +185,13 @@ internal static class HranaJson
     public static void WriteBase64(Utf8JsonWriter json, SqlValue blob) =>
         json.WriteString("base64"u8, Convert.ToBase64String(blob.Blob).TrimEnd('='));
 
-    public static void WriteResult(Utf8JsonWriter json, StatementResult result, bool wantRows, double elapsedMs)
+    public static async ValueTask WriteResultAsync(JsonOutput output, StatementResult result, bool wantRows, double elapsedMs)
     {
+        var json = output.Json;
         json.WriteStartObject();
-        WriteColumns(json, result.Rows);
+        await WriteColumnsAsync(output, result.Rows).ConfigureAwait(false);
         json.WriteStartArray("rows"u8);
-        foreach (var row in wantRows ? result.Rows?.Rows ?? [] : [])
-        {
-            WriteRow(json, row);
-        }
-
+        await output.WriteRowsAsync(wantRows ? result.Rows?.Rows ?? [] : [], Values).ConfigureAwait(false);
         json.WriteEndArray();
         WriteCounts(json, result);
         json.WriteNull("replication_index"u8);
@@ -207,20 +207,28 @@ internal static class HranaJson
         json.WriteNumber("query_duration_ms"u8, Math.Round(elapsedMs, 3));
     }
 
-    public static void WriteBatch(Utf8JsonWriter json, List<HranaStep> steps, IReadOnlyList<HranaOutcome> outcomes, double elapsedMs)
+    public static async ValueTask WriteBatchAsync(
+        JsonOutput output,
+        List<HranaStep> steps,
+        IReadOnlyList<HranaOutcome> outcomes,
+        double elapsedMs
+    )
     {
+        var json = output.Json;
         json.WriteStartObject();
         json.WriteStartArray("step_results"u8);
         for (var i = 0; i < outcomes.Count; i++)
         {
             if (outcomes[i].Result is { } result)
             {
-                WriteResult(json, result, steps[i].Statement.WantRows, elapsedMs);
+                await WriteResultAsync(output, result, steps[i].Statement.WantRows, elapsedMs).ConfigureAwait(false);
             }
             else
             {
                 json.WriteNullValue();
             }
+
+            await output.SendIfFullAsync().ConfigureAwait(false);
         }
 
         json.WriteEndArray();
@@ -235,6 +243,8 @@ internal static class HranaJson
             {
                 json.WriteNullValue();
             }
+
+            await output.SendIfFullAsync().ConfigureAwait(false);
         }
 
         json.WriteEndArray();
@@ -242,26 +252,15 @@ internal static class HranaJson
         json.WriteEndObject();
     }
 
-    public static void WriteColumns(Utf8JsonWriter json, RowSet? rows)
+    public static async ValueTask WriteColumnsAsync(JsonOutput output, RowSet? rows)
     {
-        json.WriteStartArray("cols"u8);
+        output.Json.WriteStartArray("cols"u8);
         for (var i = 0; i < (rows?.Columns.Count ?? 0); i++)
         {
-            WriteColumn(json, rows!.Columns[i], i < rows.Declared.Count ? rows.Declared[i] : null);
+            await WriteColumnAsync(output, rows!.Columns[i], i < rows.Declared.Count ? rows.Declared[i] : null).ConfigureAwait(false);
         }
 
-        json.WriteEndArray();
-    }
-
-    public static void WriteRow(Utf8JsonWriter json, SqlValue[] row)
-    {
-        json.WriteStartArray();
-        foreach (var value in row)
-        {
-            WriteValue(json, value);
-        }
-
-        json.WriteEndArray();
+        output.Json.WriteEndArray();
     }
 
     public static void WriteCounts(Utf8JsonWriter json, StatementResult result)
@@ -278,14 +277,16 @@ internal static class HranaJson
         }
     }
 
-    public static void WriteDescription(Utf8JsonWriter json, StatementDescription description)
+    public static async ValueTask WriteDescriptionAsync(JsonOutput output, StatementDescription description)
     {
+        var json = output.Json;
         json.WriteStartObject();
         json.WriteStartArray("params"u8);
         foreach (var name in description.Parameters)
         {
             json.WriteStartObject();
-            json.WriteString("name"u8, name);
+            json.WritePropertyName("name"u8);
+            await output.WriteAsync(name).ConfigureAwait(false);
             json.WriteEndObject();
         }
 
@@ -293,7 +294,7 @@ internal static class HranaJson
         json.WriteStartArray("cols"u8);
         foreach (var (name, declared) in description.Columns)
         {
-            WriteColumn(json, name, declared);
+            await WriteColumnAsync(output, name, declared).ConfigureAwait(false);
         }
 
         json.WriteEndArray();
@@ -323,12 +324,22 @@ internal static class HranaJson
             _ => throw new HranaException($"\"{name}\" must be an array."),
         };
 
-    private static void WriteColumn(Utf8JsonWriter json, string name, string? declared)
+    private static bool BeginLongValue(Utf8JsonWriter json, SqlValueKind kind)
     {
         json.WriteStartObject();
-        json.WriteString("name"u8, name);
-        json.WriteString("decltype"u8, declared);
-        json.WriteEndObject();
+        json.WriteString("type"u8, kind == SqlValueKind.Text ? "text"u8 : "blob"u8);
+        json.WritePropertyName(kind == SqlValueKind.Text ? "value"u8 : "base64"u8);
+        return true;
+    }
+
+    private static async ValueTask WriteColumnAsync(JsonOutput output, string name, string? declared)
+    {
+        output.Json.WriteStartObject();
+        output.Json.WritePropertyName("name"u8);
+        await output.WriteAsync(name).ConfigureAwait(false);
+        output.Json.WritePropertyName("decltype"u8);
+        await output.WriteAsync(declared).ConfigureAwait(false);
+        output.Json.WriteEndObject();
     }
 
     private static HranaCondition ReadCondition(JsonElement element, int step, int depth)

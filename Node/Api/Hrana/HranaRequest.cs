@@ -6,7 +6,7 @@ namespace DistDb.Node.Api.Hrana;
 
 /// <summary>The context of a request to a stream.</summary>
 /// <param name="ShownToken">Its token as sent, or null.</param>
-/// <param name="Memory">The memory reservation for rows.</param>
+/// <param name="Memory">The memory reservation for its results.</param>
 /// <param name="Cancellation">Cancelled when the client has disconnected.</param>
 internal sealed record HranaRequest(
     ClientAccess Access,
@@ -18,6 +18,15 @@ internal sealed record HranaRequest(
 {
     /// <summary>Whether no further statement follows on the stream.</summary>
     public bool IsLast { get; init; }
+
+    /// <summary>Reserves memory for an error until the response, or omits its message. A request can have a million errors.</summary>
+    public HranaFailure Keep(HranaFailure failure) =>
+        Memory.TryGrow(failure.Message.Length)
+            ? failure
+            : failure with
+            {
+                Message = "The message is omitted: the node has reached its memory limit for requests (--request-memory).",
+            };
 
     /// <summary>The context of an authorized request.</summary>
     public static HranaRequest Of(HttpContext context, MemoryReservation memory) =>

@@ -36,7 +36,9 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
 
     private readonly Dictionary<int, string> _stored = [];
     private Transaction? _transaction;
-    private SavepointStack? _outerSavepoints;
+
+    // Whether a savepoint has begun the transaction, so that releasing it commits.
+    private bool _isSavepointOutermost;
 
     // Why the client's transaction is lost. Statements fail until the client ends it, so that they do not run outside of it.
     private Failure? _aborted = baton.Transaction is BatonTransaction.Open or BatonTransaction.Lost ? _ended : null;
@@ -47,7 +49,9 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
     private LogIndex _seen = baton.Index;
     private long? _asOf = baton.AsOf;
     private SessionCounters _counters = baton.Counters;
-    private Statement? _lastSetting;
+
+    // The error for a commit if the last statement has changed a setting in vain.
+    private Failure? _unusedSetting;
     private bool _isWithoutForeignKeys;
     private readonly SessionSettings _settings = new(baton.Settings);
 
@@ -109,9 +113,9 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
     {
         _transaction?.Dispose();
         _transaction = null;
-        _outerSavepoints = null;
+        _isSavepointOutermost = false;
         _aborted = null;
-        _lastSetting = null;
+        _unusedSetting = null;
     }
 
     public void Dispose()
@@ -175,7 +179,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
     {
         if (statement.Fault is { } fault)
         {
-            return fault;
+            return request.Keep(fault);
         }
 
         var sql = statement.Statement.Sql;
@@ -199,7 +203,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
             failure = new SchemaGate(node).Refusal(IsAutocommit ? null : "roll back, and begin the transaction there");
         }
 
-        return HranaFailure.Of(failure, sql);
+        return request.Keep(HranaFailure.Of(failure, sql));
     }
 
     /// <summary>Executes the steps of a batch whose conditions are true.</summary>
@@ -231,11 +235,13 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
     /// <summary>Executes the statements of a text up to the first that fails.</summary>
     public async Task<HranaFailure?> ExecuteSequenceAsync(string sql, HranaRequest request)
     {
-        var statements = StatementSplitter.Split(sql).ToList();
-        for (var i = 0; i < statements.Count; i++)
+        // One at a time, because a text can have millions of statements.
+        using var statements = StatementSplitter.Split(sql).GetEnumerator();
+        for (var hasNext = statements.MoveNext(); hasNext; )
         {
-            var statement = new HranaStatement(new(statements[i].Text, StatementParameters.None), false);
-            var isLast = request.IsLast && i == statements.Count - 1;
+            var statement = new HranaStatement(new(statements.Current.Text, StatementParameters.None), false);
+            hasNext = statements.MoveNext();
+            var isLast = request.IsLast && !hasNext;
             if ((await ExecuteAsync(statement, request with { IsLast = isLast }).ConfigureAwait(false)).Failure is { } failure)
             {
                 return failure;
@@ -246,32 +252,34 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
     }
 
     /// <summary>Returns the parameters and columns of a statement without executing it.</summary>
-    public async Task<(StatementDescription? Description, Failure? Failure)> DescribeAsync(string sql, HranaRequest request)
+    public async Task<ReadOutcome> DescribeAsync(string sql, HranaRequest request)
     {
         var control = TransactionControl.Parse(sql);
         if (control is not null || TransactionSettings.IsChange(Pragma.Parse(sql)))
         {
-            return (new([], [], IsExplain: false, IsReadOnly: control?.Mode != TransactionMode.Immediate), null);
+            return new ReadOutcome.Described(new([], [], IsExplain: false, IsReadOnly: control?.Mode != TransactionMode.Immediate));
         }
 
         NoticeLoss();
         if (_aborted is not null)
         {
-            return (null, ReportLoss());
+            return new ReadOutcome.Failed(ReportLoss()!);
         }
 
         if (await CatchUpAsync(request).ConfigureAwait(false) is { } behind)
         {
-            return (null, behind);
+            return new ReadOutcome.Failed(behind);
         }
 
         var asOf = AsOf;
         var described = await (
             _transaction is null
-                ? node.Reads.DescribeAsync(Database.Value, sql, node.Time.DeadlineAfter(node.RequestTimeout), request.Cancellation)
-                : _transaction.DescribeAsync(new(sql, StatementParameters.None), node.RequestTimeout, request.Cancellation)
+                ? node.Reads.DescribeAsync(Database.Value, sql, new(node.RequestTimeout) { Memory = request.Memory }, request.Cancellation)
+                : _transaction.DescribeAsync(new(sql, StatementParameters.None), node.RequestTimeout, request.Memory, request.Cancellation)
         ).ConfigureAwait(false);
-        return node.Authority.Check(request.Access.Caller, Database.Value, asOf) is { } refusal ? (null, refusal) : described;
+        return node.Authority.Check(request.Access.Caller, Database.Value, asOf) is { } refusal
+            ? new ReadOutcome.Failed(refusal)
+            : described;
     }
 
     /// <summary>
@@ -311,7 +319,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
                 // The other steps are skipped. Clients that read the results in order see this error first.
                 return
                 [
-                    HranaFailure.Of(failure),
+                    request.Keep(HranaFailure.Of(failure)),
                     .. Enumerable.Repeat(default(HranaOutcome), whole.Statements.Count + 1 + (whole.HasRollback ? 1 : 0)),
                 ];
             default:
@@ -373,7 +381,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
                     return (null, refusal);
                 }
 
-                _outerSavepoints = new();
+                _isSavepointOutermost = true;
                 break;
             case not null when _transaction is null:
                 return (null, SqliteErrors.Rejected($"no such savepoint: {control.Name}"));
@@ -384,11 +392,11 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
                 }
 
                 // At the end of the transaction it is known whether a statement followed.
-                _lastSetting = statement;
+                _unusedSetting = TransactionSettings.FindUnused([statement]) is null ? null : PragmaRules.SettingOutsideTransaction(pragma);
                 _isWithoutForeignKeys |= pragma.Name == Pragma.ForeignKeys;
                 break;
             default:
-                _lastSetting = null;
+                _unusedSetting = null;
                 break;
         }
 
@@ -397,7 +405,9 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
             return await RunAloneAsync(statement, request).ConfigureAwait(false);
         }
 
-        var outcome = await _transaction.RunAsync(statement, node.RequestTimeout, request.Cancellation).ConfigureAwait(false);
+        var outcome = await _transaction
+            .RunAsync(statement, node.RequestTimeout, request.Memory, request.Cancellation)
+            .ConfigureAwait(false);
         if (outcome.IsOver)
         {
             Reset();
@@ -406,13 +416,20 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
             _aborted = outcome.Failure!.Code == FailureCode.Constraint ? null : outcome.Failure;
             _isLossReported = true;
         }
-        else if (control is not null && _outerSavepoints is not null && outcome.Failure is null)
+        else if (
+            control is not null
+            && _isSavepointOutermost
+            && outcome.Failure is null
+            && _transaction is { SavepointCount: 0, IsOver: false }
+        )
         {
-            _outerSavepoints.Apply(control, out _);
-            if (_outerSavepoints.Count == 0)
-            {
-                return await CommitAsync(request).ConfigureAwait(false);
-            }
+            return await CommitAsync(request).ConfigureAwait(false);
+        }
+        else if (_isSavepointOutermost && _transaction.IsOver)
+        {
+            // It was lost just now. A RELEASE must not look like a commit.
+            NoticeLoss();
+            return (null, ReportLoss());
         }
 
         return (outcome.Result, outcome.Failure);
@@ -487,7 +504,9 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
         _isWithoutForeignKeys = _settings.WithoutForeignKeys;
         foreach (var setting in Preamble)
         {
-            var outcome = await transaction!.RunAsync(setting, node.RequestTimeout, request.Cancellation).ConfigureAwait(false);
+            var outcome = await transaction!
+                .RunAsync(setting, node.RequestTimeout, request.Memory, request.Cancellation)
+                .ConfigureAwait(false);
             if (outcome.Failure is { } refusal)
             {
                 Reset();
@@ -501,11 +520,11 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
 
     private async Task<(StatementResult? Result, Failure? Failure)> CommitAsync(HranaRequest request)
     {
-        if (_lastSetting is { } last && TransactionSettings.FindUnused([last]) is (_, var unused))
+        if (_unusedSetting is { } unused)
         {
             Reset();
             _mayRollBack = true;
-            return (null, PragmaRules.SettingOutsideTransaction(unused));
+            return (null, unused);
         }
 
         _ = request.Access.BeginChange();

@@ -16,6 +16,9 @@ namespace DistDb.Node.Api.Hrana;
 /// </summary>
 internal static class StatelessEndpoints
 {
+    /// <summary>The values of <c>statements</c>: as in DistDb's own API, but without the padding of base64.</summary>
+    private static readonly ValueFormat _values = ValueFormat.Plain with { Write = WriteValue, PadsBase64 = false };
+
     /// <summary>Adds the routes of one database.</summary>
     /// <param name="prefix">Empty for <c>main</c>. Then the endpoint for queries receives <c>POST /</c>, and calls this class.</param>
     public static void Map(IEndpointRouteBuilder routes, string prefix)
@@ -90,7 +93,7 @@ internal static class StatelessEndpoints
             }
 
             await HranaEndpoints
-                .AnswerAsync(context, json => write(json, Stopwatch.GetElapsedTime(started).TotalMilliseconds))
+                .AnswerAsync(context, output => write(output, Stopwatch.GetElapsedTime(started).TotalMilliseconds))
                 .ConfigureAwait(false);
         };
 
@@ -99,7 +102,7 @@ internal static class StatelessEndpoints
         var statement = HranaJson.ReadStatement(HranaJson.Member(body, "stmt") ?? throw new HranaException("\"stmt\" is missing."), stream);
         var (result, failure) = await stream.ExecuteAsync(statement, request).ConfigureAwait(false);
         return failure is null
-            ? AsResult((json, elapsedMs) => HranaJson.WriteResult(json, result!, statement.WantRows, elapsedMs))
+            ? AsResult((output, elapsedMs) => HranaJson.WriteResultAsync(output, result!, statement.WantRows, elapsedMs))
             : throw new HranaException(failure);
     }
 
@@ -107,16 +110,16 @@ internal static class StatelessEndpoints
     {
         var steps = HranaJson.ReadBatch(HranaJson.Member(body, "batch"), stream);
         var outcomes = await stream.ExecuteAsync(steps, request).ConfigureAwait(false);
-        return AsResult((json, elapsedMs) => HranaJson.WriteBatch(json, steps, outcomes, elapsedMs));
+        return AsResult((output, elapsedMs) => HranaJson.WriteBatchAsync(output, steps, outcomes, elapsedMs));
     }
 
     private static Writer AsResult(Writer write) =>
-        (json, elapsedMs) =>
+        async (output, elapsedMs) =>
         {
-            json.WriteStartObject();
-            json.WritePropertyName("result"u8);
-            write(json, elapsedMs);
-            json.WriteEndObject();
+            output.Json.WriteStartObject();
+            output.Json.WritePropertyName("result"u8);
+            await write(output, elapsedMs).ConfigureAwait(false);
+            output.Json.WriteEndObject();
         };
 
     /// <summary>Executes all statements or none.</summary>
@@ -152,15 +155,15 @@ internal static class StatelessEndpoints
             throw new HranaException(failure);
         }
 
-        return (json, elapsedMs) =>
+        return async (output, elapsedMs) =>
         {
-            json.WriteStartArray();
+            output.Json.WriteStartArray();
             foreach (var outcome in outcomes.Skip(addsTransaction ? 1 : 0).Take(statements.Count))
             {
-                WriteResult(json, outcome.Result!, elapsedMs);
+                await WriteResultAsync(output, outcome.Result!, elapsedMs).ConfigureAwait(false);
             }
 
-            json.WriteEndArray();
+            output.Json.WriteEndArray();
         };
     }
 
@@ -202,33 +205,20 @@ internal static class StatelessEndpoints
         return StrictJson.ReadValue(ref reader, "params");
     }
 
-    private static void WriteResult(Utf8JsonWriter json, StatementResult result, double elapsedMs)
+    private static async ValueTask WriteResultAsync(JsonOutput output, StatementResult result, double elapsedMs)
     {
+        var json = output.Json;
         json.WriteStartObject();
         json.WriteStartObject("results"u8);
-        json.WriteStartArray("columns"u8);
-        foreach (var column in result.Rows?.Columns ?? [])
-        {
-            json.WriteStringValue(column);
-        }
-
-        json.WriteEndArray();
+        json.WritePropertyName("columns"u8);
+        await output.WriteAsync(result.Rows?.Columns ?? []).ConfigureAwait(false);
         json.WriteStartArray("rows"u8);
-        foreach (var row in result.Rows?.Rows ?? [])
-        {
-            json.WriteStartArray();
-            foreach (var value in row)
-            {
-                WriteValue(json, value);
-            }
-
-            json.WriteEndArray();
-        }
-
+        await output.WriteRowsAsync(result.Rows?.Rows ?? [], _values).ConfigureAwait(false);
         json.WriteEndArray();
         HranaJson.WriteStatistics(json, result, elapsedMs);
         json.WriteEndObject();
         json.WriteEndObject();
+        await output.SendIfFullAsync().ConfigureAwait(false);
     }
 
     private static void WriteValue(Utf8JsonWriter json, SqlValue value)
@@ -248,5 +238,5 @@ internal static class StatelessEndpoints
     private delegate Task<Writer> Runner(JsonElement body, HranaStream stream, HranaRequest request);
 
     /// <summary>Writes the body of a response.</summary>
-    private delegate void Writer(Utf8JsonWriter json, double elapsedMs);
+    private delegate ValueTask Writer(JsonOutput output, double elapsedMs);
 }

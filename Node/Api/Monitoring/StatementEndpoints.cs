@@ -39,15 +39,21 @@ internal static class StatementEndpoints
                 .ConfigureAwait(false);
             var all = StatementTotals.Merge(others.SelectMany(other => other.Answer.Statements).Concat(answer.Statements));
             answer = new([.. all.Take(StatementStatistics.CountMax)], missing);
+
+            // The texts of this node's own statements are not copies.
+            if (!RequestBody.OpenMemory(context).TryGrowForRead(answer.Statements.Sum(s => (long)s.Sql.Length)))
+            {
+                return Problem.ToResult(MemoryBudget.Exhausted);
+            }
         }
 
         return Results.Json(answer, ApiJsonContext.Default.StatementsAnswer);
     }
 
-    private static async Task<IResult> ExplainAsync(HttpContext context, ClusterNode node, Gates gates, MemoryBudget budget)
+    private static async Task<IResult> ExplainAsync(HttpContext context, ClusterNode node, Gates gates)
     {
         using var slot = gates.Requests.Enter(context);
-        using var memory = budget.Open(ClientAccess.Of(context).Share);
+        var memory = RequestBody.OpenMemory(context);
         var request = await JsonBody
             .ReadAsync(
                 context,

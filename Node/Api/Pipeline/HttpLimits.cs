@@ -1,3 +1,5 @@
+using DistDb.Node.Database;
+
 namespace DistDb.Node.Api.Pipeline;
 
 /// <summary>Limits of a node's HTTP API. Requests and connections beyond them are rejected.</summary>
@@ -23,7 +25,7 @@ internal sealed record HttpLimits
     }
 
     /// <summary>
-    /// Maximum bytes of memory for request bodies and buffered result rows. Default 128 MiB, eight of the largest requests.
+    /// Maximum bytes of memory for requests, their results and open transactions. Default 128 MiB, eight of the largest requests.
     /// </summary>
-    public long RequestMemoryBytes { get; init; } = 128 << 20;
+    public long RequestMemoryBytes { get; init; } = MemoryBudget.DefaultBytesMax;
 }

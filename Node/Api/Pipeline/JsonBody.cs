@@ -1,6 +1,7 @@
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using DistDb.Node.Commands;
+using DistDb.Node.Replication;
 using Microsoft.AspNetCore.Http.Features;
 
 namespace DistDb.Node.Api.Pipeline;
@@ -10,7 +11,7 @@ namespace DistDb.Node.Api.Pipeline;
 /// </summary>
 internal static class JsonBody
 {
-    /// <summary>Enough for the longest saved query with all characters escaped. Bodies are not part of the memory budget.</summary>
+    /// <summary>Enough for the longest saved query with all characters escaped.</summary>
     private const int BytesMax = 128 * 1024;
 
     /// <param name="example">An example of a valid body, for the error message.</param>
@@ -21,10 +22,13 @@ internal static class JsonBody
     {
         // ASP.NET Core rejects larger bodies.
         context.Features.GetRequiredFeature<IHttpMaxRequestBodySizeFeature>().MaxRequestBodySize = BytesMax;
-        using var bytes = new MemoryStream();
+        var timeout = context.RequestServices.GetRequiredService<ClusterNode>().RequestTimeout;
+        byte[] bytes;
         try
         {
-            await context.Request.Body.CopyToAsync(bytes, context.RequestAborted).ConfigureAwait(false);
+            bytes = await RequestBody
+                .ReadAsync(context, timeout, RequestBody.OpenMemory(context), body => body.ToArray())
+                .ConfigureAwait(false);
         }
         catch (BadHttpRequestException e)
         {
@@ -38,7 +42,7 @@ internal static class JsonBody
 
         try
         {
-            return JsonSerializer.Deserialize(bytes.GetBuffer().AsSpan(0, (int)bytes.Length), type)
+            return JsonSerializer.Deserialize(bytes, type)
                 ?? throw new RequestRejectedException(
                     FailureCode.BadRequest,
                     $"The body is null; it must be a JSON object such as {example}."

@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.IO.Pipelines;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Replication;
@@ -6,9 +7,17 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace DistDb.Node.Api.Pipeline;
 
-/// <summary>Reads the bodies of requests that may be large, within the node's memory budget.</summary>
+/// <summary>Reads the bodies of requests within the node's memory budget.</summary>
 internal static class RequestBody
 {
+    /// <summary>The memory for a parsed value in addition to its text. In JSON, a value can have as few as two bytes.</summary>
+    private const int ValueBytes = 24;
+
+    /// <summary>The values of a shorter body fit into the free bytes of its request.</summary>
+    private const int UncountedLengthMax = 1024;
+
+    private static readonly SearchValues<byte> _structure = SearchValues.Create(",[{\""u8);
+
     /// <summary>Reads a whole body.</summary>
     /// <param name="memory">The request's memory reservation.</param>
     /// <exception cref="RequestRejectedException">The timeout is reached, or there is not enough memory.</exception>
@@ -35,13 +44,18 @@ internal static class RequestBody
             {
                 if (!reader.TryRead(out var read))
                 {
+                    // After a read that a token has cancelled, ASP.NET Core cannot skip the rest of the body, and logs an error.
                     timeout ??= deadline.CancelAfter(context.RequestAborted);
-                    read = await reader.ReadAsync(timeout.Token).ConfigureAwait(false);
+                    using (timeout.Token.UnsafeRegister(static r => ((PipeReader)r!).CancelPendingRead(), reader))
+                    {
+                        read = await reader.ReadAsync().ConfigureAwait(false);
+                    }
                 }
 
                 var consumed = read.Buffer.End;
                 try
                 {
+                    timeout?.Token.ThrowIfCancellationRequested();
                     if (read.Buffer.Length > counted)
                     {
                         Count(memory, read.Buffer.Length - counted);
@@ -50,7 +64,14 @@ internal static class RequestBody
 
                     if (read.IsCompleted)
                     {
-                        return parse(read.Buffer.IsSingleSegment ? read.Buffer.FirstSpan : read.Buffer.ToArray());
+                        var body = read.Buffer.IsSingleSegment ? read.Buffer.FirstSpan : read.Buffer.ToArray();
+                        if (body.Length > UncountedLengthMax)
+                        {
+                            // Less than a token's share, so that each body of a valid size can be accepted.
+                            Count(memory, Math.Min(CountValues(body) * ValueBytes, Math.Max(0, (memory.BytesMax * 3 / 8) - counted)));
+                        }
+
+                        return parse(body);
                     }
 
                     consumed = read.Buffer.Start;
@@ -75,18 +96,40 @@ internal static class RequestBody
         }
     }
 
+    /// <summary>
+    /// Creates a reservation that lasts until the response is complete, for endpoints that return it instead of writing it.
+    /// </summary>
+    public static MemoryReservation OpenMemory(HttpContext context)
+    {
+        var memory = context.RequestServices.GetRequiredService<MemoryBudget>().Open(ClientAccess.Of(context).Share);
+        context.Response.RegisterForDispose(memory);
+        return memory;
+    }
+
     /// <summary>Parses a body.</summary>
     public delegate T Parser<T>(ReadOnlySpan<byte> body);
 
     private static void Count(MemoryReservation memory, long bytes)
     {
-        if (!memory.TryGrow(bytes))
+        if (!memory.TryResize(memory.Bytes + bytes))
         {
-            throw new RequestRejectedException(
-                FailureCode.Overloaded,
-                $"This node has reached its memory limit for requests (--request-memory), {SharedLimit.OrShare}. "
-                    + "Nothing was done; try again in a moment."
-            );
+            throw new RequestRejectedException(MemoryBudget.Exhausted);
         }
+    }
+
+    /// <summary>The approximate number of values in JSON: that of the commas and opening brackets outside of strings.</summary>
+    private static long CountValues(ReadOnlySpan<byte> json)
+    {
+        long count = 0;
+        var isInString = false;
+        while ((isInString ? json.IndexOfAny((byte)'"', (byte)'\\') : json.IndexOfAny(_structure)) is >= 0 and var at)
+        {
+            var found = json[at];
+            json = json[Math.Min(at + (found == '\\' ? 2 : 1), json.Length)..];
+            isInString ^= found == '"';
+            count += found is (byte)'"' or (byte)'\\' ? 0 : 1;
+        }
+
+        return count;
     }
 }

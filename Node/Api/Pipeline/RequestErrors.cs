@@ -3,7 +3,7 @@ using DistDb.Node.Commands;
 namespace DistDb.Node.Api.Pipeline;
 
 /// <summary>Middleware that converts the expected exceptions of all endpoints to error responses.</summary>
-internal static class RequestErrors
+internal static partial class RequestErrors
 {
     /// <summary>Writes an error response. An endpoint sets it as a feature of the request if its errors are not problem details.</summary>
     public delegate Task Writer(HttpContext context, Failure failure);
@@ -29,6 +29,11 @@ internal static class RequestErrors
             // The client has disconnected, or its token has ended, which RequestWatch answers.
             return;
         }
+        catch (ResponseAbortedException e)
+        {
+            LogAborted(context.RequestServices.GetRequiredService<ILogger<JsonOutput>>(), e.Message);
+            return;
+        }
 
         await AnswerAsync(context, failure).ConfigureAwait(false);
     }
@@ -36,4 +41,8 @@ internal static class RequestErrors
     /// <summary>Writes an error response in the format of the request's endpoint.</summary>
     public static Task AnswerAsync(HttpContext context, Failure failure) =>
         (context.Features.Get<Writer>() ?? Problem.AnswerAsync)(context, AccessControl.Explain(context, failure));
+
+    /// <summary>Logs why a response was aborted after its status was sent.</summary>
+    [LoggerMessage(EventId = 501, Level = LogLevel.Warning, Message = "Response aborted before its last row: {Reason}")]
+    public static partial void LogAborted(ILogger logger, string reason);
 }

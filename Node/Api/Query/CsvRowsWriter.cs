@@ -9,16 +9,15 @@ namespace DistDb.Node.Api.Query;
 /// Writes CSV (RFC 4180): a line with the column names, then one for each row. NULL is an empty field, and an empty text a quoted one.
 /// Numbers are written as in JSON, so that reading them returns the same values. Blobs are base64.
 /// </summary>
-internal sealed class CsvRowsWriter(IBufferWriter<byte> output) : IRowsWriter
+internal sealed class CsvRowsWriter(IBufferWriter<byte> output)
 {
+    public const string ContentType = "text/csv; charset=utf-8; header=present";
+
     /// <summary>Characters that require quotes. Readers skip a byte order mark at the start of a file unless it is quoted.</summary>
     private static readonly SearchValues<char> _quoted = SearchValues.Create(",\"\r\n\ufeff");
 
-    public string ContentType => "text/csv; charset=utf-8; header=present";
-
-    public long PendingBytes => 0;
-
-    public void Begin(IReadOnlyList<string> columns, IReadOnlyList<string> types)
+    /// <summary>Writes the line with the names of the columns.</summary>
+    public void Begin(IReadOnlyList<string> columns)
     {
         for (var i = 0; i < columns.Count; i++)
         {
@@ -39,13 +38,6 @@ internal sealed class CsvRowsWriter(IBufferWriter<byte> output) : IRowsWriter
 
         output.Write("\r\n"u8);
     }
-
-    /// <summary>Writes nothing: CSV has no place for these values, so they are in the response headers.</summary>
-    public void End(long index, int node, double elapsedMs) { }
-
-    public void Commit() { }
-
-    public void Dispose() { }
 
     private void Separate(int column)
     {

@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Text.Json;
 using DistDb.Data.Core;
 using DistDb.Node.Api.Pipeline;
@@ -51,22 +50,15 @@ internal sealed record OutboxWrite(
             write.Time,
             write.Command.Client,
             write.Command.Token,
-            ToElement(json => WriteStatements(json, write.Command.Statements)),
-            ToElement(json => ResultJson.WriteResults(json, write.Results, asObjects: false)),
+            JsonOutput.ToElement(output =>
+            {
+                WriteStatements(output.Json, write.Command.Statements);
+                return default;
+            }),
+            JsonOutput.ToElement(output => ResultJson.WriteResultsAsync(output, write.Results, asObjects: false)),
             write.Conflict is var (failure, time) ? new(Problem.Of(failure.Code).Code, failure.Detail, failure.StatementIndex, time) : null,
             write.Conflict is null ? queue.Obstacle?.Detail : null
         );
-
-    private static JsonElement ToElement(Action<Utf8JsonWriter> write)
-    {
-        var buffer = new ArrayBufferWriter<byte>();
-        using (var json = new Utf8JsonWriter(buffer))
-        {
-            write(json);
-        }
-
-        return JsonElement.Parse(buffer.WrittenSpan);
-    }
 
     private static void WriteStatements(Utf8JsonWriter json, IReadOnlyList<Statement> statements)
     {

@@ -1,6 +1,7 @@
 using System.Globalization;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
+using DistDb.Node.Database;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Offline;
 
@@ -55,9 +56,19 @@ internal static class OutboxEndpoints
             .OrderBy(item => (item.Write.Conflict is null, item.Write.Position))
             .Take(limit)
             .TakeWhile(item => (bytes += item.Write.Bytes) - item.Write.Bytes < AnswerBytesMax)
-            .Select(item => OutboxWrite.Of(item.Write, item.Queue));
+            .ToList();
+        if (!RequestBody.OpenMemory(context).TryGrowForRead(selected.Sum(item => item.Write.Bytes)))
+        {
+            throw new RequestRejectedException(MemoryBudget.Exhausted);
+        }
+
         return Results.Json(
-            new(node.Id.Value, queues.Sum(queue => queue.Writes.Count) - conflictCount, conflictCount, [.. selected]),
+            new(
+                node.Id.Value,
+                queues.Sum(queue => queue.Writes.Count) - conflictCount,
+                conflictCount,
+                [.. selected.Select(item => OutboxWrite.Of(item.Write, item.Queue))]
+            ),
             ApiJsonContext.Default.OutboxAnswer
         );
     }

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Text.Json;
 using DistDb.Data.Core;
 using DistDb.Master;
 using DistDb.Node.Api.Hrana;
@@ -144,7 +143,8 @@ internal sealed class QueryEndpoint(
                 using (stopped)
                 {
                     // Before the first byte, the response can still have an error status.
-                    await FailAsync(context, request, stopped.Next().Failure!).ConfigureAwait(false);
+                    var last = await stopped.NextAsync().ConfigureAwait(false);
+                    await FailAsync(context, request, last.Failure!).ConfigureAwait(false);
                 }
 
                 break;
@@ -249,28 +249,18 @@ internal sealed class QueryEndpoint(
     private Task AnswerAsync(HttpContext context, QueryRequest request, WriteResult result, long started) =>
         result switch
         {
-            WriteResult.Done { Index: var index, Results: var results } => AnswerAsync(context, index, started, (json, asObjects) =>
-                WriteResults(json, request, results, asObjects)
+            WriteResult.Done { Index: var index, Results: var results } => AnswerAsync(
+                context,
+                request,
+                index,
+                results,
+                tentative: null,
+                started
             ),
-            WriteResult.Tentative tentative => AnswerAsync(context, request, tentative, started),
+            WriteResult.Tentative tentative => AnswerAsync(context, request, tentative.Index, tentative.Results, tentative, started),
             WriteResult.NotDone { Failure: var failure } => FailAsync(context, request, failure),
             _ => throw new UnreachableException(result.GetType().Name),
         };
-
-    private Task AnswerAsync(HttpContext context, QueryRequest request, WriteResult.Tentative result, long started)
-    {
-        context.Response.StatusCode = result.Id is null ? StatusCodes.Status200OK : StatusCodes.Status202Accepted;
-        return AnswerAsync(context, result.Index, started, (json, asObjects) =>
-        {
-            if (result.Id is { } id)
-            {
-                json.WriteString("id"u8, id);
-            }
-
-            json.WriteBoolean("tentative"u8, true);
-            WriteResults(json, request, result.Results, asObjects);
-        });
-    }
 
     private void RecordRead(HttpContext context, QueryRequest request)
     {
@@ -285,48 +275,64 @@ internal sealed class QueryEndpoint(
         }
     }
 
-    private static void WriteResults(Utf8JsonWriter json, QueryRequest request, IReadOnlyList<StatementResult> results, bool asObjects)
+    private static ValueTask WriteResultsAsync(
+        JsonOutput output,
+        QueryRequest request,
+        IReadOnlyList<StatementResult> results,
+        bool asObjects
+    )
     {
         if (request.Operation is not null || request.CombinesResults)
         {
             // An operation has no results, and a command with many rows has one for each of its statements.
-            ResultJson.WriteResult(
-                json,
+            return ResultJson.WriteResultAsync(
+                output,
                 new(results.Sum(r => r.RowsAffected), results is [.., var last] ? last.LastInsertId : 0, Rows: null),
                 asObjects
             );
         }
-        else if (request.IsTransaction)
+
+        if (!request.IsTransaction)
         {
-            json.WritePropertyName("results"u8);
-            ResultJson.WriteResults(json, results, asObjects);
-        }
-        else
-        {
-            ResultJson.WriteResult(json, results[0], asObjects);
+            return ResultJson.WriteResultAsync(output, results[0], asObjects);
         }
 
-        SessionCountersJson.Write(json, request.Counters is null ? null : StatementResult.CountersAfter(results) ?? request.Counters);
+        output.Json.WritePropertyName("results"u8);
+        return ResultJson.WriteResultsAsync(output, results, asObjects);
     }
 
-    private async Task AnswerAsync(HttpContext context, LogIndex index, long started, Action<Utf8JsonWriter, bool> writeBody)
+    /// <param name="tentative">The write's result if it was executed on a tentative copy; otherwise null.</param>
+    private async Task AnswerAsync(
+        HttpContext context,
+        QueryRequest request,
+        LogIndex index,
+        IReadOnlyList<StatementResult> results,
+        WriteResult.Tentative? tentative,
+        long started
+    )
     {
         var (isPretty, asObjects) = AnswerFormat.JsonOptionsOf(context.Request);
         context.Response.ContentType = "application/json";
         AnswerHeaders.Set(context.Response, index, node.Id);
-        var json = new Utf8JsonWriter(context.Response.BodyWriter, ResultJson.Options(isPretty));
-        await using (json.ConfigureAwait(false))
+        using var output = new JsonOutput(context, isPretty);
+        var json = output.Json;
+        json.WriteStartObject();
+        if (tentative?.Id is { } id)
         {
-            json.WriteStartObject();
-            writeBody(json, asObjects);
-            ResultJson.WriteOrigin(json, index.Value, node.Id.Value, Stopwatch.GetElapsedTime(started).TotalMilliseconds);
-            json.WriteEndObject();
-
-            // Otherwise the response needs a second packet, which marks its end.
-            context.Response.ContentLength = json.BytesCommitted + json.BytesPending;
+            context.Response.StatusCode = StatusCodes.Status202Accepted;
+            json.WriteString("id"u8, id);
         }
 
-        await context.Response.BodyWriter.FlushAsync(context.RequestAborted).ConfigureAwait(false);
+        if (tentative is not null)
+        {
+            json.WriteBoolean("tentative"u8, true);
+        }
+
+        await WriteResultsAsync(output, request, results, asObjects).ConfigureAwait(false);
+        SessionCountersJson.Write(json, request.Counters is null ? null : StatementResult.CountersAfter(results) ?? request.Counters);
+        ResultJson.WriteOrigin(json, index.Value, node.Id.Value, Stopwatch.GetElapsedTime(started).TotalMilliseconds);
+        json.WriteEndObject();
+        await output.EndAsync().ConfigureAwait(false);
     }
 
     private Task FailAsync(HttpContext context, QueryRequest request, Failure failure)

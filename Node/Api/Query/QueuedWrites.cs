@@ -8,17 +8,25 @@ namespace DistDb.Node.Api.Query;
 /// The writes whose clients do not wait for the result (<c>"wait": false</c>). Keeps the results for a few minutes, without rows. Each
 /// database has its own ids. Thread safe.
 /// </summary>
-/// <param name="resultsMax">Maximum number of results, about 500 bytes each. Then the database with the most loses its oldest.</param>
+/// <param name="resultsMax">
+/// Maximum number of results of about 500 bytes; larger ones count several times. Then the database with the most loses its oldest.
+/// </param>
 internal sealed class QueuedWrites(TimeProvider time, int resultsMax = 50_000)
 {
     /// <summary>How long a result is kept.</summary>
     public static readonly TimeSpan KeptFor = TimeSpan.FromMinutes(5);
 
+    private const int ResultBytes = 500;
+
+    /// <summary>The memory for the result of a statement without its rows.</summary>
+    private const int StatementResultBytes = 100;
+
     private readonly ConcurrentDictionary<(string Database, string Id), QueuedRequest> _requests = [];
 
-    // The writes with a result, the oldest first. Also the lock for itself and for the next field.
-    private readonly LinkedList<(QueuedRequest Request, long At)> _finished = [];
-    private readonly Dictionary<string, Queue<LinkedListNode<(QueuedRequest Request, long At)>>> _finishedByDatabase = [];
+    // The writes with a result, the oldest first. Also the lock for itself and for the next fields.
+    private readonly LinkedList<(QueuedRequest Request, long At, int Weight)> _finished = [];
+    private readonly Dictionary<string, Finished> _finishedByDatabase = [];
+    private long _weight;
 
     /// <summary>Adds a write that has begun.</summary>
     /// <param name="id">The id to find it with. It replaces an earlier write to the same database with this id.</param>
@@ -34,7 +42,7 @@ internal sealed class QueuedWrites(TimeProvider time, int resultsMax = 50_000)
         };
         _requests[(queued.Database, id)] = queued;
         _ = queued.Result.ContinueWith(
-            _ => Finish(queued),
+            ended => Finish(queued, ended.IsCompletedSuccessfully ? WeightOf(ended.Result) : 1),
             CancellationToken.None,
             TaskContinuationOptions.ExecuteSynchronously,
             TaskScheduler.Default
@@ -61,7 +69,18 @@ internal sealed class QueuedWrites(TimeProvider time, int resultsMax = 50_000)
         return result is WriteResult.Done done ? done with { Results = [.. done.Results.Select(r => r with { Rows = null })] } : result;
     }
 
-    private void Finish(QueuedRequest request)
+    private static int WeightOf(WriteResult result)
+    {
+        var bytes = result switch
+        {
+            WriteResult.Done { Results.Count: var count } => count * StatementResultBytes,
+            WriteResult.NotDone { Failure.Detail.Length: var length } => length * sizeof(char),
+            _ => 0,
+        };
+        return 1 + (bytes / ResultBytes);
+    }
+
+    private void Finish(QueuedRequest request, int weight)
     {
         lock (_finished)
         {
@@ -70,10 +89,11 @@ internal sealed class QueuedWrites(TimeProvider time, int resultsMax = 50_000)
                 _finishedByDatabase.Add(request.Database, own = new());
             }
 
-            own.Enqueue(_finished.AddLast((request, time.GetTimestamp())));
-            if (_finished.Count > resultsMax)
+            own.Results.Enqueue(_finished.AddLast((request, time.GetTimestamp(), weight)));
+            (own.Weight, _weight) = (own.Weight + weight, _weight + weight);
+            while (_weight > resultsMax)
             {
-                RemoveOldest(_finishedByDatabase.MaxBy(d => d.Value.Count).Key);
+                RemoveOldest(_finishedByDatabase.MaxBy(d => d.Value.Weight).Key);
             }
         }
 
@@ -94,14 +114,23 @@ internal sealed class QueuedWrites(TimeProvider time, int resultsMax = 50_000)
     private void RemoveOldest(string database)
     {
         var own = _finishedByDatabase[database];
-        var oldest = own.Dequeue();
-        if (own.Count == 0)
+        var oldest = own.Results.Dequeue();
+        (own.Weight, _weight) = (own.Weight - oldest.Value.Weight, _weight - oldest.Value.Weight);
+        if (own.Results.Count == 0)
         {
             _finishedByDatabase.Remove(database);
         }
 
         _finished.Remove(oldest);
         _requests.TryRemove(new((database, oldest.Value.Request.Id), oldest.Value.Request));
+    }
+
+    /// <summary>The results of a database, the oldest first.</summary>
+    private sealed class Finished
+    {
+        public Queue<LinkedListNode<(QueuedRequest Request, long At, int Weight)>> Results { get; } = new();
+
+        public long Weight { get; set; }
     }
 }
 

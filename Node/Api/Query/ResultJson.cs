@@ -1,5 +1,4 @@
 using System.Text.Json;
-using DistDb.Data.Core;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
 
@@ -8,51 +7,43 @@ namespace DistDb.Node.Api.Query;
 /// <summary>Writes results as JSON.</summary>
 internal static class ResultJson
 {
-    /// <summary>
-    /// Options for responses. Characters such as emoji are not escaped, because the response is not embedded in a web page.
-    /// </summary>
-    public static JsonWriterOptions Options(bool isPretty) => new() { Encoder = MinimalJsonEncoder.Instance, Indented = isPretty };
-
     /// <summary>Writes the fields of a statement's result into an open object.</summary>
-    public static void WriteResult(Utf8JsonWriter json, StatementResult result, bool asObjects, bool hidesId = false)
+    public static ValueTask WriteResultAsync(JsonOutput output, StatementResult result, bool asObjects, bool hidesId = false)
     {
-        json.WriteNumber("rows_affected"u8, result.RowsAffected);
+        output.Json.WriteNumber("rows_affected"u8, result.RowsAffected);
         if (!hidesId)
         {
-            json.WriteNumber("last_insert_id"u8, result.LastInsertId);
+            output.Json.WriteNumber("last_insert_id"u8, result.LastInsertId);
         }
 
-        if (result.Rows is { } rows)
-        {
-            WriteRows(json, rows, asObjects);
-        }
+        return result.Rows is { } rows ? WriteRowsAsync(output, rows, asObjects) : output.SendIfFullAsync();
     }
 
     /// <summary>Writes an array with the results of statements.</summary>
-    public static void WriteResults(Utf8JsonWriter json, IReadOnlyList<StatementResult> results, bool asObjects)
+    public static async ValueTask WriteResultsAsync(
+        JsonOutput output,
+        IReadOnlyList<StatementResult> results,
+        bool asObjects,
+        bool hidesIds = false
+    )
     {
-        json.WriteStartArray();
+        output.Json.WriteStartArray();
         foreach (var result in results)
         {
-            json.WriteStartObject();
-            WriteResult(json, result, asObjects);
-            json.WriteEndObject();
+            output.Json.WriteStartObject();
+            await WriteResultAsync(output, result, asObjects, hidesIds).ConfigureAwait(false);
+            output.Json.WriteEndObject();
         }
 
-        json.WriteEndArray();
+        output.Json.WriteEndArray();
     }
 
     /// <summary>Writes the fields of a table of values into an open object.</summary>
-    public static void WriteRows(Utf8JsonWriter json, RowSet rows, bool asObjects)
+    public static async ValueTask WriteRowsAsync(JsonOutput output, RowSet rows, bool asObjects)
     {
-        var columns = asObjects ? KeysOf(rows.Columns) : rows.Columns;
-        BeginRows(json, columns, rows.Types);
-        foreach (var row in rows.Rows)
-        {
-            WriteRow(json, columns, row, asObjects);
-        }
-
-        json.WriteEndArray();
+        var keys = await BeginRowsAsync(output, rows, asObjects).ConfigureAwait(false);
+        await output.WriteRowsAsync(rows.Rows, ValueFormat.Plain, keys).ConfigureAwait(false);
+        output.Json.WriteEndArray();
     }
 
     /// <summary>
@@ -69,36 +60,16 @@ internal static class ResultJson
     }
 
     /// <summary>Writes the fields before the rows, and begins the array of rows.</summary>
-    public static void BeginRows(Utf8JsonWriter json, IReadOnlyList<string> columns, IReadOnlyList<string> types)
+    /// <returns>The keys of rows as objects; null for arrays.</returns>
+    public static async ValueTask<IReadOnlyList<string>?> BeginRowsAsync(JsonOutput output, RowSet rows, bool asObjects)
     {
-        WriteTexts(json, "columns", columns);
-        WriteTexts(json, "types", types);
-        json.WriteStartArray("rows"u8);
-    }
-
-    public static void WriteRow(Utf8JsonWriter json, IReadOnlyList<string> columns, SqlValue[] row, bool asObjects)
-    {
-        if (asObjects)
-        {
-            json.WriteStartObject();
-            for (var i = 0; i < row.Length; i++)
-            {
-                json.WritePropertyName(columns[i]);
-                SqlValueJson.Write(json, row[i]);
-            }
-
-            json.WriteEndObject();
-        }
-        else
-        {
-            json.WriteStartArray();
-            foreach (var value in row)
-            {
-                SqlValueJson.Write(json, value);
-            }
-
-            json.WriteEndArray();
-        }
+        var keys = asObjects ? KeysOf(rows.Columns) : null;
+        output.Json.WritePropertyName("columns"u8);
+        await output.WriteAsync(keys ?? rows.Columns).ConfigureAwait(false);
+        output.Json.WritePropertyName("types"u8);
+        await output.WriteAsync(rows.Types).ConfigureAwait(false);
+        output.Json.WriteStartArray("rows"u8);
+        return keys;
     }
 
     /// <summary>
@@ -109,16 +80,5 @@ internal static class ResultJson
         json.WriteNumber("index"u8, index);
         json.WriteNumber("node"u8, node);
         json.WriteNumber("elapsed_ms"u8, Math.Round(elapsedMs, 3));
-    }
-
-    private static void WriteTexts(Utf8JsonWriter json, string name, IReadOnlyList<string> texts)
-    {
-        json.WriteStartArray(name);
-        foreach (var text in texts)
-        {
-            json.WriteStringValue(text);
-        }
-
-        json.WriteEndArray();
     }
 }

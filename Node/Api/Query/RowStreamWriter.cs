@@ -12,13 +12,8 @@ namespace DistDb.Node.Api.Query;
 /// Sends the rows of a query at the speed at which the client receives them. After the status was sent, an error can only be reported by
 /// aborting the connection, so that clients do not mistake a partial result for the complete one.
 /// </summary>
-internal sealed partial class RowStreamWriter(ClusterNode node, ILogger<RowStreamWriter> logger)
+internal sealed class RowStreamWriter(ClusterNode node, ILogger<RowStreamWriter> logger)
 {
-    /// <summary>
-    /// Bytes to buffer before they are passed to ASP.NET Core, which buffers about as many before it waits for the client.
-    /// </summary>
-    private const int FlushBytes = 64 * 1024;
-
     /// <param name="context">The request; its response has not begun.</param>
     /// <param name="index">The log index that the rows reflect.</param>
     /// <param name="first">The columns and the first rows.</param>
@@ -54,14 +49,26 @@ internal sealed partial class RowStreamWriter(ClusterNode node, ILogger<RowStrea
     )
     {
         var response = context.Response;
-        using var writer = Create(context);
-        response.ContentType = writer.ContentType;
+        var (isPretty, asObjects) = AnswerFormat.JsonOptionsOf(context.Request);
+        using var output = new JsonOutput(context, isPretty) { Stopped = rest?.Stopped ?? cancellationToken };
+        var csv = AnswerFormat.IsCsv(context.Request.Headers.Accept) ? new CsvRowsWriter(response.BodyWriter) : null;
+        response.ContentType = csv is null ? "application/json" : CsvRowsWriter.ContentType;
         AnswerHeaders.Set(response, index, node.Id);
-        writer.Begin(first.Columns, first.Types);
-        await WriteAsync(first.Rows, rest?.Stopped ?? cancellationToken).ConfigureAwait(false);
+        IReadOnlyList<string>? keys = null;
+        if (csv is null)
+        {
+            output.Json.WriteStartObject();
+            keys = await ResultJson.BeginRowsAsync(output, first, asObjects).ConfigureAwait(false);
+        }
+        else
+        {
+            csv.Begin(first.Columns);
+        }
+
+        await WriteAsync(first.Rows).ConfigureAwait(false);
         for (var isLast = rest is null; !isLast; )
         {
-            var batch = rest!.Next();
+            var batch = await rest!.NextAsync().ConfigureAwait(false);
             if (batch.Failure is { } failure)
             {
                 Break(context, failure.ToLogText());
@@ -69,54 +76,50 @@ internal sealed partial class RowStreamWriter(ClusterNode node, ILogger<RowStrea
             }
 
             isLast = batch.IsLast;
-            var stopped = rest.Stopped;
             if (isLast)
             {
                 // Stop waiting for the client as soon as another request needs the database connection.
-                stopped = cancellationToken;
+                output.Stopped = cancellationToken;
                 rest.Dispose();
             }
 
-            await WriteAsync(batch.Rows, stopped).ConfigureAwait(false);
+            await WriteAsync(batch.Rows).ConfigureAwait(false);
         }
 
-        writer.End(index.Value, node.Id.Value, Stopwatch.GetElapsedTime(started).TotalMilliseconds);
-        writer.Commit();
+        // CSV has no place for these values, so they are also in the headers.
+        if (csv is null)
+        {
+            output.Json.WriteEndArray();
+            ResultJson.WriteOrigin(output.Json, index.Value, node.Id.Value, Stopwatch.GetElapsedTime(started).TotalMilliseconds);
+            output.Json.WriteEndObject();
+            output.Json.Flush();
+        }
 
         // ASP.NET Core sends a small response together with its end, which saves a packet.
         if (response.HasStarted)
         {
-            await response.BodyWriter.FlushAsync(cancellationToken).ConfigureAwait(false);
+            await output.SendAsync().ConfigureAwait(false);
         }
 
-        async ValueTask WriteAsync(IReadOnlyList<SqlValue[]> rows, CancellationToken stopped)
+        ValueTask WriteAsync(IReadOnlyList<SqlValue[]> rows) =>
+            csv is null ? output.WriteRowsAsync(rows, ValueFormat.Plain, keys) : WriteCsvAsync(rows);
+
+        async ValueTask WriteCsvAsync(IReadOnlyList<SqlValue[]> rows)
         {
             foreach (var row in rows)
             {
-                writer.Write(row);
-                if (writer.PendingBytes + response.BodyWriter.UnflushedBytes >= FlushBytes)
+                csv.Write(row);
+                if (response.BodyWriter.UnflushedBytes >= JsonOutput.FlushBytes)
                 {
-                    writer.Commit();
-                    await response.BodyWriter.FlushAsync(stopped).ConfigureAwait(false);
+                    await output.SendAsync().ConfigureAwait(false);
                 }
             }
         }
     }
 
-    private static IRowsWriter Create(HttpContext context)
-    {
-        var (isPretty, asObjects) = AnswerFormat.JsonOptionsOf(context.Request);
-        return AnswerFormat.IsCsv(context.Request.Headers.Accept)
-            ? new CsvRowsWriter(context.Response.BodyWriter)
-            : new JsonRowsWriter(context.Response.BodyWriter, isPretty, asObjects);
-    }
-
     private void Break(HttpContext context, string reason)
     {
-        LogBroken(reason);
+        RequestErrors.LogAborted(logger, reason);
         context.Abort();
     }
-
-    [LoggerMessage(EventId = 501, Level = LogLevel.Warning, Message = "Response aborted before its last row: {Reason}")]
-    private partial void LogBroken(string reason);
 }

@@ -14,7 +14,10 @@ namespace DistDb.Node.Api.Sessions;
 /// loses the one that was idle for the longest time. Streams with a live transaction are exempt, because transactions have their own limit.
 /// </param>
 /// <param name="storedCharsMax">Maximum number of characters of stored texts in all streams.</param>
-/// <param name="endedMax">Number of ended transactions to keep for each token.</param>
+/// <param name="endedMax">
+/// Number of ended transactions to keep, of about 1 KiB each; one with a long error counts several times. If there are more, the tokens
+/// with the most lose their oldest.
+/// </param>
 internal sealed class StreamStore(ClusterNode node, int streamsMax = 10_000, long storedCharsMax = 16 << 20, int endedMax = 100_000)
     : BackgroundService
 {
@@ -109,14 +112,25 @@ internal sealed class StreamStore(ClusterNode node, int streamsMax = 10_000, lon
         }
 
         var expired = _transactions.Values.Where(t => !t.IsInUse && now - t.UsedAtMs > (long)transactionMax.TotalMilliseconds);
-        var surplus = _transactions
-            .Values.Where(t => t.Transaction.IsOver)
-            .GroupBy(t => t.Transaction.Options.Token?.Id)
-            .SelectMany(own => own.OrderByDescending(t => t.UsedAtMs).Skip(endedMax));
+        var ended = _transactions.Values.Where(t => t.Transaction.IsOver).GroupBy(t => t.Transaction.Options.Token?.Id);
+        var ranked = ended.SelectMany(own => Accumulate(own.OrderByDescending(t => t.UsedAtMs))).OrderBy(t => t.Weight);
+        var surplus = Accumulate(ranked.Select(t => t.Transaction)).Where(t => t.Weight > endedMax).Select(t => t.Transaction);
         foreach (var transaction in expired.Union(surplus))
         {
             _transactions.TryRemove(transaction.Id, out _);
             transaction.Transaction.Dispose();
+        }
+    }
+
+    /// <summary>Adds to each transaction the weight of itself and those before it.</summary>
+    private static IEnumerable<(HttpTransaction Transaction, long Weight)> Accumulate(IEnumerable<HttpTransaction> transactions)
+    {
+        const int ErrorLengthPerWeight = 512;
+        long weight = 0;
+        foreach (var transaction in transactions)
+        {
+            weight += 1 + ((transaction.Transaction.Loss?.Detail.Length ?? 0) / ErrorLengthPerWeight);
+            yield return (transaction, weight);
         }
     }
 }

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Text.Json;
 using DistDb.Data.Core;
 using DistDb.Master;
 using DistDb.Node.Api.Pipeline;
@@ -75,7 +74,7 @@ internal static class TransactionEndpoints
             var id = seal.Write(new(node.Id, native.Id, 0));
             context.Response.Headers.Location = $"/transactions/{id}";
             store.Keep(native);
-            await RunAloneAsync(context, node, schema, native, steps, id).ConfigureAwait(false);
+            await RunAloneAsync(context, node, schema, native, steps, id, memory).ConfigureAwait(false);
             isAnswered = !context.RequestAborted.IsCancellationRequested;
         }
         finally
@@ -165,7 +164,7 @@ internal static class TransactionEndpoints
         }
 
         var via = seal.Read(context.Request.Headers[ViaHeader].ToString()) is { } relay && relay.Id == stream.Id ? relay.Node : node.Id;
-        await RunAloneAsync(context, node, schema, native, steps with { Via = via }, id).ConfigureAwait(false);
+        await RunAloneAsync(context, node, schema, native, steps with { Via = via }, id, memory).ConfigureAwait(false);
     }
 
     /// <summary>Waits for the transaction's earlier requests, executes this one, and answers it.</summary>
@@ -175,13 +174,14 @@ internal static class TransactionEndpoints
         SchemaGate schema,
         HttpTransaction native,
         TransactionSteps steps,
-        string id
+        string id,
+        MemoryReservation memory
     )
     {
         await native.Gate.WaitAsync(context.RequestAborted).ConfigureAwait(false);
         try
         {
-            await RunAsync(context, node, schema, native, steps, id).ConfigureAwait(false);
+            await RunAsync(context, node, schema, native, steps, id, memory).ConfigureAwait(false);
         }
         finally
         {
@@ -196,7 +196,8 @@ internal static class TransactionEndpoints
         SchemaGate schema,
         HttpTransaction native,
         TransactionSteps steps,
-        string id
+        string id,
+        MemoryReservation memory
     )
     {
         var started = Stopwatch.GetTimestamp();
@@ -249,7 +250,7 @@ internal static class TransactionEndpoints
                 }
 
                 var outcome = await transaction
-                    .RunAsync(statement with { Counters = native.Counters }, limit, context.RequestAborted)
+                    .RunAsync(statement with { Counters = native.Counters }, limit, memory, context.RequestAborted)
                     .ConfigureAwait(false);
                 native.Counters = outcome.Result?.Counters ?? outcome.Failure?.Counters ?? native.Counters;
                 if (outcome.Failure is { } failure)
@@ -319,40 +320,30 @@ internal static class TransactionEndpoints
         context.Response.ContentType = "application/json";
         var at = native.CommittedIndex ?? node.AcknowledgedOf(transaction.Options.Database).Value;
         AnswerHeaders.Set(context.Response, new(at), node.Id);
-        var json = new Utf8JsonWriter(context.Response.BodyWriter, ResultJson.Options(isPretty));
-        await using (json.ConfigureAwait(false))
+        using var output = new JsonOutput(context, isPretty);
+        var json = output.Json;
+        json.WriteStartObject();
+        if (steps.Begin is { } begin)
         {
-            json.WriteStartObject();
-            if (steps.Begin is { } begin)
-            {
-                json.WriteString("id"u8, id);
-                json.WriteString("database"u8, transaction.Options.Database);
-                json.WriteString("mode"u8, begin.ModeName);
-                json.WriteNumber("idle_ms"u8, (long)node.TransactionIdle.TotalMilliseconds);
-                json.WriteNumber("timeout_ms"u8, (long)node.TransactionTimeout.TotalMilliseconds);
-            }
-
-            json.WriteStartArray("results"u8);
-            foreach (var result in results)
-            {
-                json.WriteStartObject();
-                ResultJson.WriteResult(json, result, asObjects, transaction.Options.HidesIds);
-                json.WriteEndObject();
-            }
-
-            json.WriteEndArray();
-            SessionCountersJson.Write(json, steps.Counters is null ? null : native.Counters);
-            json.WriteString(
-                "state"u8,
-                native.CommittedIndex is not null ? "committed"u8
-                    : native.IsRolledBack ? "rolled_back"u8
-                    : "open"u8
-            );
-            ResultJson.WriteOrigin(json, at, node.Id.Value, Stopwatch.GetElapsedTime(started).TotalMilliseconds);
-            json.WriteEndObject();
+            json.WriteString("id"u8, id);
+            json.WriteString("database"u8, transaction.Options.Database);
+            json.WriteString("mode"u8, begin.ModeName);
+            json.WriteNumber("idle_ms"u8, (long)node.TransactionIdle.TotalMilliseconds);
+            json.WriteNumber("timeout_ms"u8, (long)node.TransactionTimeout.TotalMilliseconds);
         }
 
-        await context.Response.BodyWriter.FlushAsync(context.RequestAborted).ConfigureAwait(false);
+        json.WritePropertyName("results"u8);
+        await ResultJson.WriteResultsAsync(output, results, asObjects, transaction.Options.HidesIds).ConfigureAwait(false);
+        SessionCountersJson.Write(json, steps.Counters is null ? null : native.Counters);
+        json.WriteString(
+            "state"u8,
+            native.CommittedIndex is not null ? "committed"u8
+                : native.IsRolledBack ? "rolled_back"u8
+                : "open"u8
+        );
+        ResultJson.WriteOrigin(json, at, node.Id.Value, Stopwatch.GetElapsedTime(started).TotalMilliseconds);
+        json.WriteEndObject();
+        await output.EndAsync().ConfigureAwait(false);
     }
 
     private static bool IsWorthRepeating(Failure failure) =>

@@ -132,10 +132,10 @@ internal sealed class NodeGauges
     {
         Gauge("distdb.http.requests.active", "Active requests to /query and /databases.", () => gates.Requests.Count);
         Gauge("distdb.http.requests.active.limit", "Maximum number of active requests (--max-requests).", () => gates.Requests.CountMax);
-        Gauge("distdb.request.memory", "Memory used for request bodies and buffered rows.", () => memory.Taken, "By");
+        Gauge("distdb.request.memory", "Memory used for requests, their results and transactions.", () => memory.Taken, "By");
         Gauge(
             "distdb.request.memory.limit",
-            "Maximum memory for request bodies and buffered rows (--request-memory).",
+            "Maximum memory for requests, their results and transactions (--request-memory).",
             () => memory.BytesMax,
             "By"
         );

@@ -86,7 +86,10 @@ internal static unsafe class RegexpFunction
     private static bool IsMatch(ReadOnlySpan<byte> pattern, ReadOnlySpan<byte> text, TimeSpan timeMax)
     {
         // UTF-16 never needs more characters than UTF-8 needs bytes.
-        var buffer = ArrayPool<char>.Shared.Rent(Math.Max(pattern.Length, text.Length));
+        // The pool would keep a larger buffer for each thread.
+        const int PooledLengthMax = 128 * 1024;
+        var length = Math.Max(pattern.Length, text.Length);
+        var buffer = length > PooledLengthMax ? GC.AllocateUninitializedArray<char>(length) : ArrayPool<char>.Shared.Rent(length);
         try
         {
             var decoded = buffer.AsSpan(0, Encoding.UTF8.GetChars(pattern, buffer));
@@ -100,7 +103,10 @@ internal static unsafe class RegexpFunction
         }
         finally
         {
-            ArrayPool<char>.Shared.Return(buffer);
+            if (length <= PooledLengthMax)
+            {
+                ArrayPool<char>.Shared.Return(buffer);
+            }
         }
     }
 

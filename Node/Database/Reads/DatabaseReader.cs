@@ -93,14 +93,15 @@ internal sealed class DatabaseReader : IDisposable
     public Failure? Fetch(PreparedStatement statement, RowCollector rows, long bytes, out bool isDone)
     {
         RowCollector? collector = rows;
-        Failure? tooLarge = null;
+        Failure? exceeded = null;
         var failure = _runner.Fetch(
             statement,
             ref collector,
-            all => (tooLarge = RowFailure(all)) is not null || all.Bytes >= bytes,
+            memory: null,
+            all => (exceeded = RowFailure(all) ?? MemoryFailure(all)) is not null || all.Bytes >= bytes,
             out isDone
         );
-        return failure ?? tooLarge;
+        return failure ?? exceeded;
     }
 
     /// <summary>
@@ -119,14 +120,19 @@ internal sealed class DatabaseReader : IDisposable
         EndSnapshot();
     }
 
-    /// <summary>Returns a statement's parameters and columns, or null and the reason if it cannot be compiled.</summary>
+    /// <summary>Returns a statement's parameters and columns, or why it cannot be compiled.</summary>
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
-    public StatementDescription? Describe(string sql, out Failure? failure)
+    public ReadOutcome Describe(string sql)
     {
         SetLimit(_options.BusyTimeout, CancellationToken.None);
-        var description = TryCompile(sql, out var prepared, out failure) ? StatementDescription.Of(prepared) : null;
+        if (!TryCompile(sql, out var prepared, out var failure))
+        {
+            return new ReadOutcome.Failed(failure);
+        }
+
+        var description = StatementDescription.Of(prepared);
         EndSnapshot();
-        return description;
+        return new ReadOutcome.Described(description);
     }
 
     /// <summary>Begins a read transaction.</summary>
@@ -249,7 +255,7 @@ internal sealed class DatabaseReader : IDisposable
     private void EndSnapshot()
     {
         _pin.Reset();
-        _connection.Limit.Clear();
+        _connection.EndStatements();
     }
 
     private ReadOutcome BeginRead(PreparedStatement statement, StatementParameters parameters, ReadLimits limits)
@@ -263,30 +269,18 @@ internal sealed class DatabaseReader : IDisposable
         }
 
         var gatheredMax = limits.RowsMax is null ? GatheredBytesMax : long.MaxValue;
-        long counted = 0;
         failure = _runner.Fetch(
             statement,
             ref rows,
+            limits.Memory,
             all =>
-            {
-                exceeded = RowFailure(all) ?? GatheringFailure(all, limits);
-                if (exceeded is null && limits.Memory is { } memory && !memory.TryGrow(all.Bytes - counted))
-                {
-                    exceeded = new(
-                        FailureCode.Overloaded,
-                        $"This node has reached its memory limit for requests (--request-memory), {SharedLimit.OrShare}. "
-                            + "Nothing was done; try again in a moment."
-                    );
-                }
-
-                counted = all.Bytes;
-                return exceeded is not null || all.Bytes >= gatheredMax;
-            },
+                (exceeded = RowFailure(all) ?? GatheringFailure(all, limits) ?? MemoryFailure(all)) is not null || all.Bytes >= gatheredMax,
             out var isDone
         );
-        failure ??= exceeded;
+        failure ??= exceeded ?? MemoryFailure(rows);
         if (failure is not null)
         {
+            rows.Discard();
             return new ReadOutcome.Failed(failure);
         }
 
@@ -295,6 +289,8 @@ internal sealed class DatabaseReader : IDisposable
         rows.Take();
         return isDone ? new ReadOutcome.RowsRead(first) : new ReadOutcome.RowsBegun(first, new(this, statement, rows));
     }
+
+    private static Failure? MemoryFailure(RowCollector rows) => rows.LacksMemory ? MemoryBudget.Exhausted : null;
 
     /// <summary>The error if the last row is too large. Earlier rows have been checked.</summary>
     private Failure? RowFailure(RowCollector rows) =>

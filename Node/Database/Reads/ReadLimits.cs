@@ -26,6 +26,6 @@ internal sealed record ReadLimits
     /// <summary>Whether the caller sends the query again if it fails or its rows are streamed. Only that attempt is counted then.</summary>
     public bool IsTrial { get; init; }
 
-    /// <summary>The memory reservation for buffered rows; null for none.</summary>
+    /// <summary>The memory reservation for buffered rows, whose share also applies to threads; null for none.</summary>
     public MemoryReservation? Memory { get; init; }
 }

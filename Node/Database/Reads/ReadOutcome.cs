@@ -1,4 +1,5 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Database.Statements;
 
 namespace DistDb.Node.Database.Reads;
 
@@ -20,6 +21,9 @@ internal abstract record ReadOutcome
     /// <param name="IsSchema">Whether it changes the schema, which only the master may do.</param>
     /// <param name="ReturnsRows">Whether it also returns rows (<c>RETURNING</c>).</param>
     public sealed record NotARead(bool IsSchema, bool ReturnsRows) : ReadOutcome;
+
+    /// <summary>The parameters and columns of a statement that was only compiled.</summary>
+    public sealed record Described(StatementDescription Description) : ReadOutcome;
 
     /// <summary>The query failed.</summary>
     /// <param name="Failure">The error for the client.</param>

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
+using System.Diagnostics.CodeAnalysis;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Changes;
 using DistDb.Node.Database.Statements;
@@ -16,6 +17,9 @@ internal sealed class ReadPool : IDisposable
     private readonly DatabaseOptions _options;
     private readonly bool _foreignKeys;
     private readonly SemaphoreSlim _free;
+
+    // Statements that are only compiled have their own connections. Otherwise slow queries would delay writes, which begin here.
+    private readonly SemaphoreSlim _freeToCompile;
     private readonly ConcurrentBag<DatabaseReader> _idle = [];
     private readonly Lock _watchLock = new();
     private readonly CancellationTokenSource _dropped = new();
@@ -36,11 +40,34 @@ internal sealed class ReadPool : IDisposable
         _path = path;
         _options = options;
         _free = new(options.ReaderCount);
+        _freeToCompile = new(options.ReaderCount);
     }
 
     /// <summary>The error if a database is dropped while it is read.</summary>
     public static Failure Dropped { get; } =
         new(FailureCode.NoSuchDatabase, "The database was dropped during the query. If it was created again, send the query again.");
+
+    /// <summary>The error if a read has waited for a connection or a thread until its time limit.</summary>
+    public Failure Busy =>
+        new(
+            FailureCode.Overloaded,
+            $"All {_options.ReaderCount} readers of this database or token were busy until the time limit (--readers), or all of this "
+                + "node; try again, or use another node."
+        );
+
+    /// <summary>
+    /// Waits until the caller may use its thread for a <see cref="ReadSnapshot"/>. The pool's own methods do this themselves.
+    /// </summary>
+    /// <param name="onlyCompiles">Whether no query is executed.</param>
+    /// <param name="share">The client's share; see <see cref="SharedLimit.ShareOf"/>.</param>
+    /// <returns>Null if the time is over.</returns>
+    /// <exception cref="OperationCanceledException">Cancelled.</exception>
+    public ValueTask<ReaderThreads.Slot?> EnterAsync(
+        bool onlyCompiles,
+        string? share,
+        TimeSpan limit,
+        CancellationToken cancellationToken
+    ) => (onlyCompiles ? _options.CompilerThreads : _options.QueryThreads).EnterAsync(share ?? _path, limit, cancellationToken);
 
     /// <summary>
     /// Runs a query on the calling thread as soon as a connection is free, or finds that the statement is not a query. For results of more
@@ -76,14 +103,45 @@ internal sealed class ReadPool : IDisposable
         DatabaseReader? reader = null;
         try
         {
-            ObjectDisposedException.ThrowIf(_disposed, this);
-            reader = _idle.TryTake(out var idle) ? idle : new(_path, _options, _foreignKeys);
-            CheckFile();
+            using var slot = await EnterAsync(onlyCompiles: false, share: null, Timeout.InfiniteTimeSpan, cancellationToken)
+                .ConfigureAwait(false);
+            Take(ref reader);
             return reader.ReadChanges(after, bytesMax);
         }
         finally
         {
-            GiveBack(reader);
+            GiveBack(reader, _free);
+        }
+    }
+
+    /// <summary>Returns a statement's parameters and columns, or why it cannot be compiled. It does not wait for queries.</summary>
+    /// <exception cref="OperationCanceledException">Cancelled.</exception>
+    /// <exception cref="ObjectDisposedException">The pool is closed.</exception>
+    /// <exception cref="StorageFailedException">The file cannot be read.</exception>
+    public async Task<ReadOutcome> DescribeAsync(string sql, ReadLimits limits, CancellationToken cancellationToken)
+    {
+        var started = Stopwatch.GetTimestamp();
+        if (!await _freeToCompile.WaitAsync(limits.Time, cancellationToken).ConfigureAwait(false))
+        {
+            return new ReadOutcome.Failed(Busy);
+        }
+
+        DatabaseReader? reader = null;
+        try
+        {
+            using var slot = await EnterAsync(onlyCompiles: true, limits.Memory?.Share, Left(limits.Time, started), cancellationToken)
+                .ConfigureAwait(false);
+            if (slot is null)
+            {
+                return new ReadOutcome.Failed(Busy);
+            }
+
+            Take(ref reader);
+            return reader.Describe(sql);
+        }
+        finally
+        {
+            GiveBack(reader, _freeToCompile);
         }
     }
 
@@ -148,13 +206,14 @@ internal sealed class ReadPool : IDisposable
     internal void RunWhileClosed(Action action)
     {
         _closing.Cancel();
-        var held = 0;
+        List<SemaphoreSlim> held = [];
         try
         {
             CloseSnapshots(isForNow: true);
-            for (; held < _options.ReaderCount; held++)
+            foreach (var free in new[] { _free, _freeToCompile }.SelectMany(free => Enumerable.Repeat(free, _options.ReaderCount)))
             {
-                _free.Wait();
+                free.Wait();
+                held.Add(free);
             }
 
             CloseIdle();
@@ -169,10 +228,7 @@ internal sealed class ReadPool : IDisposable
                 _isClosed = false;
             }
 
-            if (held > 0)
-            {
-                _free.Release(held);
-            }
+            held.ForEach(free => free.Release());
         }
     }
 
@@ -220,27 +276,24 @@ internal sealed class ReadPool : IDisposable
     private async Task<ReadOutcome> QueryAsync(Statement statement, ReadLimits limits, CancellationToken stop, CancellationToken client)
     {
         var started = Stopwatch.GetTimestamp();
-        if (!await _free.WaitAsync(limits.Time, stop).ConfigureAwait(false))
+        var isWrite = WriteSyntax.IsWrite(statement.Sql);
+        var free = isWrite ? _freeToCompile : _free;
+        if (!await free.WaitAsync(limits.Time, stop).ConfigureAwait(false))
         {
-            return new ReadOutcome.Failed(
-                new(
-                    FailureCode.Overloaded,
-                    $"All {_options.ReaderCount} readers of this database were busy until the time limit "
-                        + "(--readers); try again, or use another node."
-                )
-            );
+            return new ReadOutcome.Failed(Busy);
         }
 
         DatabaseReader? reader = null;
         var isLent = false;
         try
         {
-            // It may have been closed while the query was waiting.
-            ObjectDisposedException.ThrowIf(_disposed, this);
-            reader = _idle.TryTake(out var idle) ? idle : new(_path, _options, _foreignKeys);
+            using var slot = await EnterAsync(isWrite, limits.Memory?.Share, Left(limits.Time, started), stop).ConfigureAwait(false);
+            if (slot is null)
+            {
+                return new ReadOutcome.Failed(Busy);
+            }
 
-            // After opening the connection, to be sure that it has the right file.
-            CheckFile();
+            Take(ref reader);
             ReadOutcome outcome;
             using (stop.UnsafeRegister(static r => ((DatabaseReader)r!).Interrupt(), reader))
             {
@@ -250,7 +303,8 @@ internal sealed class ReadPool : IDisposable
             switch (outcome)
             {
                 case ReadOutcome.RowsBegun { Rest: var rest }:
-                    rest.Lend(Left(limits.Time, started), () => GiveBack(reader), ClosingFailure, client, _closing.Token);
+                    rest.Lend(Left(limits.Time, started), () => GiveBack(reader, free), ClosingFailure, client, _closing.Token);
+                    rest.Threads = (_options.QueryThreads, limits.Memory?.Share ?? _path);
                     isLent = true;
                     break;
                 case ReadOutcome.Failed:
@@ -265,7 +319,7 @@ internal sealed class ReadPool : IDisposable
         {
             if (!isLent)
             {
-                GiveBack(reader);
+                GiveBack(reader, free);
             }
         }
     }
@@ -305,8 +359,20 @@ internal sealed class ReadPool : IDisposable
             ? Dropped
             : new(FailureCode.Overloaded, "The database file was replaced by a newer copy during the query. Send the query again.");
 
+    /// <summary>Takes an idle connection, or opens one. The caller gives it back even if this fails.</summary>
+    private void Take([NotNull] ref DatabaseReader? reader)
+    {
+        // The pool may have been closed while the caller was waiting.
+        ObjectDisposedException.ThrowIf(_disposed, this);
+        reader = _idle.TryTake(out var idle) ? idle : new(_path, _options, _foreignKeys);
+
+        // After opening the connection, to be sure that it has the right file.
+        CheckFile();
+    }
+
     /// <param name="reader">Null if it could not be opened.</param>
-    private void GiveBack(DatabaseReader? reader)
+    /// <param name="free">The semaphore that the caller has waited for.</param>
+    private void GiveBack(DatabaseReader? reader, SemaphoreSlim free)
     {
         if (reader is not null)
         {
@@ -317,7 +383,7 @@ internal sealed class ReadPool : IDisposable
             }
         }
 
-        _free.Release();
+        free.Release();
     }
 
     private void CheckFile()

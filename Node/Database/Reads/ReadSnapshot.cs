@@ -74,12 +74,11 @@ internal sealed class ReadSnapshot : IDisposable
 
     /// <summary>Returns the parameters and columns of a statement without executing it.</summary>
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
-    public StatementDescription? Describe(string sql, out Failure? failure)
+    public ReadOutcome Describe(string sql)
     {
         lock (_lock)
         {
-            failure = _closed;
-            return failure is null ? _reader.Describe(sql, out failure) : null;
+            return _closed is { } reason ? new ReadOutcome.Failed(reason) : _reader.Describe(sql);
         }
     }
 

@@ -37,6 +37,23 @@ internal sealed class RowCursor : IDisposable
     /// <inheritdoc cref="StatementRunner.ScannedRows"/>
     public long ScannedRows => _reader.ScannedRows;
 
+    /// <summary>The threads for its batches, and its share of them.</summary>
+    internal (ReaderThreads All, string Share) Threads { get; set; }
+
+    /// <summary>Waits until the caller may use its thread for <see cref="Next"/>. No thread is counted while the client reads.</summary>
+    /// <returns>Null if the cursor was stopped; then <see cref="Next"/> only returns the reason.</returns>
+    public async ValueTask<ReaderThreads.Slot?> EnterAsync()
+    {
+        try
+        {
+            return await Threads.All.EnterAsync(Threads.Share, Timeout.InfiniteTimeSpan, Stopped).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (Stopped.IsCancellationRequested)
+        {
+            return null;
+        }
+    }
+
     /// <summary>Reads the next rows on the calling thread.</summary>
     /// <exception cref="OperationCanceledException">The client has disconnected.</exception>
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>

@@ -11,6 +11,9 @@ internal static unsafe class ParameterBinder
 {
     private const int StackBytes = 512;
 
+    /// <summary>The pool would keep a larger buffer for each thread.</summary>
+    private const int PooledBytesMax = 256 * 1024;
+
     /// <summary>Binds all parameters.</summary>
     /// <returns>Null, or why the values do not match the statement.</returns>
     /// <exception cref="StorageFailedException">Out of memory.</exception>
@@ -103,7 +106,10 @@ internal static unsafe class ParameterBinder
         // text is three times what most texts need.
         var bytesMax = (text.Length <= StackBytes ? Encoding.UTF8.GetMaxByteCount(text.Length) : Encoding.UTF8.GetByteCount(text)) + 1;
         byte[]? rented = null;
-        var buffer = bytesMax <= StackBytes ? stackalloc byte[StackBytes] : rented = ArrayPool<byte>.Shared.Rent(bytesMax);
+        var buffer =
+            bytesMax <= StackBytes ? stackalloc byte[StackBytes]
+            : bytesMax > PooledBytesMax ? GC.AllocateUninitializedArray<byte>(bytesMax)
+            : rented = ArrayPool<byte>.Shared.Rent(bytesMax);
         var length = Encoding.UTF8.GetBytes(text, buffer);
         int code;
         fixed (byte* bytes = buffer)

@@ -11,18 +11,39 @@ internal sealed unsafe class RowCollector
     /// <summary>Memory for a value in addition to its text or bytes.</summary>
     private const int ValueBytes = 24;
 
+    /// <summary>A larger value is reserved before it is copied. Smaller ones are reserved together with their row.</summary>
+    private const int UnreservedBytesMax = 4096;
+
     private readonly PreparedStatement _statement;
+    private readonly MemoryReservation? _memory;
     private readonly ResultColumn[] _columns;
     private readonly string?[] _types;
     private List<SqlValue[]> _rows = [];
 
+    // The most that the columns and rows have needed. The batches of a cursor use the same memory, one after the other.
+    private long _reservedBytes;
+
     /// <summary>Must be called after the statement's first step.</summary>
-    public RowCollector(PreparedStatement statement)
+    /// <param name="memory">The reservation for the result of a read; null if the caller limits the rows.</param>
+    public RowCollector(PreparedStatement statement, MemoryReservation? memory = null)
     {
+        _memory = memory;
         _statement = statement;
         _columns = statement.Columns;
         _types = Array.ConvertAll(_columns, column => column.DeclaredType);
+        foreach (var column in _columns)
+        {
+            ColumnBytes += WriteSize.OfColumn(column.Name, column.Declared);
+        }
+
+        Reserve(0);
     }
+
+    /// <summary>The memory for the names and types of the columns, in bytes.</summary>
+    public long ColumnBytes { get; }
+
+    /// <summary>Whether the reservation could not grow. Then values are missing, and the caller must discard the rows.</summary>
+    public bool LacksMemory { get; private set; }
 
     /// <summary>The number of buffered rows.</summary>
     public int Count => _rows.Count;
@@ -51,6 +72,7 @@ internal sealed unsafe class RowCollector
 
         _rows.Add(row);
         bytes += ValueBytes * row.Length;
+        Reserve(bytes);
         LastBytes = bytes;
         Bytes += bytes;
         return bytes;
@@ -80,11 +102,28 @@ internal sealed unsafe class RowCollector
         return bytes;
     }
 
-    /// <summary>The memory for all rows of some results, calculated as in <see cref="Add"/>.</summary>
-    public static long BytesOf(IEnumerable<StatementResult> results)
+    /// <summary>The memory for the columns and rows of some results, calculated as in <see cref="Add"/>.</summary>
+    public static long BytesOf(IReadOnlyList<StatementResult> results)
     {
         long bytes = 0;
-        foreach (var row in results.SelectMany(r => r.Rows?.Rows ?? []))
+        for (var i = 0; i < results.Count; i++)
+        {
+            bytes += BytesOf(results[i].Rows);
+        }
+
+        return bytes;
+    }
+
+    /// <inheritdoc cref="BytesOf(IReadOnlyList{StatementResult})"/>
+    public static long BytesOf(RowSet? rows)
+    {
+        if (rows is null)
+        {
+            return 0;
+        }
+
+        var bytes = WriteSize.OfColumns(rows);
+        foreach (var row in rows.Rows)
         {
             bytes += ValueBytes * row.Length;
             foreach (var value in row)
@@ -110,6 +149,13 @@ internal sealed unsafe class RowCollector
         return rows;
     }
 
+    /// <summary>Releases the reserved memory, because the query has failed.</summary>
+    public void Discard()
+    {
+        _memory?.Shrink(_reservedBytes);
+        _reservedBytes = 0;
+    }
+
     public RowSet ToRowSet() =>
         new(
             Array.ConvertAll(_columns, column => column.Name),
@@ -120,7 +166,20 @@ internal sealed unsafe class RowCollector
             Declared = Array.ConvertAll(_columns, column => column.Declared),
         };
 
-    private static SqlValue Value(Sqlite3 sqlite, nint statement, int column, ref long bytes)
+    /// <summary>Reserves memory for the buffered rows and the current one. False if it lacks.</summary>
+    private bool Reserve(long rowBytes)
+    {
+        var missing = ColumnBytes + Bytes + rowBytes - _reservedBytes;
+        if (_memory is not null && missing > 0 && !LacksMemory)
+        {
+            LacksMemory = !_memory.TryGrowForRead(missing);
+            _reservedBytes += LacksMemory ? 0 : missing;
+        }
+
+        return !LacksMemory;
+    }
+
+    private SqlValue Value(Sqlite3 sqlite, nint statement, int column, ref long bytes)
     {
         switch (sqlite.sqlite3_column_type(statement, column))
         {
@@ -133,12 +192,16 @@ internal sealed unsafe class RowCollector
                 var text = sqlite.sqlite3_column_text(statement, column);
                 var textBytes = sqlite.sqlite3_column_bytes(statement, column);
                 bytes += textBytes;
-                return SqlValue.From(Encoding.UTF8.GetString(new ReadOnlySpan<byte>(text, textBytes)));
+                return textBytes <= UnreservedBytesMax || Reserve(bytes)
+                    ? SqlValue.From(Encoding.UTF8.GetString(new ReadOnlySpan<byte>(text, textBytes)))
+                    : SqlValue.Null;
             case Sqlite3.TypeBlob:
                 var blob = sqlite.sqlite3_column_blob(statement, column);
                 var blobBytes = sqlite.sqlite3_column_bytes(statement, column);
                 bytes += blobBytes;
-                return SqlValue.From(new ReadOnlySpan<byte>(blob, blobBytes).ToArray());
+                return blobBytes <= UnreservedBytesMax || Reserve(bytes)
+                    ? SqlValue.From(new ReadOnlySpan<byte>(blob, blobBytes).ToArray())
+                    : SqlValue.Null;
             default:
                 return SqlValue.Null;
         }

@@ -19,11 +19,15 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
     /// <summary>Neither are statements that are larger than this when compiled, because of their views and triggers.</summary>
     private const int CachedBytesMax = 512 * 1024;
 
-    private readonly Dictionary<string, LinkedListNode<(string Sql, PreparedStatement Statement)>> _bySql = new(
+    /// <summary>The cache holds fewer statements if they are larger than this on average. Most need a fifth of it.</summary>
+    private const int AverageBytesMax = 16 * 1024;
+
+    private readonly Dictionary<string, LinkedListNode<(string Sql, PreparedStatement Statement, long Bytes)>> _bySql = new(
         capacity,
         StringComparer.Ordinal
     );
-    private readonly LinkedList<(string Sql, PreparedStatement Statement)> _recent = new();
+    private readonly LinkedList<(string Sql, PreparedStatement Statement, long Bytes)> _recent = new();
+    private long _bytes;
 
     /// <summary>Returns the compiled statement. Call <see cref="PreparedStatement.Release"/> after use.</summary>
     /// <returns>False and the reason if the text is not a single, allowed statement.</returns>
@@ -51,12 +55,14 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
 
         if (statement.IsKept)
         {
-            if (_bySql.Count == capacity)
+            long bytes = connection.Sqlite.MemoryOf(statement.Handle);
+            while (_bySql.Count == capacity || (_bySql.Count > 0 && _bytes + bytes > (long)capacity * AverageBytesMax))
             {
                 Forget(_recent.Last!);
             }
 
-            _bySql.Add(sql, _recent.AddFirst((sql, statement)));
+            _bySql.Add(sql, _recent.AddFirst((sql, statement, bytes)));
+            _bytes += bytes;
         }
 
         return true;
@@ -65,19 +71,21 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
     /// <summary>Removes all statements, because their kind may depend on the previous schema. None may be in use.</summary>
     public void Clear()
     {
-        foreach (var (_, statement) in _recent)
+        foreach (var (_, statement, _) in _recent)
         {
             statement.Dispose();
         }
 
         _recent.Clear();
         _bySql.Clear();
+        _bytes = 0;
     }
 
     public void Dispose() => Clear();
 
-    private void Forget(LinkedListNode<(string Sql, PreparedStatement Statement)> node)
+    private void Forget(LinkedListNode<(string Sql, PreparedStatement Statement, long Bytes)> node)
     {
+        _bytes -= node.Value.Bytes;
         _recent.Remove(node);
         _bySql.Remove(node.Value.Sql);
         node.Value.Statement.Dispose();

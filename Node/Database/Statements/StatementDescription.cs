@@ -18,6 +18,10 @@ internal sealed record StatementDescription(
     private const string Parameter = "parameter";
     private const string Column = "column";
 
+    /// <summary>Its approximate size in memory, in bytes.</summary>
+    public long Bytes =>
+        Parameters.Sum(name => WriteSize.OfColumn(name ?? "", null)) + Columns.Sum(c => WriteSize.OfColumn(c.Name, c.Declared));
+
     /// <summary>Describes a statement, and releases it.</summary>
     internal static unsafe StatementDescription Of(PreparedStatement statement)
     {

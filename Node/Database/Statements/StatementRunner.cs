@@ -84,11 +84,18 @@ internal sealed unsafe class StatementRunner(Connection connection)
     /// <summary>Reads the next rows of a query until <paramref name="isEnough"/> returns true or there are no more.</summary>
     /// <param name="statement">The query, with its parameters.</param>
     /// <param name="rows">The buffer; created at the first call, when the columns are known.</param>
+    /// <param name="memory">The memory reservation for a new buffer; null for none.</param>
     /// <param name="isEnough">Called after each row.</param>
     /// <param name="isDone">Whether there are no more rows.</param>
     /// <returns>Why it failed, or null.</returns>
     /// <exception cref="StorageFailedException">The storage failed.</exception>
-    public Failure? Fetch(PreparedStatement statement, [NotNull] ref RowCollector? rows, Func<RowCollector, bool> isEnough, out bool isDone)
+    public Failure? Fetch(
+        PreparedStatement statement,
+        [NotNull] ref RowCollector? rows,
+        MemoryReservation? memory,
+        Func<RowCollector, bool> isEnough,
+        out bool isDone
+    )
     {
         isDone = false;
         BeginSteps(statement);
@@ -97,7 +104,7 @@ internal sealed unsafe class StatementRunner(Connection connection)
             int code;
             while ((code = connection.Sqlite.Step(statement.Handle)) == Sqlite3.Row)
             {
-                rows ??= new(statement);
+                rows ??= new(statement, memory);
                 rows.Add(RowBytesMax);
                 if (isEnough(rows))
                 {
@@ -105,7 +112,7 @@ internal sealed unsafe class StatementRunner(Connection connection)
                 }
             }
 
-            rows ??= new(statement);
+            rows ??= new(statement, memory);
             isDone = code == Sqlite3.Done;
             return isDone ? connection.Limit.Exceeded : SqliteErrors.ToFailure(connection, code);
         }
@@ -177,7 +184,9 @@ internal sealed unsafe class StatementRunner(Connection connection)
         observer?.HasColumns = statement.Columns.Length > 0;
         if (collectRows && statement.Columns.Length > 0)
         {
-            rows = (collector ?? new(statement)).ToRowSet();
+            collector ??= new(statement);
+            KeptBytesLeft -= collector.ColumnBytes;
+            rows = KeptBytesLeft < 0 ? null : collector.ToRowSet();
         }
 
         return null;

@@ -70,7 +70,7 @@ internal sealed class StatementExecutor(
     public void End()
     {
         settings.Reset();
-        connection.Limit.Clear();
+        connection.EndStatements();
     }
 
     /// <summary>Limits the next statements together.</summary>

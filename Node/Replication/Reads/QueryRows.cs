@@ -42,11 +42,13 @@ internal sealed class QueryRows : IDisposable
     /// <inheritdoc cref="RowCursor.Stopped"/>
     public CancellationToken Stopped => _rows.Stopped;
 
-    /// <summary>Reads the next batch on the calling thread.</summary>
+    /// <summary>Reads the next batch as soon as a reader's thread is free.</summary>
     /// <exception cref="OperationCanceledException">The client has disconnected.</exception>
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
-    public RowBatch Next()
+    public async ValueTask<RowBatch> NextAsync()
     {
+        _activity?.WaitsFor = "a reader";
+        using var slot = await _rows.EnterAsync().ConfigureAwait(false);
         RowBatch batch;
         _activity?.WaitsFor = null;
         try

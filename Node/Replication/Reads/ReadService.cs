@@ -4,7 +4,6 @@ using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Changes;
 using DistDb.Node.Database.Reads;
-using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
@@ -228,29 +227,32 @@ internal sealed class ReadService(
     }
 
     /// <summary>Returns the parameters and columns of a statement without executing it.</summary>
-    /// <returns>Null and the reason if the statement cannot be prepared or the database does not exist.</returns>
-    public async Task<(StatementDescription? Description, Failure? Failure)> DescribeAsync(
-        string database,
-        string sql,
-        Deadline deadline,
-        CancellationToken cancellationToken
-    )
+    /// <returns>The description, or why the statement cannot be compiled or the database cannot be read.</returns>
+    public async Task<ReadOutcome> DescribeAsync(string database, string sql, ReadLimits limits, CancellationToken cancellationToken)
     {
-        var (snapshot, lease, failure) = await OpenSnapshotAsync(database, deadline, cancellationToken).ConfigureAwait(false);
-        if (failure is not null)
+        var deadline = time.DeadlineAfter(limits.Time);
+        if (await barrier.WaitAsync(database, default, deadline, cancellationToken).ConfigureAwait(false) is { } behind)
         {
-            return (null, failure);
+            return new ReadOutcome.Failed(behind);
         }
 
-        using (lease)
-        using (snapshot)
-        {
-            return (snapshot!.Describe(sql, out failure), failure);
-        }
+        var (outcome, _) = await ReadAsync<ReadOutcome>(
+                database,
+                copy: null,
+                readers => readers.DescribeAsync(sql, limits with { Time = deadline.Remaining }, cancellationToken),
+                refused => new ReadOutcome.Failed(refused),
+                goesOn: _ => false,
+                cancellationToken
+            )
+            .ConfigureAwait(false);
+        return outcome ?? new ReadOutcome.Failed(availability.Unavailable());
     }
 
+    /// <summary>Begins a read transaction. The caller disposes the snapshot and the lease.</summary>
+    /// <param name="share">The client's share of the readers; see <see cref="SharedLimit.ShareOf"/>.</param>
     public async Task<(ReadSnapshot? Snapshot, DatabaseLease? Lease, Failure? Failure)> OpenSnapshotAsync(
         string database,
+        string? share,
         Deadline deadline,
         CancellationToken cancellationToken
     )
@@ -267,6 +269,15 @@ internal sealed class ReadService(
             if (lease is null)
             {
                 return (null, null, DatabaseSet.NoSuchDatabase(database));
+            }
+
+            // The new connection loads the schema, which can take as long as a query.
+            using var slot = await lease
+                .Readers.EnterAsync(onlyCompiles: false, share, deadline.Remaining, cancellationToken)
+                .ConfigureAwait(false);
+            if (slot is null)
+            {
+                return (null, null, lease.Readers.Busy);
             }
 
             if (lease.Readers.BeginSnapshot(out var failure) is { } snapshot)
@@ -296,10 +307,15 @@ internal sealed class ReadService(
         }
     }
 
+    /// <summary>Executes or describes a statement in a read transaction, as soon as a reader's thread is free.</summary>
+    /// <param name="describes">Whether to return its parameters and columns instead of executing it.</param>
+    /// <param name="memory">The memory reservation for its rows.</param>
     public async Task<ReadOutcome> ReadAsync(
         ReadSnapshot snapshot,
         DatabaseLease lease,
         Statement statement,
+        bool describes,
+        MemoryReservation memory,
         Deadline deadline,
         CancellationToken cancellationToken
     )
@@ -311,8 +327,22 @@ internal sealed class ReadService(
                 return new ReadOutcome.Failed(availability.Unavailable());
             }
 
+            using var slot = await lease
+                .Readers.EnterAsync(describes || WriteSyntax.IsWrite(statement.Sql), memory.Share, deadline.Remaining, cancellationToken)
+                .ConfigureAwait(false);
+            if (slot is null)
+            {
+                return new ReadOutcome.Failed(lease.Readers.Busy);
+            }
+
             // Not on the caller's thread, which may have to serve other requests.
-            return await Task.Run(() => snapshot.Query(statement, new(deadline.Remaining), cancellationToken), cancellationToken)
+            return await Task.Run(
+                    () =>
+                        describes
+                            ? snapshot.Describe(statement.Sql)
+                            : snapshot.Query(statement, new(deadline.Remaining) { Memory = memory }, cancellationToken),
+                    cancellationToken
+                )
                 .ConfigureAwait(false);
         }
         catch (StorageFailedException e) when (lease.IsOver || !health.Current.CanServe || e.IsDamage)

@@ -1,3 +1,5 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Raft;
 using DistDb.Node.Transport;
@@ -8,7 +10,7 @@ namespace DistDb.Node.Replication.Transactions;
 /// An interactive transaction at the leader. The lock of <see cref="TransactionManager"/> guards it, except while it
 /// has an <see cref="Execution"/>.
 /// </summary>
-internal sealed class LeaderTransaction(Guid id, NodeId origin, TransactionStart start)
+internal sealed class LeaderTransaction(Guid id, NodeId origin, TransactionStart start, MemoryReservation memory)
 {
     /// <summary>The repetitions grow with the square of this.</summary>
     private const int StepsMax = 100;
@@ -82,4 +84,11 @@ internal sealed class LeaderTransaction(Guid id, NodeId origin, TransactionStart
     public bool IsCommitting { get; set; }
 
     public bool IsOver { get; set; }
+
+    /// <summary>Counts its statements, and its current request or last response.</summary>
+    public MemoryReservation Memory { get; } = memory;
+
+    /// <summary>Reserves memory for its statements so far, and for a request or response of this size. False if there is none.</summary>
+    public bool TryReserve(long messageBytes) =>
+        Memory.TryResize((Content?.Bytes ?? Start.Reads.Sum(read => WriteSize.Of([read.Statement]))) + messageBytes);
 }

@@ -22,14 +22,21 @@ internal sealed class Transaction : IDisposable
     /// <summary>The time limit of a commit grows by this multiple of the time that its statements have taken.</summary>
     private const int CommitTimeFactor = 3;
 
+    /// <summary>The memory for a savepoint in addition to its name.</summary>
+    private const int SavepointBytes = 32;
+
     private readonly TransactionRegistry _owner;
     private readonly LeaderConnection _desk;
     private readonly TransactionOptions _options;
-    private readonly SavepointStack _savepoints = new();
     private readonly Guid _id = Guid.NewGuid();
 
-    // The results that the snapshot has given, while they are within the limits. The leader compares them.
-    private readonly List<SeenResult> _reads = [];
+    // Counts the savepoints and reads, which are dropped at the end: an ended transaction is kept for minutes. Also the lock for itself.
+    private readonly MemoryReservation _memory;
+    private SavepointStack _savepoints = new();
+
+    // The results that the snapshot has given, while they are within the limits, until the leader has them. It compares them.
+    private List<SeenResult> _reads = [];
+    private Failure? _writeRefusal;
     private long _readBytes;
     private TimeSpan _readTime;
     private Reading? _reading;
@@ -55,6 +62,7 @@ internal sealed class Transaction : IDisposable
         _desk = desk;
         _options = options;
         _asOf = options.AsOf;
+        _memory = owner.Limits.Memory.Open(options.Token?.Share);
         _begunAt = owner.Time.GetTimestamp();
         _progress = new("BEGIN", ActivityItem.Idle, _begunAt);
     }
@@ -74,6 +82,9 @@ internal sealed class Transaction : IDisposable
     /// <summary>Whether the transaction has ended.</summary>
     public bool IsOver => Volatile.Read(ref _isEnded) != 0;
 
+    /// <summary>The number of open savepoints.</summary>
+    public int SavepointCount => _savepoints.Count;
+
     /// <summary>
     /// While the transaction only reads: when it is rolled back if its client sends nothing. The leader has its own deadlines.
     /// </summary>
@@ -82,6 +93,9 @@ internal sealed class Transaction : IDisposable
     internal Deadline End { get; private set; }
 
     internal bool IsReading => _reading is not null;
+
+    /// <summary>Whether the leader has rolled it back because its client was idle, and this node still keeps memory for it.</summary>
+    internal bool IsAbandoned => _leader is not null && _memory.Bytes > 0 && IsIdleForTooLong(_progress);
 
     /// <summary>
     /// Begins the transaction: waits for its turn or takes a snapshot. A deferred transaction takes it at its first statement.
@@ -136,17 +150,24 @@ internal sealed class Transaction : IDisposable
 
     /// <summary>Executes a statement other than BEGIN, COMMIT and ROLLBACK.</summary>
     /// <param name="limit">Maximum time, including all waiting.</param>
+    /// <param name="memory">The request's memory reservation, for the result.</param>
     /// <param name="cancellationToken">Cancels the statement, and with it the transaction.</param>
-    public async Task<StepOutcome> RunAsync(Statement statement, TimeSpan limit, CancellationToken cancellationToken)
+    public async Task<StepOutcome> RunAsync(
+        Statement statement,
+        TimeSpan limit,
+        MemoryReservation memory,
+        CancellationToken cancellationToken
+    )
     {
         if (IsOver || Authorize() is not null)
         {
             return new(null, _loss ?? new(FailureCode.NoSuchTransaction, "The transaction has ended."), IsOver: true);
         }
 
-        var started = Enter(ActivityItem.Running, statement.Sql);
-        var outcome = await ExecuteAsync(statement, limit, cancellationToken).ConfigureAwait(false);
-        var time = _owner.Time.GetElapsedTime(started, Enter(ActivityItem.Idle, statement.Sql));
+        var shown = ActivityItem.Shorten(statement.Sql);
+        var started = Enter(ActivityItem.Running, shown);
+        var outcome = await ExecuteAsync(statement, limit, memory, cancellationToken).ConfigureAwait(false);
+        var time = _owner.Time.GetElapsedTime(started, Enter(ActivityItem.Idle, IsOver ? "" : shown));
         _database ??= outcome.Failure is null ? _owner.Authority.IdOf(_options.Database) : null;
         if (_database is { } database)
         {
@@ -167,14 +188,15 @@ internal sealed class Transaction : IDisposable
     /// <param name="self">This node.</param>
     public ActivityItem? Describe(NodeId self)
     {
-        var (sql, state, since) = _progress;
-        return state == ActivityItem.Idle && _owner.Time.GetElapsedTime(since) > _owner.Limits.Idle
+        var progress = _progress;
+        var (sql, state, _) = progress;
+        return IsIdleForTooLong(progress)
             ? null
             : new(
                 ActivityIdOn(self),
                 "transaction",
                 _options.Database,
-                ActivityItem.Shorten(sql),
+                sql,
                 _options.Token?.Name,
                 _options.Client,
                 self.Value,
@@ -215,38 +237,79 @@ internal sealed class Transaction : IDisposable
         return _owner.Authority.Check(_options.Caller, _options.Database, _asOf) is { } refusal ? Lose(RolledBack(refusal)) : null;
     }
 
+    private bool IsIdleForTooLong(Progress progress) =>
+        progress.State == ActivityItem.Idle && _owner.Time.GetElapsedTime(progress.Since) > _owner.Limits.Idle;
+
     /// <summary>Changes what operators see, and returns the timestamp.</summary>
     private long Enter(string state, string sql) => (_progress = new(sql, state, _owner.Time.GetTimestamp())).Since;
 
-    private async Task<StepOutcome> ExecuteAsync(Statement statement, TimeSpan limit, CancellationToken cancellationToken)
+    private async Task<StepOutcome> ExecuteAsync(
+        Statement statement,
+        TimeSpan limit,
+        MemoryReservation memory,
+        CancellationToken cancellationToken
+    )
     {
         Touch();
         var deadline = _owner.Time.DeadlineAfter(limit);
-        if (_leader is null && TransactionControl.Parse(statement.Sql) is { } control)
+        var control = TransactionControl.Parse(statement.Sql);
+        if (control?.Verb == TransactionVerb.Savepoint && !TryKeep(SavepointBytes + control.Name.Length))
         {
-            if (_options.Mode == TransactionMode.ReadOnly)
-            {
-                return _savepoints.Apply(control, out _) is { } unknown
-                    ? new(null, SqliteErrors.Rejected(unknown))
-                    : new(new(0, 0, null), null);
-            }
+            return new(null, MemoryBudget.Exhausted);
+        }
 
+        if (control is not null && _options.Mode == TransactionMode.ReadOnly)
+        {
+            return ApplySavepoint(control) is { } unknown ? new(null, SqliteErrors.Rejected(unknown)) : new(new(0, 0, null), null);
+        }
+
+        var outcome =
+            _leader is not null || _options.BeginsOnLeader ? await SendAsync(statement, deadline, cancellationToken).ConfigureAwait(false)
             // A client that creates a savepoint is about to write.
-            return await UpgradeAsync(statement, deadline, cancellationToken).ConfigureAwait(false);
-        }
-
-        if (_leader is not null || _options.BeginsOnLeader)
+            : control is not null || IsFirstWrite(statement)
+                ? await UpgradeAsync(statement, deadline, cancellationToken).ConfigureAwait(false)
+            : await ExecuteOnSnapshotAsync(statement, memory, deadline, cancellationToken).ConfigureAwait(false);
+        if (control is not null && outcome.Failure is null)
         {
-            return await SendAsync(statement, deadline, cancellationToken).ConfigureAwait(false);
+            _ = ApplySavepoint(control);
         }
 
+        // The rows of the snapshot were reserved while they were read.
+        return _leader is null || memory.TryGrow(RowCollector.BytesOf(outcome.Result?.Rows))
+            ? outcome
+            : new(null, Lose(MemoryBudget.ExhaustedInTransaction), IsOver: true);
+    }
+
+    /// <summary>
+    /// Whether the transaction begins with a write. That needs no snapshot, so it does not depend on other clients' reads.
+    /// </summary>
+    private bool IsFirstWrite(Statement statement) =>
+        _reading is null
+        && _options is { Mode: not TransactionMode.ReadOnly, Role: >= TokenRole.Write }
+        && WriteSyntax.IsWrite(statement.Sql);
+
+    private string? ApplySavepoint(TransactionControl control)
+    {
+        lock (_memory)
+        {
+            return IsOver ? null : _savepoints.Apply(control, out _);
+        }
+    }
+
+    private async Task<StepOutcome> ExecuteOnSnapshotAsync(
+        Statement statement,
+        MemoryReservation memory,
+        Deadline deadline,
+        CancellationToken cancellationToken
+    )
+    {
         if (_reading is null && await OpenSnapshotAsync(deadline, cancellationToken).ConfigureAwait(false) is { } refusal)
         {
             return new(null, refusal, IsOver: true);
         }
 
         var outcome = _reading is { } reading
-            ? await ReadAsync(reading, statement, deadline, cancellationToken).ConfigureAwait(false)
+            ? await ReadAsync(reading, statement, describes: false, memory, deadline, cancellationToken).ConfigureAwait(false)
             : new ReadOutcome.Failed(Lost());
         switch (outcome)
         {
@@ -264,7 +327,9 @@ internal sealed class Transaction : IDisposable
             case ReadOutcome.Failed { Failure: { Code: FailureCode.TransactionLost } lost }:
                 return new(null, Lose(lost), IsOver: true);
             case ReadOutcome.Failed { Failure.Code: FailureCode.SqlError }
-                when _options is { Mode: not TransactionMode.ReadOnly, Role: >= TokenRole.Write } && _reads.Count == 0:
+                when _options is { Mode: not TransactionMode.ReadOnly, Role: >= TokenRole.Write }
+                    && _reads.Count == 0
+                    && _writeRefusal is null:
                 // The statement may use a table that this node does not have yet.
                 return await UpgradeAsync(statement, deadline, cancellationToken).ConfigureAwait(false);
             case ReadOutcome.Failed { Failure: var failure }:
@@ -276,33 +341,33 @@ internal sealed class Transaction : IDisposable
 
     /// <summary>Returns the parameters and columns of a statement without executing it.</summary>
     /// <inheritdoc cref="RunAsync" path="/param"/>
-    public async Task<(StatementDescription? Description, Failure? Failure)> DescribeAsync(
+    public async Task<ReadOutcome> DescribeAsync(
         Statement statement,
         TimeSpan limit,
+        MemoryReservation memory,
         CancellationToken cancellationToken
     )
     {
         if (Authorize() is { } refusal)
         {
-            return (null, refusal);
+            return new ReadOutcome.Failed(refusal);
         }
 
+        var deadline = _owner.Time.DeadlineAfter(limit);
         if (_leader is not null && !IsOver)
         {
-            var outcome = await SendAsync(statement, _owner.Time.DeadlineAfter(limit), cancellationToken, describes: true)
-                .ConfigureAwait(false);
-            return (outcome.Result is { } result ? StatementDescription.From(result) : null, outcome.Failure);
+            var outcome = await SendAsync(statement, deadline, cancellationToken, describes: true).ConfigureAwait(false);
+            return outcome.Failure is { } failure
+                ? new ReadOutcome.Failed(failure)
+                : new ReadOutcome.Described(StatementDescription.From(outcome.Result!));
         }
 
-        if (_reading is { } reading)
-        {
-            return (reading.Snapshot.Describe(statement.Sql, out var failure), failure);
-        }
-
-        var described = await _owner
-            .Reads.DescribeAsync(_options.Database, statement.Sql, _owner.Time.DeadlineAfter(limit), cancellationToken)
-            .ConfigureAwait(false);
-        return Authorize() is { } ended ? (null, ended) : described;
+        var described = await (
+            _reading is { } reading
+                ? ReadAsync(reading, statement, describes: true, memory, deadline, cancellationToken)
+                : _owner.Reads.DescribeAsync(_options.Database, statement.Sql, new(limit) { Memory = memory }, cancellationToken)
+        ).ConfigureAwait(false);
+        return Authorize() is { } ended ? new ReadOutcome.Failed(ended) : described;
     }
 
     /// <summary>Commits the transaction without an idempotency key.</summary>
@@ -358,7 +423,7 @@ internal sealed class Transaction : IDisposable
                 break;
             default:
                 Interlocked.Exchange(ref _isEnded, 1);
-                _owner.Forget(this);
+                Release();
                 break;
         }
 
@@ -379,7 +444,7 @@ internal sealed class Transaction : IDisposable
             _desk.Abandon(leader.Leader, new(leader.Term, _id, int.MaxValue, 0, null, null));
         }
 
-        _owner.Forget(this);
+        Release();
     }
 
     /// <summary>Ends the transaction. The client receives the reason with its next request.</summary>
@@ -390,19 +455,68 @@ internal sealed class Transaction : IDisposable
         return _loss;
     }
 
-    private bool HasReadTooMuch => _reads.Count > _owner.Limits.StatementsMax || _readBytes > _owner.Limits.BytesMax;
+    /// <summary>
+    /// Drops all that the ended transaction has kept. The list of reads is replaced, because a message may still refer to it.
+    /// </summary>
+    private void Release()
+    {
+        lock (_memory)
+        {
+            (_reads, _savepoints, _progress) = ([], new(), _progress with { Sql = "" });
+            _memory.Dispose();
+        }
+
+        _owner.Forget(this);
+    }
+
+    /// <summary>Reserves memory until the transaction ends. False if there is none.</summary>
+    private bool TryKeep(long bytes)
+    {
+        lock (_memory)
+        {
+            return IsOver || _memory.TryGrow(bytes);
+        }
+    }
+
+    /// <summary>Drops the reads, which the leader now has or will never get.</summary>
+    private void ForgetReads()
+    {
+        lock (_memory)
+        {
+            _memory.Shrink(IsOver ? 0 : _readBytes);
+            (_reads, _readBytes) = ([], 0);
+        }
+    }
 
     /// <summary>Notes a result from the snapshot, which must be the same when the transaction writes.</summary>
     private StepOutcome Remember(Statement statement, StepOutcome outcome)
     {
         if (
-            _options.Mode != TransactionMode.ReadOnly
-            && !HasReadTooMuch
-            && (outcome.Failure is not { } failure || SeenResult.DependsOnData(failure))
+            _options is { Mode: TransactionMode.ReadOnly } or { Role: < TokenRole.Write }
+            || _writeRefusal is not null
+            || (outcome.Failure is { } failure && !SeenResult.DependsOnData(failure))
         )
         {
-            _reads.Add(new(statement, SeenResult.DigestOf(outcome.Result, outcome.Failure)));
-            _readBytes += WriteSize.Of([statement]);
+            return outcome;
+        }
+
+        var (read, bytes) = (new SeenResult(statement, SeenResult.DigestOf(outcome.Result, outcome.Failure)), WriteSize.Of([statement]));
+        lock (_memory)
+        {
+            // The transaction may never write, so its reads go on without being kept.
+            _writeRefusal =
+                _reads.Count >= _owner.Limits.StatementsMax || _readBytes + bytes > _owner.Limits.BytesMax ? TooManyReads
+                : !TryKeep(bytes) ? MemoryBudget.ExhaustedInTransaction
+                : null;
+            if (_writeRefusal is not null)
+            {
+                ForgetReads();
+            }
+            else if (!IsOver)
+            {
+                _reads.Add(read);
+                _readBytes += bytes;
+            }
         }
 
         return outcome;
@@ -411,7 +525,14 @@ internal sealed class Transaction : IDisposable
     private void Touch() => Idle = _owner.Time.DeadlineAfter(_owner.Limits.Idle);
 
     /// <summary>Reads from the snapshot. The client is not idle meanwhile.</summary>
-    private async Task<ReadOutcome> ReadAsync(Reading reading, Statement statement, Deadline deadline, CancellationToken cancellationToken)
+    private async Task<ReadOutcome> ReadAsync(
+        Reading reading,
+        Statement statement,
+        bool describes,
+        MemoryReservation memory,
+        Deadline deadline,
+        CancellationToken cancellationToken
+    )
     {
         var (left, mayTakeLong, started) = (End.Remaining, _options.MayTakeLong, _owner.Time.GetTimestamp());
         Idle = deadline.Plus(_owner.Limits.Idle);
@@ -419,7 +540,7 @@ internal sealed class Transaction : IDisposable
         try
         {
             return await _owner
-                .Reads.ReadAsync(reading.Snapshot, reading.Lease, statement, deadline, cancellationToken)
+                .Reads.ReadAsync(reading.Snapshot, reading.Lease, statement, describes, memory, deadline, cancellationToken)
                 .ConfigureAwait(false);
         }
         finally
@@ -432,17 +553,17 @@ internal sealed class Transaction : IDisposable
 
     private async Task<Failure?> OpenSnapshotAsync(Deadline deadline, CancellationToken cancellationToken)
     {
-        Touch();
-        End = _owner.Time.DeadlineAfter(_owner.Limits.Timeout);
         Bind();
         var (snapshot, lease, refusal) = await _owner
-            .Reads.OpenSnapshotAsync(_options.Database, deadline, cancellationToken)
+            .Reads.OpenSnapshotAsync(_options.Database, _memory.Share, deadline, cancellationToken)
             .ConfigureAwait(false);
         if (refusal is not null)
         {
             return Lose(refusal);
         }
 
+        Touch();
+        End = _owner.Time.DeadlineAfter(_owner.Limits.Timeout);
         Interlocked.Exchange(ref _reading, new(snapshot!, lease!));
         if (!IsOver && Authorize() is null)
         {
@@ -464,13 +585,12 @@ internal sealed class Transaction : IDisposable
             return Task.FromResult<StepOutcome>(new(null, TokenRoles.Refusal("Writing", TokenRole.Write, _options.Role)));
         }
 
-        if (HasReadTooMuch)
+        if (_writeRefusal is { } refusal)
         {
-            var detail =
-                "The transaction has executed too many reads to write now. This statement was not executed; begin it as immediate.";
-            return Task.FromResult<StepOutcome>(new(null, new(FailureCode.TooLarge, detail)));
+            return Task.FromResult<StepOutcome>(refusal == TooManyReads ? new(null, refusal) : new(null, Lose(refusal), IsOver: true));
         }
 
+        Bind();
         _basis = _reads.Count > 0 ? _reading?.Snapshot.Index : null;
         EndSnapshot();
         return SendAsync(statement, deadline, cancellationToken);
@@ -546,7 +666,11 @@ internal sealed class Transaction : IDisposable
                     continue;
                 }
 
-                _number++;
+                if (_number++ == 0)
+                {
+                    ForgetReads();
+                }
+
                 return reply switch
                 {
                     null => Over(Lost()),
@@ -564,6 +688,12 @@ internal sealed class Transaction : IDisposable
 
         StepOutcome Over(Failure failure) => new(null, Lose(failure), IsOver: true);
     }
+
+    private static Failure TooManyReads { get; } =
+        new(
+            FailureCode.TooLarge,
+            "The transaction has executed too many reads to write now. This statement was not executed; begin it as immediate."
+        );
 
     private static Failure Lost() =>
         new(

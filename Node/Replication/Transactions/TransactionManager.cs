@@ -243,7 +243,8 @@ internal sealed class TransactionManager(
     {
         lock (_lock)
         {
-            _all.Remove(commit.Interactive!.Transaction);
+            _all.Remove(commit.Interactive!.Transaction, out var transaction);
+            transaction?.Memory.Dispose();
             _endedByClient.Add(commit.Interactive.Transaction, EndedByClient);
         }
     }
@@ -422,7 +423,7 @@ internal sealed class TransactionManager(
                 return;
             }
 
-            transaction = new(request.Transaction, from, start) { Incarnation = incarnation };
+            transaction = new(request.Transaction, from, start, limits.Memory.Open(start.Caller.Share)) { Incarnation = incarnation };
             _all.Add(transaction.Id, transaction);
             (_byDatabase.GetValueOrDefault(start.Database) ?? (_byDatabase[start.Database] = new())).Open.Add(transaction);
         }
@@ -447,6 +448,12 @@ internal sealed class TransactionManager(
         transaction.Request = request;
         transaction.RequestDeadline = time.DeadlineAfter(TimeSpan.FromMilliseconds(request.RemainingMs));
         transaction.Reply = null;
+        if (!transaction.TryReserve(request.Statement is null ? 0 : WriteSize.Of([request.Statement])))
+        {
+            Answer(transaction, null, MemoryBudget.ExhaustedInTransaction, isOver: true);
+            return;
+        }
+
         if (!transaction.NeedsTurn && (!transaction.Start.IsConcurrent || transaction.IsLong))
         {
             transaction.NeedsTurn = true;
@@ -550,6 +557,12 @@ internal sealed class TransactionManager(
 
     private void Answer(LeaderTransaction transaction, StatementResult? result, Failure? failure, bool isOver)
     {
+        if (!isOver && !transaction.TryReserve(RowCollector.BytesOf(result?.Rows)))
+        {
+            // The statement cannot be undone alone. And transactions that kept their memory could all wait for each other's.
+            (result, failure, isOver) = (null, MemoryBudget.ExhaustedInTransaction, true);
+        }
+
         var reply = new TransactionReply(_term!.Value, transaction.Id, transaction.Number, isOver, result, failure);
         transaction.Request = null;
         transaction.Reply = reply;
@@ -641,13 +654,15 @@ internal sealed class TransactionManager(
 
         End(
             transaction,
-            TimedOut(
-                transaction.End.HasPassed
-                    ? $"it took longer than {limits.Timeout.TotalSeconds:0.###} s (--transaction-timeout)"
-                    : $"its client was idle for {limits.Idle.TotalSeconds:0.###} s (--transaction-idle)"
-            )
+            transaction.End.HasPassed
+                ? TimedOut($"it took longer than {limits.Timeout.TotalSeconds:0.###} s (--transaction-timeout)")
+                : IdleTooLong(limits)
         );
     }
+
+    /// <summary>The error for a writing transaction whose client has sent nothing for too long.</summary>
+    public static Failure IdleTooLong(TransactionLimits limits) =>
+        TimedOut($"its client was idle for {limits.Idle.TotalSeconds:0.###} s (--transaction-idle)");
 
     private static Failure TimedOut(string why) =>
         new(FailureCode.TransactionTimeout, $"The transaction was rolled back because {why}. Run it again from the beginning.");
@@ -656,6 +671,7 @@ internal sealed class TransactionManager(
     {
         transaction.IsOver = true;
         _all.Remove(transaction.Id);
+        transaction.Memory.Dispose();
         transaction.Execution?.Cancel();
         Leave(transaction);
         if (reason is not null)

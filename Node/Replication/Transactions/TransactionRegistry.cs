@@ -119,6 +119,11 @@ internal sealed class TransactionRegistry(
             }
         }
 
+        foreach (var (transaction, _) in _transactions.Where(t => t.Key.IsAbandoned))
+        {
+            transaction.Lose(TransactionManager.IdleTooLong(limits));
+        }
+
         foreach (var transaction in _transactions.Keys.Where(t => t.IsReading && (t.Idle.HasPassed || t.End.HasPassed)))
         {
             transaction.Lose(

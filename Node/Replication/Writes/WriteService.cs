@@ -27,8 +27,8 @@ internal sealed class WriteService(
     ILogger logger
 )
 {
-    /// <summary>Bytes of result rows that need no memory reservation. With the maximum number of requests, that is 64 MiB.</summary>
-    private const long ResultBytesFree = 16 << 10;
+    /// <summary>Bytes that are reserved for a result before its size is known. Usually the free bytes of a request cover them.</summary>
+    private const long ResultBytesExpected = 16 << 10;
 
     /// <summary>
     /// Replicates a write. When the result is <see cref="WriteResult.Done"/>, a majority has it on disk and reads on this node see it. If
@@ -157,8 +157,8 @@ internal sealed class WriteService(
             .ConfigureAwait(false);
 
     /// <summary>
-    /// Small results are covered by the memory of each request. If a result is larger, the leader rolls the write back and reports the
-    /// size. The write is sent again after this node has reserved that much memory.
+    /// Memory for a small result is reserved in advance, if there is any. If a result is larger, the leader rolls the write back and
+    /// reports the size. The write is sent again after this node has reserved that much memory.
     /// </summary>
     private async Task<WriteResult> SubmitAsync(
         WriteCommand write,
@@ -168,25 +168,29 @@ internal sealed class WriteService(
         CancellationToken cancellationToken
     )
     {
-        long setApart = 0;
+        var setApart = memory.TryGrow(ResultBytesExpected) ? ResultBytesExpected : 0;
         while (true)
         {
             var result = await pending
-                .SubmitAsync(write, deadline, Math.Min(ResultBytesFree + setApart, resultBytesMax), isQueued: false, abandoned)
+                .SubmitAsync(write, deadline, Math.Min(setApart, resultBytesMax), isQueued: false, abandoned)
                 .WaitAsync(cancellationToken)
                 .ConfigureAwait(false);
             if (result is not WriteResult.NotDone { Failure.ResultBytes: { } needed })
             {
+                // The request keeps only what the result needs, because it may execute many more writes.
+                memory.Shrink(setApart - Math.Min(setApart, result is WriteResult.Done done ? RowCollector.BytesOf(done.Results) : 0));
                 return result;
             }
 
+            memory.Shrink(setApart);
             if (needed > resultBytesMax)
             {
                 return new WriteResult.NotDone(new(FailureCode.TooLarge, StatementRunner.ResultTooLarge));
             }
 
-            var missing = Math.Max(needed - setApart, 0);
-            if (!memory.TryGrow(missing))
+            // A little more if possible, because the result may have grown by the next attempt.
+            setApart = memory.TryGrow(needed + ResultBytesExpected) ? needed + ResultBytesExpected : needed;
+            if (setApart == needed && !memory.TryGrow(needed))
             {
                 return new WriteResult.NotDone(
                     new(
@@ -201,8 +205,6 @@ internal sealed class WriteService(
                     )
                 );
             }
-
-            setApart += missing;
         }
     }
 }

@@ -1,7 +1,10 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Database.Writes;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Reads;
+using DistDb.Node.Replication.Transactions;
 using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Tests.Integration;
@@ -9,6 +12,14 @@ namespace DistDb.Tests.Integration;
 /// <summary>Shortcuts for the requests of most tests.</summary>
 internal static class ClusterNodeExtensions
 {
+    /// <summary>Executes a statement without a limit for the memory of its result.</summary>
+    public static Task<StepOutcome> RunAsync(
+        this Transaction transaction,
+        Statement statement,
+        TimeSpan limit,
+        CancellationToken cancellationToken
+    ) => transaction.RunAsync(statement, limit, new MemoryBudget(long.MaxValue).Open(), cancellationToken);
+
     public static Task<WriteResult> WriteAsync(
         this ClusterNode node,
         string database,

@@ -1,7 +1,8 @@
 using System.Buffers;
 using System.Text;
-using System.Text.Json;
 using DistDb.Data.Core;
+using DistDb.Node.Api.Hrana;
+using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Query;
 using DistDb.Node.Commands;
 
@@ -24,7 +25,7 @@ public sealed class RowsWriterTests
 
     [Fact]
     public void CSV_distinguishes_null_from_empty_text_and_keeps_numbers_exact() =>
-        Written(output => new CsvRowsWriter(output))
+        ToCsv()
             .Should()
             .Be(
                 "id,\"a \"\"b\"\", c\"\r\n"
@@ -35,23 +36,29 @@ public sealed class RowsWriterTests
                     + "3.0,ż😀 \r\n"
             );
 
+    /// <param name="length">Values of more than 12,288 characters or bytes are written in pieces.</param>
     [Theory]
-    [InlineData(false, false)]
-    [InlineData(true, false)]
-    [InlineData(false, true)]
-    [InlineData(true, true)]
-    public void Streamed_JSON_equals_buffered_JSON(bool isPretty, bool asObjects)
+    [InlineData(12_288)]
+    [InlineData(12_289)]
+    [InlineData(24_576)]
+    [InlineData(100_001)]
+    public void Long_values_have_the_same_JSON_as_short_ones(int length)
     {
-        var atOnce = new ArrayBufferWriter<byte>();
-        using (var json = new Utf8JsonWriter(atOnce, ResultJson.Options(isPretty)))
+        // An emoji spans the end of the first piece.
+        var text = "a" + string.Concat(Enumerable.Repeat("\"\u0001😀", length))[..(length / 4 * 4)];
+        var blob = Enumerable.Range(0, length).Select(i => (byte)(i * 31)).ToArray();
+        foreach (var format in (ValueFormat[])[ValueFormat.Plain, HranaJson.Values])
         {
-            json.WriteStartObject();
-            ResultJson.WriteRows(json, _rows, asObjects);
-            ResultJson.WriteOrigin(json, 7, 1, 0.25);
-            json.WriteEndObject();
+            foreach (var value in (SqlValue[])[SqlValue.From(text), SqlValue.From(blob)])
+            {
+                var whole = JsonOutput.ToElement(output =>
+                {
+                    format.Write(output.Json, value);
+                    return default;
+                });
+                JsonOutput.ToElement(output => output.WriteAsync(value, format)).GetRawText().Should().Be(whole.GetRawText());
+            }
         }
-
-        Written(output => new JsonRowsWriter(output, isPretty, asObjects)).Should().Be(Encoding.UTF8.GetString(atOnce.WrittenSpan));
     }
 
     /// <summary>.NET 10.0.12 prints 2^-25 and 2^-958 as their neighbours (findings/dotnet-double-text-does-not-round-trip.sh).</summary>
@@ -76,27 +83,9 @@ public sealed class RowsWriterTests
                 [.. names.Select((_, i) => SqlValue.From(i))],
             ]
         );
-        var output = new ArrayBufferWriter<byte>();
-        using (var json = new Utf8JsonWriter(output))
-        {
-            json.WriteStartObject();
-            ResultJson.WriteRows(json, rows, asObjects: true);
-            json.WriteEndObject();
-        }
-
-        var streamed = new ArrayBufferWriter<byte>();
-        using (var writer = new JsonRowsWriter(streamed, isPretty: false, asObjects: true))
-        {
-            writer.Begin(names, names);
-            writer.Write(rows.Rows[0]);
-            writer.End(index: 1, node: 0, elapsedMs: 0);
-        }
-
-        foreach (var response in (JsonElement[])[JsonElement.Parse(output.WrittenSpan), JsonElement.Parse(streamed.WrittenSpan)])
-        {
-            response.GetProperty("rows")[0].EnumerateObject().Select(p => p.Name).Should().Equal(keys.Split(' '));
-            response.GetProperty("columns").EnumerateArray().Select(c => c.GetString()).Should().Equal(keys.Split(' '));
-        }
+        var response = JsonOutput.ToElement(output => ResultJson.WriteResultsAsync(output, [new(0, 0, rows)], asObjects: true))[0];
+        response.GetProperty("rows")[0].EnumerateObject().Select(p => p.Name).Should().Equal(keys.Split(' '));
+        response.GetProperty("columns").EnumerateArray().Select(c => c.GetString()).Should().Equal(keys.Split(' '));
     }
 
     [Theory]
@@ -115,20 +104,14 @@ public sealed class RowsWriterTests
     [InlineData("application/xml", false)]
     public void CSV_is_returned_if_the_client_prefers_it(string accept, bool isCsv) => AnswerFormat.IsCsv(accept).Should().Be(isCsv);
 
-    private static string Written(Func<IBufferWriter<byte>, IRowsWriter> create)
+    private static string ToCsv()
     {
         var output = new ArrayBufferWriter<byte>();
-        using (var writer = create(output))
+        var writer = new CsvRowsWriter(output);
+        writer.Begin(_rows.Columns);
+        foreach (var row in _rows.Rows)
         {
-            writer.Begin(_rows.Columns, _rows.Types);
-            foreach (var row in _rows.Rows)
-            {
-                writer.Write(row);
-                writer.Commit();
-            }
-
-            writer.End(7, 1, 0.25);
-            writer.Commit();
+            writer.Write(row);
         }
 
         return Encoding.UTF8.GetString(output.WrittenSpan);

@@ -1,5 +1,6 @@
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
+using DistDb.Node.Database;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Transactions;
 using DistDb.Node.Transport;
@@ -79,7 +80,7 @@ public sealed class ConflictQueuesTests
             .Select(value =>
             {
                 var start = new TransactionStart("main", Caller.Node, false, null) { HidesIds = hidesIds };
-                var transaction = new LeaderTransaction(Guid.NewGuid(), new(0), start)
+                var transaction = new LeaderTransaction(Guid.NewGuid(), new(0), start, new MemoryBudget(0).Open())
                 {
                     RequestDeadline = _time.DeadlineAfter(TimeSpan.FromSeconds(5)),
                 };

@@ -89,7 +89,7 @@ public sealed class StreamStoreTests
     public async Task Token_with_many_ended_transactions_loses_its_oldest()
     {
         await using var cluster = await InProcessCluster.StartAsync(size: 1);
-        using var store = new StreamStore(cluster[0], endedMax: 2);
+        using var store = new StreamStore(cluster[0], endedMax: 3);
         HttpTransaction[] all = [.. new[] { _other, _greedy, _greedy, _greedy, _greedy }.Select(Keep)];
         using var open = all[1].Transaction;
         foreach (var ended in all.Where(t => t.Transaction != open))

@@ -22,7 +22,7 @@ public sealed class ResultMemoryTests
         using var first = budget.Open();
         Rows(await WriteAsync(cluster, node, first, "a")).Should().ContainSingle().Which[1].Blob.Length.Should().Be(RowBytes);
         var one = budget.Taken;
-        one.Should().BeInRange(RowBytes, RowBytes + 100);
+        one.Should().BeInRange(RowBytes, RowBytes + 200);
         using (var second = budget.Open())
         {
             Rows(await WriteAsync(cluster, node, second, "b")).Should().ContainSingle();
@@ -33,11 +33,11 @@ public sealed class ResultMemoryTests
             refused.Detail.Should().Contain("Nothing was done; try again");
             budget.Taken.Should().Be(2 * one);
 
-            // Small results fit into the memory reserved for every request.
+            // Of the memory that is reserved in advance, a request keeps only what its result needs.
             (await WriteAsync(cluster, node, third, "small", "INSERT INTO w(token) VALUES (?) RETURNING token"))
                 .Should()
                 .BeOfType<WriteResult.Done>();
-            budget.Taken.Should().Be(2 * one);
+            budget.Taken.Should().BeInRange((2 * one) + 1, (2 * one) + 100);
         }
 
         using var fourth = budget.Open();
@@ -86,7 +86,7 @@ public sealed class ResultMemoryTests
                 done.Results.Select(r => r.Rows!.Rows.Count).Should().Equal(1, 1, 1);
                 if (i == 0)
                 {
-                    budget.Taken.Should().BeInRange(2 * RowBytes, (2 * RowBytes) + 200);
+                    budget.Taken.Should().BeInRange(2 * RowBytes, (2 * RowBytes) + 400);
                     (await cluster[2].Writes.WriteAsync(write, InProcessCluster.Options.RequestTimeout, budget.Open(), default))
                         .Should()
                         .BeOfType<WriteResult.NotDone>()

@@ -1,4 +1,5 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Database;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Transactions;
@@ -253,7 +254,8 @@ public sealed class WriteQueueTests
     private static IEnumerable<long> Take(WriteQueue queue, string lane = "main") =>
         queue.Take(lane, null, _term).Select(w => w.Command.Id.Sequence);
 
-    private static LeaderTransaction Transaction(string database) => new(Guid.NewGuid(), new(1), new(database, Caller.Node, false, null));
+    private static LeaderTransaction Transaction(string database) =>
+        new(Guid.NewGuid(), new(1), new(database, Caller.Node, false, null), new MemoryBudget(0).Open());
 
     private ForwardedWrite Write(int bytes, string database = "main") =>
         new(

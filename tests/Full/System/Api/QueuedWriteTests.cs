@@ -1,5 +1,6 @@
 using System.Text;
 using DistDb.Node.Api.Query;
+using DistDb.Node.Commands;
 using DistDb.Node.Replication.Writes;
 using DistDb.Tests.Support;
 
@@ -139,13 +140,21 @@ public sealed class QueuedWriteTests(ApiCluster api)
         writes.Find("quiet", "0").Should().NotBeNull();
         Enumerable.Range(0, 10).Where(id => writes.Find("busy", $"{id}") is not null).Should().Equal(7, 8, 9);
 
-        void Add(string database, string id) =>
+        // The results of many statements count as several.
+        Add("busy", "large", statementCount: 10);
+        Enumerable.Range(0, 10).Should().OnlyContain(id => writes.Find("busy", $"{id}") == null);
+        writes.Find("busy", "large").Should().NotBeNull();
+        writes.Find("quiet", "0").Should().NotBeNull();
+
+        void Add(string database, string id, int statementCount = 0) =>
             writes.Add(
                 id,
                 QueryRequestParser.Parse(
                     Encoding.UTF8.GetBytes($$"""{"command":"exec","query":"DELETE FROM t","database":"{{database}}"}""")
                 ),
-                Task.FromResult<WriteResult>(new WriteResult.Done(new(1), []))
+                Task.FromResult<WriteResult>(
+                    new WriteResult.Done(new(1), [.. Enumerable.Repeat(new StatementResult(0, 0, null), statementCount)])
+                )
             );
     }
 

@@ -1,5 +1,4 @@
 using System.Text;
-using System.Text.Json;
 using DistDb.Data.Core;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Query;
@@ -59,16 +58,9 @@ internal sealed class StructuredDatabase : IDisposable
         );
     }
 
-    private static string ToJson(RowSet rows)
-    {
-        using var bytes = new MemoryStream();
-        using (var json = new Utf8JsonWriter(bytes, ResultJson.Options(isPretty: false)))
-        {
-            json.WriteStartObject();
-            ResultJson.WriteRows(json, rows, asObjects: true);
-            json.WriteEndObject();
-        }
-
-        return JsonElement.Parse(bytes.ToArray()).GetProperty("rows").GetRawText();
-    }
+    private static string ToJson(RowSet rows) =>
+        JsonOutput
+            .ToElement(output => ResultJson.WriteResultsAsync(output, [new(0, 0, rows)], asObjects: true))[0]
+            .GetProperty("rows")
+            .GetRawText();
 }

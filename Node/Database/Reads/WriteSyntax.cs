@@ -1,0 +1,21 @@
+using DistDb.Data.Core;
+using DistDb.Node.Database.Statements;
+
+namespace DistDb.Node.Database.Reads;
+
+/// <summary>
+/// Recognizes writes by their text, without a connection. It decides only where a statement waits; SQLite decides what it is.
+/// </summary>
+internal static class WriteSyntax
+{
+    /// <summary>Whether the statement is not a query, if it is valid at all.</summary>
+    public static bool IsWrite(string sql) =>
+        !sql.StartsWith("SELECT", StringComparison.OrdinalIgnoreCase)
+        && new ScriptStatement(sql, 1).Verb switch
+        {
+            "INSERT" or "REPLACE" or "UPDATE" or "DELETE" or "CREATE" or "ALTER" or "DROP" or "ANALYZE" or "REINDEX" or "VACUUM" => true,
+            "PRAGMA" => Pragma.Parse(sql) is { Argument: not null } pragma
+                && PragmaRules.UseOf(pragma.Name) is PragmaUse.Stored or PragmaUse.Transaction,
+            _ => false,
+        };
+}
