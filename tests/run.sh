@@ -6,7 +6,7 @@
 #
 #   full [--filter TEXT]       the integration and system tests, or those whose names contain the text
 #   large [--filter TEXT]      all C# tests in their large form, with a new seed or DISTDB_TEST_SEED; a filter selects from "full"
-#   simulate, soak, overload, fuzz
+#   simulate, soak, overload, fuzz, fuzz tenants
 #                              random search; each has --help
 #   libsql, openapi, console, todo, efcore, aspire, s3, nuget, upgrade, platforms, packages, docker, kubernetes
 #                              other programs, libraries and systems
@@ -63,6 +63,10 @@ run_long() { # suite...
         # Seeds from 1,000,000 on also write log files, and are much slower.
         phase "simulate" tests/run.sh simulate --from $((RANDOM % 96 * 10000)) --seeds 50000 || true
         phase "simulate with log files" tests/run.sh simulate --from $((1000000 + RANDOM * 1000)) --seeds 2000 || true
+        ;;
+      fuzz)
+        phase "fuzz" tests/run.sh fuzz || true
+        phase "fuzz tenants" tests/run.sh fuzz tenants || true
         ;;
       soak) phase "$suite" tests/run.sh soak 60 || true ;;
       *) phase "$suite" tests/run.sh "$suite" || true ;;

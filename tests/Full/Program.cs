@@ -22,6 +22,7 @@ internal static class Program
             ["simulate", .. var rest] => SimulateCommand.Run(rest),
             ["soak", .. var rest] => SoakCommand.Run(rest),
             ["overload", .. var rest] => OverloadCommand.Run(rest),
+            ["fuzz", "tenants", .. var rest] => TenantFuzzCommand.Run(rest),
             ["fuzz", .. var rest] => FuzzCommand.Run(rest),
             _ => ConsoleRunner.Run(args).GetAwaiter().GetResult(),
         };

@@ -73,6 +73,13 @@ internal sealed class FuzzRun : IDisposable
         return report;
     }
 
+    /// <summary>The first errors that a node has logged.</summary>
+    public static IEnumerable<string> ErrorsOf(ProcessNode node) =>
+        node.Current()
+            .Split('\n')
+            .Where(line => line.Contains(" fail: ", StringComparison.Ordinal) || line.Contains(" crit: ", StringComparison.Ordinal))
+            .Take(3);
+
     public void Dispose()
     {
         foreach (var http in _http)
@@ -232,12 +239,7 @@ internal sealed class FuzzRun : IDisposable
     {
         foreach (var node in _cluster.Nodes)
         {
-            foreach (
-                var line in node.Current()
-                    .Split('\n')
-                    .Where(line => line.Contains(" fail: ", StringComparison.Ordinal) || line.Contains(" crit: ", StringComparison.Ordinal))
-                    .Take(3)
-            )
+            foreach (var line in ErrorsOf(node))
             {
                 _findings.Enqueue($"node {node.Id} logged: {line}");
             }
