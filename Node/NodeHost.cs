@@ -514,8 +514,7 @@ internal static partial class NodeHost
         services.AddSingleton<ClusterPoll>();
         HealthEndpoints.AddChecks(services);
         services.AddSingleton(provider => new MachineMonitor(
-            location.DataFolder,
-            () => provider.GetRequiredService<ClusterNode>().DatabaseBytes,
+            provider.GetRequiredService<ClusterNode>(),
             () => provider.GetRequiredService<TlsStore>().Current.Certificate?.NotAfter.ToUniversalTime(),
             provider.GetRequiredService<MetricStore>().Instruments,
             settings.Replication.TimeProvider

@@ -3,6 +3,7 @@ using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Disk;
 using Microsoft.Data.Sqlite;
 
 namespace DistDb.Node.Archive;
@@ -53,7 +54,7 @@ internal sealed class ArchiveReplay : IDisposable
         SqliteExtensions extensions
     )
     {
-        File.Copy(backupPath, path);
+        CountedFile.Copy(backupPath, path);
         using (var connection = PlainSqlite.Open(path))
         {
             DatabaseFile.DropInternals(connection);

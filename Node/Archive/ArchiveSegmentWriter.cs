@@ -1,5 +1,6 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Disk;
 using DistDb.Node.Encryption;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
@@ -148,7 +149,7 @@ internal sealed class ArchiveSegmentWriter : IDisposable
         Dispose();
         if (_keys is not null)
         {
-            using var encrypted = File.Create(DraftPath);
+            using var encrypted = new CountedFile(DraftPath, use: DiskUse.Write);
             EncryptedFile.EncryptAsync(_draft, encrypted, _keys, CancellationToken.None).GetAwaiter().GetResult();
             File.Delete(_draft);
         }

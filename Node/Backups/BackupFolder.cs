@@ -1,3 +1,4 @@
+using DistDb.Node.Disk;
 using DistDb.Node.Encryption;
 using DistDb.Node.Platform;
 
@@ -45,17 +46,13 @@ internal sealed class BackupFolder(string path, BackupKeys? keys = null) : IBack
         var target = PathOf(name.ToString());
         var draft = target + DraftSuffix;
         long bytes;
+
+        // The folder may be on the node's disk.
+        using var disk = DiskAccount.Open(Name, "the backups", TimeProvider.System);
         try
         {
-            var file = new FileStream(
-                draft,
-                new FileStreamOptions
-                {
-                    Mode = FileMode.Create,
-                    Access = FileAccess.Write,
-                    Options = FileOptions.Asynchronous,
-                }
-            );
+            disk.Require(archive.Bytes);
+            var file = new CountedFile(draft);
             await using (file.ConfigureAwait(false))
             {
                 await EncryptedFile

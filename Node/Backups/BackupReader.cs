@@ -2,6 +2,7 @@ using System.Formats.Tar;
 using System.Security.Cryptography;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Disk;
 
 namespace DistDb.Node.Backups;
 
@@ -36,7 +37,7 @@ internal static class BackupReader
                 var name = NameOf(entry.Name);
                 if (missing.Remove(name))
                 {
-                    using var file = folder is null ? Stream.Null : File.Create(DatabaseFile.PathIn(folder, name));
+                    using var file = folder is null ? Stream.Null : new CountedFile(DatabaseFile.PathIn(folder, name));
                     var sum = await CopyAsync(entry.DataStream ?? Stream.Null, file, cancellation).ConfigureAwait(false);
                     if (!sum.AsSpan().SequenceEqual(sums[name]))
                     {

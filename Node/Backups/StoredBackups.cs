@@ -2,6 +2,8 @@ using DistDb.Node.Archive;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Database.Statements;
+using DistDb.Node.Disk;
 using DistDb.Node.Encryption;
 using DistDb.Node.Replication;
 
@@ -87,7 +89,7 @@ internal sealed class StoredBackups(BackupScheduleOptions? schedule, LogArchiveO
         catch (Exception e)
             when (e is IOException or UnauthorizedAccessException or InvalidDataException or PointInTimeException or StorageFailedException)
         {
-            return Refuse(FailureCode.Conflict, e.Message);
+            return DiskFullException.Find(e) is { } refusal ? SqliteErrors.DiskFull(refusal) : Refuse(FailureCode.Conflict, e.Message);
         }
     }
 
@@ -105,9 +107,9 @@ internal sealed class StoredBackups(BackupScheduleOptions? schedule, LogArchiveO
         try
         {
             var tar = await source
-                .FetchAsync(download, (arrived, total) => RequireSpace(total ?? arrived, arrived), cancellation)
+                .FetchAsync(download, (arrived, total) => ImportedFile.RequireRoom(folder, total ?? arrived, arrived), cancellation)
                 .ConfigureAwait(false);
-            RequireSpace(new FileInfo(tar).Length, tar == download ? new FileInfo(tar).Length : 0);
+            ImportedFile.RequireRoom(folder, new FileInfo(tar).Length, tar == download ? new FileInfo(tar).Length : 0);
             tar = await Task.Run(() => EncryptedFile.Decrypt(tar, decrypted, schedule!.Keys, cancellation), cancellation)
                 .ConfigureAwait(false);
             if (tar != download)
@@ -127,15 +129,6 @@ internal sealed class StoredBackups(BackupScheduleOptions? schedule, LogArchiveO
         {
             File.Delete(download);
             File.Delete(decrypted);
-        }
-
-        // A full disk would stop the node.
-        void RequireSpace(long bytes, long arrived)
-        {
-            if (DiskProbe.DescribeMissingSpace(folder, bytes, arrived) is { } lacking)
-            {
-                throw new InvalidDataException($"This node's disk {lacking}");
-            }
         }
     }
 

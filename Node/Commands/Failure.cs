@@ -96,6 +96,9 @@ internal enum FailureCode : byte
 
     /// <summary>A write from an outbox generated other keys than its client was told; nothing was changed.</summary>
     UnexpectedKeys = 30,
+
+    /// <summary>A node's disk has no room for the write, the query's temporary files or the copy; nothing was changed.</summary>
+    DiskFull = 31,
 }
 
 /// <summary>A failed request, with the information for the client.</summary>

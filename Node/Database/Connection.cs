@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Runtime.InteropServices;
 using System.Text;
 using DistDb.Node.Commands;
@@ -5,6 +6,7 @@ using DistDb.Node.Database.Changes;
 using DistDb.Node.Database.Native;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Disk;
 
 namespace DistDb.Node.Database;
 
@@ -53,6 +55,7 @@ internal sealed unsafe class Connection : IDisposable
     {
         Library = library;
         Path = System.IO.Path.GetFullPath(path);
+        Disk = DiskAccount.Of(Path);
         Authorizer = new(forWrites, extensions) { Bypass = true };
         Counters = new(this);
         Limit = new(share: forWrites ? null : Path);
@@ -61,12 +64,13 @@ internal sealed unsafe class Connection : IDisposable
         try
         {
             var flags = Sqlite3.OpenNoMutex | (forWrites ? Sqlite3.OpenReadWrite | Sqlite3.OpenCreate : Sqlite3.OpenReadOnly);
-            var code = Sqlite.Open(Path, out _handle, flags, forWrites ? library.VfsName : null);
+            var code = Sqlite.Open(Path, out _handle, flags, CountedVfs.NameOf(Sqlite, Disk, forWrites));
             if (code != Sqlite3.Ok)
             {
                 throw StorageFailed(code);
             }
 
+            Meter = CountedVfs.MeterOf(Sqlite, _handle);
             _ = Sqlite.sqlite3_extended_result_codes(_handle, 1);
             _ = Sqlite.sqlite3_busy_timeout(_handle, BusyTimeoutMs);
             _ = Sqlite.sqlite3_limit(_handle, LimitLength, DatabaseOptions.ValueBytesMax);
@@ -112,7 +116,7 @@ internal sealed unsafe class Connection : IDisposable
             ConnectionCallbacks.Install(Sqlite, _handle, GCHandle.ToIntPtr(_self));
 
             // Deleted rows are overwritten, because nodes keep their files for years.
-            RunInternal("PRAGMA secure_delete = ON");
+            OverwriteFreedPages(true);
             if (forWrites)
             {
                 if (new FileInfo(path) is not { Exists: true, Length: > 0 })
@@ -132,8 +136,7 @@ internal sealed unsafe class Connection : IDisposable
 
                 ConnectionCallbacks.InstallWalHook(Sqlite, _handle, GCHandle.ToIntPtr(_self));
 
-                // 64 MiB: after a burst of writes, SQLite truncates its log file to this size.
-                RunInternal("PRAGMA journal_size_limit = 67108864");
+                RunInternal(string.Create(CultureInfo.InvariantCulture, $"PRAGMA journal_size_limit = {WalBytesKept}"));
             }
             else
             {
@@ -158,6 +161,18 @@ internal sealed unsafe class Connection : IDisposable
 
     /// <summary>The database file, as a full path.</summary>
     public string Path { get; }
+
+    /// <summary>The account of the file's disk.</summary>
+    public DiskAccount Disk { get; }
+
+    /// <summary>On a writer: what it has written.</summary>
+    public WalMeter Meter { get; } = new(DiskAccount.None);
+
+    /// <summary>After a burst of writes, the file of the write-ahead log is truncated to this size.</summary>
+    public long WalBytesKept => Disk.Scale(64 << 20);
+
+    /// <summary>On a writer: whether SQLite was denied space in the calling thread's <see cref="DiskScope"/>.</summary>
+    public bool WasRefused => Meter.IsTooLarge || DiskScope.Innermost?.Refusal is not null;
 
     /// <summary>Its <see cref="Authorizer.Bypass"/> is set except while a client's statement is compiled or executed.</summary>
     public Authorizer Authorizer { get; }
@@ -316,10 +331,10 @@ internal sealed unsafe class Connection : IDisposable
 
     /// <summary>
     /// Whether so many pages were changed since a savepoint that the whole transaction should be rolled back instead. <c>ROLLBACK TO</c>
-    /// keeps all of them in memory.
+    /// keeps all of them in memory, and does not give their space on the disk back.
     /// </summary>
     /// <param name="spilledPageCount"><see cref="SpilledPageCount"/> at the savepoint.</param>
-    public bool HasChangedMuchSince(int spilledPageCount) => unchecked(SpilledPageCount - spilledPageCount) > RestoredPagesMax;
+    public bool HasChangedMuchSince(int spilledPageCount) => unchecked(SpilledPageCount - spilledPageCount) > Disk.Scale(RestoredPagesMax);
 
     /// <summary>Removes the limits of a client's statements, which must be reset, and releases the memory that they have left.</summary>
     public void EndStatements()
@@ -421,21 +436,52 @@ internal sealed unsafe class Connection : IDisposable
     }
 
     /// <summary>Copies committed pages from the write-ahead log into the database file, and syncs it.</summary>
-    /// <returns>False if readers prevented a complete copy, or another program is doing the same.</returns>
+    /// <param name="truncateWithinMs">If the log is also to be emptied: how long to wait for its readers. Otherwise null.</param>
+    /// <returns>False if readers or a full disk prevented a complete copy, or another program is doing the same.</returns>
     /// <exception cref="StorageFailedException">It failed.</exception>
-    public bool Checkpoint()
+    public bool Checkpoint(int? truncateWithinMs = null)
     {
         const int Passive = 0;
+        const int Truncate = 3;
         int frames,
             checkpointed;
-        var code = Sqlite.sqlite3_wal_checkpoint_v2(_handle, null, Passive, &frames, &checkpointed);
+
+        // It must not wait for room: the pages are safe in the log, and the lane may be needed to drop this database.
+        using var scope = new DiskScope(DiskUse.Log);
+        _ = Sqlite.sqlite3_busy_timeout(_handle, truncateWithinMs ?? BusyTimeoutMs);
+        var code = Sqlite.sqlite3_wal_checkpoint_v2(_handle, null, truncateWithinMs is null ? Passive : Truncate, &frames, &checkpointed);
+        _ = Sqlite.sqlite3_busy_timeout(_handle, BusyTimeoutMs);
         return code switch
         {
             Sqlite3.Ok => frames == checkpointed,
-            _ when (code & 0xff) == SqliteErrors.Busy => false,
+            _ when (code & 0xff) == SqliteErrors.Busy => frames >= 0 && frames == checkpointed,
+            SqliteErrors.Full => false,
             _ => throw StorageFailed(code),
         };
     }
+
+    /// <summary>Writes the changed pages of the open transaction to the write-ahead log, without committing them.</summary>
+    /// <exception cref="StorageFailedException">It failed. The transaction must be rolled back.</exception>
+    public void WriteChangedPages()
+    {
+        if (Sqlite.sqlite3_db_cacheflush(_handle) is var code and not Sqlite3.Ok)
+        {
+            throw StorageFailed(code, "the changed pages could not be written");
+        }
+    }
+
+    /// <summary>Notes that a write transaction has begun. If the previous one was rolled back, the disk gets its space back.</summary>
+    /// <exception cref="StorageFailedException">It failed.</exception>
+    public void OnTransactionBegun()
+    {
+        if (Meter.BeginTransaction() is { } bytes && CountedVfs.TruncateWal(Sqlite, _handle, bytes) is var code and not Sqlite3.Ok)
+        {
+            throw StorageFailed(code, "the write-ahead log could not be truncated");
+        }
+    }
+
+    /// <summary>Sets whether freed pages are overwritten. If not, deleted rows stay in the file until it is compacted.</summary>
+    public void OverwriteFreedPages(bool isOn) => RunInternal(isOn ? "PRAGMA secure_delete = ON" : "PRAGMA secure_delete = FAST");
 
     /// <summary>
     /// Has SQLite read the schema from the file again. After DDL, ANALYZE or their rollback, its copy in memory may differ from the file,
@@ -499,7 +545,12 @@ internal sealed unsafe class Connection : IDisposable
 
     private StorageFailedException StorageFailed(int code, string said)
     {
-        if (_handle != 0)
+        if (CountedVfs.TakeRefusal(code) is { } refusal)
+        {
+            return new(refusal, $"The database file {Path} cannot be used now.") { Path = Path };
+        }
+
+        if (_handle != 0 && !(code == SqliteErrors.Full && Meter.IsTooLarge))
         {
             // Closing would copy the write-ahead log into the file and sync both, which must not be retried after a failed sync.
             int now;

@@ -5,6 +5,7 @@ using DistDb.Node.Database.Comparison;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Recomputing;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Disk;
 
 namespace DistDb.Node.Database;
 
@@ -95,11 +96,14 @@ internal sealed class DatabaseSet : IDisposable
     /// <summary>Bytes of all files, without SQLite's write-ahead logs.</summary>
     public long TotalByteCount => Names.Sum(ByteCount);
 
+    /// <summary>The names of the open databases.</summary>
+    public IEnumerable<string> OpenNames => _databases.OpenDatabases.Select(d => d.Name);
+
     /// <summary>The number of open databases.</summary>
     public int OpenCount => _databases.OpenDatabases.Count;
 
-    /// <summary>Bytes of the write-ahead logs of the open databases.</summary>
-    public long WalByteCount => _databases.OpenDatabases.Sum(d => Math.Max(0, FileStamp.Of(d.Writer.Path + "-wal").ByteCount));
+    /// <summary>Bytes of the write-ahead log of each open database.</summary>
+    public long[] WalByteCounts => [.. _databases.OpenDatabases.Select(d => Math.Max(0, FileStamp.Of(d.Writer.Path + "-wal").ByteCount))];
 
     /// <summary>The error for a database that does not exist.</summary>
     public static Failure NoSuchDatabase(string name) =>
@@ -125,6 +129,16 @@ internal sealed class DatabaseSet : IDisposable
 
     /// <summary>Bytes of a database's file, without SQLite's write-ahead log; 0 if it does not exist. Thread safe.</summary>
     public long ByteCount(string name) => _databases.ByteCount(name);
+
+    /// <summary>Checks that the disk has room for a copy, before it begins. Thread safe.</summary>
+    /// <param name="name">The database to copy; null for all.</param>
+    /// <param name="isRewritten">Whether each copy is then written once more, one after the other.</param>
+    /// <exception cref="DiskFullException">It does not fit.</exception>
+    public void RequireRoomToCopy(string? name, bool isRewritten = false)
+    {
+        long[] sizes = name is null ? [.. Names.Select(ByteCount)] : [ByteCount(name)];
+        DiskAccount.Of(Folder).Require(sizes.Sum() + (isRewritten ? sizes.DefaultIfEmpty().Max() : 0));
+    }
 
     /// <summary>The last entry that changed one of the <see cref="Files"/>. Thread safe.</summary>
     public long PositionOf(string name) => _list.PositionOf(name);
@@ -331,6 +345,7 @@ internal sealed class DatabaseSet : IDisposable
             ChangeNotifier.Notify(name);
         }
 
+        LimitWal(name, entry.Writer);
         _ = _drafts.Advance(name, entry.Writer);
         entry.End();
         if (name == DatabaseName.Cluster && _sqlite.NeedsOtherLibrary)
@@ -371,6 +386,7 @@ internal sealed class DatabaseSet : IDisposable
             lease.Writer.History!.Add(group);
             lease.Writer.Commit();
             _list.SetPosition(_historyName, context.Index);
+            LimitWal(_historyName, lease.Writer);
         }
     }
 
@@ -493,6 +509,26 @@ internal sealed class DatabaseSet : IDisposable
         for (var known = LastTimeMs; known < entry.TimeMs; known = LastTimeMs)
         {
             Interlocked.CompareExchange(ref _lastTimeMs, entry.TimeMs, known);
+        }
+    }
+
+    /// <summary>Empties a write-ahead log that reads have made grow. The larger it is, the more of them are ended for that.</summary>
+    private void LimitWal(string name, DatabaseWriter writer)
+    {
+        if (!writer.Wal.IsHeldUp)
+        {
+            return;
+        }
+
+        if (writer.Wal.ThreatensDisk)
+        {
+            _snapshots.Lose(name);
+        }
+
+        // A backup of a large database could never complete if it were ended. While it runs, ending clients' reads would gain nothing.
+        if (!_snapshots.HasOpened(name))
+        {
+            writer.RestartWal(writer.Wal.IsTooLarge && _databases.Find(name) is { } database ? database.Readers.MarkReads : null);
         }
     }
 

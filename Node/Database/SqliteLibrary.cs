@@ -44,14 +44,12 @@ internal sealed unsafe class SqliteLibrary
     private static readonly ConcurrentDictionary<nint, Lazy<SqliteLibrary>> _others = [];
 
     private readonly nint _handle;
-    private readonly Lazy<nint> _vfsName;
 
     private SqliteLibrary(nint handle, bool isBundled = false)
     {
         _handle = handle;
         Api = new(handle);
         Context = GCHandle.ToIntPtr(GCHandle.Alloc(this));
-        _vfsName = new(() => (nint)EntryTimeVfs.Register(Api));
 
         if (isBundled)
         {
@@ -109,9 +107,6 @@ internal sealed unsafe class SqliteLibrary
 
     /// <summary>A handle to this object for callbacks; never freed.</summary>
     internal nint Context { get; }
-
-    /// <summary>The name of its <see cref="EntryTimeVfs"/>.</summary>
-    internal byte* VfsName => (byte*)_vfsName.Value;
 
     private static IEnumerable<SqliteLibrary> Loaded => _others.Select(other => other.Value.Value).Prepend(Bundled);
 

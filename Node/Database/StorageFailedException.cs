@@ -1,18 +1,34 @@
 using DistDb.Node.Database.Statements;
+using DistDb.Node.Disk;
 
 namespace DistDb.Node.Database;
 
 /// <summary>
 /// SQLite reports an error of the disk, the memory or the database file. This says nothing about the current statement, so the node must
-/// stop instead of treating the statement as done or failed.
+/// stop instead of treating the statement as done or failed. The exception is <see cref="IsDiskFull"/>.
 /// </summary>
 /// <param name="message">The message for operators, as sentences.</param>
 /// <param name="sqliteCode">SQLite's extended result code.</param>
 /// <param name="reason">SQLite's own message; null if the message above contains it.</param>
 /// <param name="isDamage">Whether the file is known to be damaged, regardless of the code.</param>
-internal sealed class StorageFailedException(string message, int sqliteCode, string? reason = null, bool isDamage = false)
-    : Exception(message)
+/// <param name="refusal">The cause, if the disk had no room.</param>
+internal sealed class StorageFailedException(
+    string message,
+    int sqliteCode,
+    string? reason = null,
+    bool isDamage = false,
+    DiskFullException? refusal = null
+) : Exception(message, refusal)
 {
+    /// <summary>Creates the exception for something that had no room.</summary>
+    /// <param name="refusal">The cause.</param>
+    /// <param name="what">What has failed, as a sentence.</param>
+    public StorageFailedException(DiskFullException refusal, string what)
+        : this($"{what} {refusal.Message} Committed data is kept; free disk space.", SqliteErrors.Full, refusal.Message, false, refusal) { }
+
+    /// <summary>Whether the disk only lacked room. Then the node can roll back and continue.</summary>
+    public bool IsDiskFull => InnerException is DiskFullException;
+
     /// <summary>SQLite's extended result code.</summary>
     public int SqliteCode { get; } = sqliteCode;
 

@@ -1,5 +1,6 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 
 namespace DistDb.Node.Database;
@@ -59,7 +60,7 @@ internal sealed class TentativeDatabase : IDisposable
         var outcome = Run(write, ordinal: 0, limit, findsKeys: true, interruption);
         if (outcome is WriteOutcome.Succeeded succeeded && keep(succeeded with { Results = HideRowids(succeeded.Results) }))
         {
-            Writer.Commit();
+            Commit();
         }
 
         Writer.Rollback();
@@ -117,7 +118,17 @@ internal sealed class TentativeDatabase : IDisposable
         Begin(writes[0].Write);
         foreach (var (ordinal, (write, limit)) in writes.Index())
         {
-            _ = Run(write, ordinal, limit, findsKeys: false, cancellationToken);
+            if (
+                Run(write, ordinal, limit, findsKeys: false, cancellationToken) is WriteOutcome.Failed
+                {
+                    Failure: { Code: FailureCode.DiskFull } failure
+                }
+            )
+            {
+                // Without this write, the copy would silently lack rows that a client was told of.
+                throw new IOException(failure.Detail);
+            }
+
             cancellationToken.ThrowIfCancellationRequested();
             if (Writer.TransactionLost)
             {
@@ -126,8 +137,15 @@ internal sealed class TentativeDatabase : IDisposable
             }
         }
 
-        Writer.Commit();
+        Commit();
         return true;
+    }
+
+    /// <summary>Its writes were counted when they were executed.</summary>
+    private void Commit()
+    {
+        using var scope = new DiskScope(DiskUse.Essential);
+        Writer.Commit();
     }
 
     private void Begin(WriteCommand first) => Writer.Begin(new(Writer.AppliedIndex + 1, first.Offline!.TimeMs!.Value, 0));

@@ -1,3 +1,5 @@
+using DistDb.Node.Disk;
+
 namespace DistDb.Node.Encryption;
 
 /// <summary>Writes and reads encrypted backups and segments of the archived log. See <see cref="ChunkCipher"/> for the format.</summary>
@@ -61,7 +63,7 @@ internal static class EncryptedFile
         }
 
         using var cipher = ChunkCipher.Open(header, keys);
-        var plain = new FileStream(plainPath, FileMode.CreateNew, FileAccess.Write);
+        var plain = new CountedFile(plainPath, FileMode.CreateNew);
         try
         {
             using (plain)

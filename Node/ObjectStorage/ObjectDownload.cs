@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.IO.Hashing;
+using DistDb.Node.Disk;
 
 namespace DistDb.Node.ObjectStorage;
 
@@ -32,7 +33,7 @@ internal sealed class ObjectDownload(ObjectStore store, string name, ObjectDescr
             ?? throw new ObjectStoreException($"{store.Location.Describe(name)} does not exist");
         try
         {
-            var file = new FileStream(path, FileMode.CreateNew, FileAccess.Write, FileShare.None, BufferBytes, useAsync: true);
+            var file = new CountedFile(path, FileMode.CreateNew);
             await using (file.ConfigureAwait(false))
             {
                 var checksum = await new ObjectDownload(store, name, found)

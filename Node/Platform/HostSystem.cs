@@ -43,6 +43,9 @@ internal abstract class HostSystem
     /// <exception cref="IOException">The folder cannot be opened or synced.</exception>
     public abstract void SyncFolder(string folder);
 
+    /// <summary>Whether an error of a write says that the disk is full.</summary>
+    public abstract bool IsDiskFull(IOException error);
+
     /// <summary>Atomically gives a file a name that no other file has. If one has it, nothing happens. The old name may remain.</summary>
     /// <exception cref="IOException">It failed.</exception>
     public abstract void Publish(string draft, string path);

@@ -8,6 +8,7 @@ internal class Unix : HostSystem
 {
     private const int NotFound = 2;
     private const int Interrupted = 4;
+    private const int NoSpace = 28;
 
     /// <summary>Has an entry for each open file of the process that reads it.</summary>
     private const string DescriptorFolder = "/dev/fd";
@@ -51,6 +52,8 @@ internal class Unix : HostSystem
         var message = $"{path} could not be synced: {Marshal.GetPInvokeErrorMessage(error)}.";
         throw error == NotFound ? new DirectoryNotFoundException(message) : new IOException(message);
     }
+
+    public override bool IsDiskFull(IOException error) => error.HResult == NoSpace;
 
     public override void Publish(string draft, string path)
     {

@@ -32,6 +32,9 @@ internal sealed partial class Windows : HostSystem
         }
     }
 
+    /// <summary>ERROR_HANDLE_DISK_FULL and ERROR_DISK_FULL.</summary>
+    public override bool IsDiskFull(IOException error) => (uint)error.HResult is 0x8007_0027 or 0x8007_0070;
+
     public override void SyncFolder(string folder)
     {
         // FILE_FLAG_BACKUP_SEMANTICS opens a folder.

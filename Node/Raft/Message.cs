@@ -72,6 +72,9 @@ internal sealed record AppendEntriesAccepted(
 {
     /// <summary>Whether the sender gets its entries from another node, so that it needs only heartbeats.</summary>
     public bool HasUpstream { get; init; }
+
+    /// <summary>Whether the sender has no room for entries, so that it needs only heartbeats; see <see cref="RaftNode.IsFull"/>.</summary>
+    public bool IsFull { get; init; }
 }
 
 /// <summary>

@@ -42,6 +42,9 @@ internal sealed class Progress(LogIndex nextIndex)
     /// <summary>Whether the follower gets its entries from another node, according to its last response.</summary>
     public bool HasUpstream { get; set; }
 
+    /// <summary>Whether the follower has no room for entries, according to its last response that accepted a message.</summary>
+    public bool IsFull { get; set; }
+
     /// <summary>The entry that removed the follower. It is the last entry that the follower receives.</summary>
     public LogIndex? RemovedAt { get; set; }
 

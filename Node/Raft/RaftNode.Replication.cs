@@ -166,6 +166,7 @@ internal sealed partial class RaftNode
         while (
             !NeedsSnapshot(progress)
             && !IsServedByUpstream(peer, progress)
+            && !progress.IsFull
             && progress.NextIndex <= last
             && (progress.IsProbing ? !progress.ProbeSent : progress.InflightCount < _options.InflightMessagesMax)
         )
@@ -327,6 +328,7 @@ internal sealed partial class RaftNode
         }
 
         OnLeaderMessage(m.From);
+        m = IsFull ? m with { Entries = [] } : m;
 
         // The logs match up to the commit index, as checked above, unless all sent entries are before the beginning of this log.
         var lastNew = m.PrevLogIndex + m.Entries.Count;
@@ -349,7 +351,13 @@ internal sealed partial class RaftNode
         {
             // Entries from the upstream match too, as far as both nodes have committed them.
             var match = HasUpstream ? LogIndex.Max(lastNew, LogIndex.Min(m.LeaderCommit, CommitIndex)) : lastNew;
-            _messages.Add(new AppendEntriesAccepted(Id, m.From, Term, _logId, match, m.ReadRound, MayVote) { HasUpstream = HasUpstream });
+            _messages.Add(
+                new AppendEntriesAccepted(Id, m.From, Term, _logId, match, m.ReadRound, MayVote)
+                {
+                    HasUpstream = HasUpstream,
+                    IsFull = IsFull,
+                }
+            );
         }
     }
 
@@ -415,7 +423,7 @@ internal sealed partial class RaftNode
         var progress = ProgressOf(m);
         progress.Heard(m.MayVote);
         ConfirmReads(progress, m.ReadRound);
-        progress.HasUpstream = m.HasUpstream;
+        (progress.HasUpstream, progress.IsFull) = (m.HasUpstream, m.IsFull);
         if (progress.Accepted(m.MatchIndex))
         {
             AdvanceCommitIndex();

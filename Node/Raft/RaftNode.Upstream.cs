@@ -87,7 +87,7 @@ internal sealed partial class RaftNode
             return;
         }
 
-        if (!MayFetch || m.From != Upstream || _log.TermAt(m.PrevLogIndex) != m.PrevLogTerm)
+        if (!MayFetch || IsFull || m.From != Upstream || _log.TermAt(m.PrevLogIndex) != m.PrevLogTerm)
         {
             return;
         }

@@ -113,6 +113,12 @@ internal sealed partial class RaftNode
     public bool HasLowPriority { get; set; }
 
     /// <summary>
+    /// Whether the owner has no room for more entries. This node then treats the leader's entries as heartbeats, and asks for no others. It
+    /// still votes and confirms reads. If it ignored the messages instead, the leader would send them again and again.
+    /// </summary>
+    public bool IsFull { get; set; }
+
+    /// <summary>
     /// Whether there is no connection to <see cref="Leader"/>. Its process has probably ended, so this node waits for it only a third of
     /// the usual time. A mistake is harmless, because an election requires pre-votes from a majority (ADR 21).
     /// </summary>

@@ -2,6 +2,7 @@ using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Disk;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Monitoring;
@@ -128,6 +129,7 @@ internal sealed class ClusterNode : BackgroundService
             replica.Reports,
             _tokens,
             availability,
+            replica.Disks,
             Time,
             logger
         );
@@ -274,6 +276,9 @@ internal sealed class ClusterNode : BackgroundService
         }
     }
 
+    /// <summary>The room on this node's disk.</summary>
+    public DiskRoom DiskRoom => _replica.Disks.Room;
+
     /// <summary>The current size of this node's files.</summary>
     public StorageView Storage => _replica.Files.Measure(_replica.Log, _replica.Databases);
 
@@ -356,10 +361,12 @@ internal sealed class ClusterNode : BackgroundService
     /// <param name="status">The response of <c>GET /status</c> as UTF-8 JSON; peers return it in <see cref="PeerView.Report"/>.</param>
     public void Report(ReadOnlyMemory<byte> status)
     {
+        var disk = _replica.Disks.Report(AppliedIndex);
+
         // After it has lost its log, a node does not know its peers, which would keep showing its last report from before.
         foreach (var peer in IsMember ? Peers : Peers.Union(_transport.NonMembers))
         {
-            _transport.Send(peer, new NodeReport(Now.ToUnixTimeMilliseconds(), _replica.Health.Current.IsTrusted, status));
+            _transport.Send(peer, new NodeReport(Now.ToUnixTimeMilliseconds(), _replica.Health.Current.IsTrusted, status, disk));
         }
     }
 

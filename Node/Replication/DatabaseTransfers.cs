@@ -260,6 +260,7 @@ internal sealed partial class DatabaseTransfers(
     )
     {
         List<BackupDescription> made = [];
+        databases.RequireRoomToCopy(name, isRewritten: true);
 
         // The snapshot selects the databases, because an earlier list could lack one that exists at its entry.
         using (var content = await pinner.PinAsync(name, hasInternals: false, cancellationToken).ConfigureAwait(false))

@@ -1,5 +1,6 @@
 using DistDb.Node.Archive;
 using DistDb.Node.Database;
+using DistDb.Node.Disk;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
@@ -19,6 +20,7 @@ internal sealed partial class LogArchiving : IDisposable
     private readonly ILogger _logger;
     private readonly TimeProvider _time;
     private readonly LogArchiver _archiver;
+    private readonly DiskAccount _disk;
     private readonly ArchiveUploader? _uploader;
     private readonly LogArchiveOptions _options;
     private volatile TargetFailure? _writeFailure;
@@ -36,6 +38,9 @@ internal sealed partial class LogArchiving : IDisposable
     )
     {
         (_storage, _time, _logger, _options) = (storage, time, logger, options);
+
+        // The archive may be on the node's disk.
+        _disk = DiskAccount.Open(options.Folder, "the archive", time);
         _archiver = new(
             options,
             self,
@@ -106,7 +111,7 @@ internal sealed partial class LogArchiving : IDisposable
             while (await timer.WaitForNextTickAsync(cancellationToken).ConfigureAwait(false))
             {
                 await ConfirmEndAsync(raft, cancellationToken).ConfigureAwait(false);
-                _archiver.Sweep();
+                Sweep(isLast: false);
                 if (uploading.IsFaulted)
                 {
                     // An internal error, which stops the node.
@@ -141,7 +146,7 @@ internal sealed partial class LogArchiving : IDisposable
     /// <summary>Archives the rest, once nothing more is applied.</summary>
     public async Task FinishAsync()
     {
-        _archiver.Sweep(isLast: true);
+        Sweep(isLast: true);
         if (_uploader is not null)
         {
             using var timeout = new CancellationTokenSource(_lastUploadTimeout, _time);
@@ -153,6 +158,14 @@ internal sealed partial class LogArchiving : IDisposable
     {
         _archiver.Dispose();
         _uploader?.Dispose();
+        _disk.Dispose();
+    }
+
+    /// <summary>The archive may grow as long as the databases may. After that, the log keeps the few entries that still come.</summary>
+    private void Sweep(bool isLast)
+    {
+        using var scope = new DiskScope(DiskUse.Write);
+        _archiver.Sweep(isLast);
     }
 
     [LoggerMessage(

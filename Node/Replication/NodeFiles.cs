@@ -1,11 +1,12 @@
 using DistDb.Node.Database;
+using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Storage;
 
 namespace DistDb.Node.Replication;
 
-/// <summary>Locks this node's folder, and repairs it if files are deleted while the node runs.</summary>
+/// <summary>Locks this node's folder, opens the account of its disk, and repairs the folder if files are deleted while the node runs.</summary>
 internal sealed partial class NodeFiles : IDisposable
 {
     private readonly NodeFolder _folder;
@@ -15,7 +16,7 @@ internal sealed partial class NodeFiles : IDisposable
 
     /// <summary>Locks the folder, and deletes leftover snapshots and transfers.</summary>
     /// <exception cref="NodeLockedException">Another process uses the folder.</exception>
-    public NodeFiles(NodeFolder folder, ILogger logger)
+    public NodeFiles(NodeFolder folder, TimeProvider time, ILogger logger)
     {
         _folder = folder;
         _logger = logger;
@@ -24,11 +25,20 @@ internal sealed partial class NodeFiles : IDisposable
         {
             FileRemoval.DeleteFolder(folder.TransferPath);
         }
+
+        Disk = DiskAccount.Open(folder.Path, $"node {folder.Node}", time);
+        Disk.KeepBallast();
     }
 
+    /// <summary>The account of the folder's disk.</summary>
+    public DiskAccount Disk { get; }
+
     /// <summary>The current size of the files.</summary>
-    public StorageView Measure(RaftStorage log, DatabaseSet databases) =>
-        new(log.EntryBytes, SizeOf(_folder.RaftLogPath), databases.WalByteCount, databases.OpenCount);
+    public StorageView Measure(RaftStorage log, DatabaseSet databases)
+    {
+        var wals = databases.WalByteCounts;
+        return new(log.EntryBytes, SizeOf(_folder.RaftLogPath), wals.Sum(), wals.DefaultIfEmpty().Max(), databases.OpenCount);
+    }
 
     /// <summary>
     /// Repairs the folder if files were deleted. They may disappear one by one and in any order, so each is checked every time. The log is
@@ -60,7 +70,11 @@ internal sealed partial class NodeFiles : IDisposable
         }
     }
 
-    public void Dispose() => _lock.Dispose();
+    public void Dispose()
+    {
+        Disk.Dispose();
+        _lock.Dispose();
+    }
 
     private static long SizeOf(string path) => new FileInfo(path) is { Exists: true } file ? file.Length : 0;
 

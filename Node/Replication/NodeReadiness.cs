@@ -1,4 +1,5 @@
 using DistDb.Node.Database;
+using DistDb.Node.Disk;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
@@ -20,6 +21,7 @@ internal sealed partial class NodeReadiness(
     PeerReports reports,
     TokenDirectory tokens,
     NodeAvailability availability,
+    DiskMonitor disks,
     TimeProvider time,
     ILogger logger
 )
@@ -40,7 +42,8 @@ internal sealed partial class NodeReadiness(
     private bool _saidReady;
 
     /// <summary>Whether this node can serve writes and strong reads.</summary>
-    public bool IsReady => IsUpToDate && !availability.AwaitsRestore && health.Current.IsTrusted && !IsLeaderDoubted;
+    public bool IsReady =>
+        IsUpToDate && !availability.AwaitsRestore && health.Current.IsTrusted && !IsLeaderDoubted && !disks.Room.IsStalled;
 
     /// <summary>Whether another node leads and does not execute writes.</summary>
     private bool IsLeaderDoubted => raft.Leadership.Leader is { } leader && reports.IsDoubted(leader);
@@ -65,6 +68,8 @@ internal sealed partial class NodeReadiness(
             ReadinessAspect.Membership when writes.Applied.ClusterId == Guid.Empty =>
                 "The cluster has not been formed yet, or this node has not been informed.",
             ReadinessAspect.Membership when !availability.IsMember => "This node is not a member of the cluster, or not yet.",
+            ReadinessAspect.Progress when disks.Room is { IsStalled: true } room =>
+                $"This node waits for room on its disk, which has {DiskRoom.Format(room.FreeBytes)} free.",
             ReadinessAspect.Progress when receiver.Progress is { } s =>
                 $"This node is receiving a snapshot: {s.Arrived >> 20} of {s.Total >> 20} MiB.",
             ReadinessAspect.Progress when writes.Scheduler.Lag >= LagMax =>

@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Comparison;
+using DistDb.Node.Disk;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
@@ -51,7 +52,10 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
         try
         {
             // Files
-            Files = new(folder, logger);
+            Files = new(folder, time, logger);
+
+            // A node must start on a full disk too, or nothing could be deleted.
+            using var scope = new DiskScope(DiskUse.Essential);
             Outbox = new(new OutboxFile(folder.OutboxPath), options.Offline);
             Log = RaftStorage.Open(folder.RaftLogPath, Id, options.Log.Storage with { Instruments = instruments });
             Directory = new(Id, cluster, transport, Log.Membership ?? cluster.InitialMembership);
@@ -69,8 +73,9 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
                 cluster,
                 new(replacement is null ? Databases.FindLastIndex(DatabaseQuarantine.FindCopied(folder).Value) : 0)
             );
-            Reports = new(transport);
-            var preference = new LeaderPreference(Id, Health, Directory, Reports);
+            Reports = new(transport, time);
+            Disks = new(Id, Files.Disk, Directory, Reports, time, logger);
+            var preference = new LeaderPreference(Id, Health, Files.Disk, Directory, Reports);
             Raft = new(core, Log, transport, options, preference, this);
             var applied = new AppliedState(Databases);
             applied.ClusterIdChanged += Raft.SetClusterId;
@@ -84,7 +89,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
             {
                 Forward = Forward,
                 DescribeQuorum = Availability.DescribeQuorum,
-                RefusalOf = Directory.RefusalOf,
+                RefusalOf = write => write.Operation is { } operation ? Directory.RefusalOf(operation) : Disks.RefusalOf(write),
                 LeaderlessMax = options.RequestTimeout,
             };
             LeaderCalls = new(options.Writes.ResendInterval, State, time, Forward);
@@ -117,7 +122,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
                 () => Raft.Leadership.Term,
                 transport.Send,
                 LogSnapshotProblem,
-                LogOptions.KeptTails * options.Log.TailBytesMax,
+                LogOptions.KeptTails * Files.Disk.Scale(options.Log.TailBytesMax),
                 time,
                 instruments
             );
@@ -140,6 +145,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
                 clock,
                 Damage,
                 retention,
+                Disks,
                 transport,
                 options,
                 instruments,
@@ -184,6 +190,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
                 _sender,
                 Verifier,
                 resolver,
+                preference,
                 Log,
                 instruments,
                 time,
@@ -262,6 +269,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
                 Verifier.Stop();
             });
             Directory.Update(core.Membership, core.MembershipIndex <= core.CommitIndex, isNew: false);
+            Files.Disk.AllowWaits(State.Stopping);
         }
         catch
         {
@@ -287,6 +295,8 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
     public HealthMonitor Health { get; }
 
     public PeerReports Reports { get; }
+
+    public DiskMonitor Disks { get; }
 
     public RaftLoop Raft { get; }
 
@@ -324,6 +334,11 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
     /// <param name="isUpToDate">Whether this node knows a leader, and has nearly caught up.</param>
     public void Sweep(bool isUpToDate)
     {
+        if (Disks.Sweep(() => Log.LastIndex))
+        {
+            Writes.Scheduler.Compact(Databases.OpenNames);
+        }
+
         Writes.Sweep();
         LeaderCalls.Sweep();
         Members.Sweep();

@@ -1,3 +1,4 @@
+using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 using Microsoft.Win32.SafeHandles;
 
@@ -14,6 +15,9 @@ internal class DiskFile(string path) : IDisposable
     );
 
     private readonly string _path = path;
+
+    /// <summary>The account of its disk.</summary>
+    public DiskAccount Disk { get; } = DiskAccount.Of(path);
 
     /// <summary>The size in bytes.</summary>
     public long Length => RandomAccess.GetLength(_handle);
@@ -36,6 +40,12 @@ internal class DiskFile(string path) : IDisposable
         try
         {
             RandomAccess.Write(_handle, bytes, offset);
+        }
+        catch (IOException e) when (HostSystem.Current.IsDiskFull(e))
+        {
+            // A file system that copies on write, such as ZFS, needs room even to overwrite. The thread's scope decides whether to wait.
+            var copy = bytes.ToArray();
+            CountedFile.Write(Disk, newBytes: 0, () => RandomAccess.Write(_handle, copy, offset));
         }
         catch (ArgumentOutOfRangeException e)
         {

@@ -93,6 +93,12 @@ internal sealed class LogFile : IDisposable
         return position;
     }
 
+    /// <inheritdoc cref="LogSegments.RoomAfter"/>
+    public long Room => _segments.RoomAfter(_end);
+
+    /// <inheritdoc cref="LogSegments.Extend"/>
+    public void Extend(long bytes) => _segments.Extend(_end, bytes);
+
     /// <summary>Allows the space of all frames before this one to be reused. They may still be replayed after a crash.</summary>
     public void DiscardBefore(long frame) => _start = frame;
 

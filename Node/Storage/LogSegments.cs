@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.IO.Hashing;
+using DistDb.Node.Disk;
 using static System.Buffers.Binary.BinaryPrimitives;
 
 namespace DistDb.Node.Storage;
@@ -82,7 +83,7 @@ internal sealed class LogSegments
             var (segment, offset, count) = Locate(position, bytes.Length);
             if (!_slotOfSegment.TryGetValue(segment, out var slot))
             {
-                _slotOfSegment[segment] = slot = _freeSlots.TryDequeue(out var free) ? free : AddSlot(LabelBytes + count);
+                _slotOfSegment[segment] = slot = _freeSlots.TryDequeue(out var free) ? free : AddSlot();
             }
 
             if (offset == 0)
@@ -93,6 +94,26 @@ internal sealed class LogSegments
             _file.Write(slot + LabelBytes + offset, bytes[..count]);
             position += count;
             bytes = bytes[count..];
+        }
+    }
+
+    /// <summary>The bytes that can be written from the end of the stream on, without making the file larger.</summary>
+    public long RoomAfter(long end) =>
+        ((long)_freeSlots.Count * SegmentBytes) + (_slotOfSegment.ContainsKey(SegmentOf(end)) ? SegmentBytes - (end % SegmentBytes) : 0);
+
+    /// <summary>Makes the file larger, until <see cref="RoomAfter"/> is at least this many bytes.</summary>
+    /// <exception cref="DiskFullException">The disk has no room for all of them.</exception>
+    public void Extend(long end, long bytes)
+    {
+        if (bytes - RoomAfter(end) is > 0 and var missing)
+        {
+            // The file never shrinks, so it must not grow for an entry that is refused in the end.
+            _file.Disk.Require(missing, DiskScope.Current.Use);
+        }
+
+        while (RoomAfter(end) < bytes)
+        {
+            _freeSlots.Enqueue(AddSlot());
         }
     }
 
@@ -115,10 +136,10 @@ internal sealed class LogSegments
     }
 
     /// <summary>Extends the file. Zeros are written, because syncs of space that is only reserved must also write metadata.</summary>
-    private long AddSlot(int usedBytes)
+    private long AddSlot()
     {
         var slot = _nextSlot;
-        _file.Write(slot + usedBytes, _zeros.AsSpan(usedBytes));
+        CountedFile.Write(_file.Disk, SlotBytes, () => _file.Write(slot, _zeros));
         _nextSlot += SlotBytes;
         return slot;
     }

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 
@@ -12,6 +13,12 @@ namespace DistDb.Node.Storage;
 /// </summary>
 internal sealed class RaftStorage : ILogStore, IDisposable
 {
+    /// <summary>Entries must leave this much of the file, for votes and truncations, which cannot be refused.</summary>
+    private const int StateBytes = 16 << 10;
+
+    /// <summary>The file grows this far ahead, so that a <c>DROP DATABASE</c> still fits after another program has filled the disk.</summary>
+    private const int SpareBytes = 128 << 10;
+
     // Guards the contents and the cache. The writing thread can read them without it.
     private readonly Lock _lock = new();
 
@@ -28,6 +35,7 @@ internal sealed class RaftStorage : ILogStore, IDisposable
     {
         _path = path;
         _options = options;
+        Disk = DiskAccount.Of(path);
         _cache = new(options.CachedBytesMax);
         File.Delete(DraftPath);
         if (!File.Exists(path))
@@ -42,6 +50,9 @@ internal sealed class RaftStorage : ILogStore, IDisposable
 
         (_file, _contents) = Load(node);
     }
+
+    /// <summary>The account of its disk.</summary>
+    public DiskAccount Disk { get; }
 
     /// <summary>The last written term and vote.</summary>
     public HardState HardState => State.HardState;
@@ -139,6 +150,35 @@ internal sealed class RaftStorage : ILogStore, IDisposable
     /// opened again.</exception>
     public void Append(HardState? hardState, IReadOnlyList<Entry> entries) =>
         Write(new(hardState is { } changed ? State with { HardState = changed } : null, entries));
+
+    /// <summary>
+    /// Makes room in the file for the next <see cref="Append"/>, which cannot be refused and would have to wait. Call it on that thread.
+    /// </summary>
+    /// <param name="entryBytes">The size of the entries, with <see cref="LogRecord.EntryHeaderBytes"/> for each.</param>
+    /// <returns>False if the disk has no room.</returns>
+    /// <exception cref="RaftStorageException">The disk failed.</exception>
+    public bool TryMakeRoom(long entryBytes)
+    {
+        if (_file.Room >= entryBytes + SpareBytes)
+        {
+            return true;
+        }
+
+        try
+        {
+            using var scope = new DiskScope(DiskUse.Log);
+            _file.Extend(entryBytes + SpareBytes);
+            return true;
+        }
+        catch (DiskFullException)
+        {
+            return _file.Room >= entryBytes + StateBytes;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw WriteFailed(e);
+        }
+    }
 
     /// <summary>
     /// Like <see cref="Append"/>, but also assigns the log to a new cluster, in which the node may vote. All in one write. For
@@ -283,6 +323,7 @@ internal sealed class RaftStorage : ILogStore, IDisposable
     {
         try
         {
+            using var scope = new DiskScope(DiskUse.Essential) { Waits = true };
             LogFile.Create(DraftPath, entries.Select(e => new LogRecord(null, [e])).Prepend(new(state, [])).Select(r => r.Encode()));
             FileRemoval.Replace(DraftPath, _path);
             SyncFolder();
@@ -352,6 +393,7 @@ internal sealed class RaftStorage : ILogStore, IDisposable
         long frame;
         try
         {
+            using var scope = new DiskScope(DiskUse.Essential) { Waits = true };
             frame = _file.Append(bytes.Span);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

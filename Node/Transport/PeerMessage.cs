@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using DistDb.Node.Commands;
+using DistDb.Node.Disk;
 using DistDb.Node.Raft;
 
 namespace DistDb.Node.Transport;
@@ -76,7 +77,15 @@ internal sealed record WriteDuplicate(WriteId Id, Term Term, LogIndex Index, IRe
 /// <param name="ClockMs">Its clock, in milliseconds since 1970.</param>
 /// <param name="IsTrusted">Whether nothing is known to be wrong with its data, so that it may execute writes.</param>
 /// <param name="Status">Its response of <c>GET /status</c> as UTF-8 JSON.</param>
-internal sealed record NodeReport(long ClockMs, bool IsTrusted, ReadOnlyMemory<byte> Status) : PeerMessage;
+/// <param name="Disk">The room on its disk.</param>
+internal sealed record NodeReport(long ClockMs, bool IsTrusted, ReadOnlyMemory<byte> Status, DiskReport Disk) : PeerMessage;
+
+/// <summary>A node's <see cref="DiskRoom"/> after it had applied an entry.</summary>
+internal readonly record struct DiskReport(long FreeBytes, long ReserveBytes, bool IsStalled, LogIndex Applied)
+{
+    /// <summary>The room of the node that has sent it.</summary>
+    public DiskRoom ToRoom(NodeId node) => new($"node {node}", FreeBytes, ReserveBytes, IsStalled);
+}
 
 /// <summary>Requests a snapshot.</summary>
 /// <param name="MinIndex">The last entry that it must include.</param>

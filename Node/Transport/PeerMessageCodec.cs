@@ -13,7 +13,7 @@ namespace DistDb.Node.Transport;
 ///  3 PreVote                term last-index last-term
 ///  4 PreVoteResponse        term log-id:8 bytes granted:bool commit-index commit-term
 ///  5 AppendEntries          term prev-index prev-term commit read-round wants-answer:bool count count x (term kind:byte data:bytes)
-///  6 AppendEntriesAccepted  term log-id:8 bytes match read-round may-vote:bool
+///  6 AppendEntriesAccepted  term log-id:8 bytes match read-round may-vote:bool is-full:bool
 ///  7 AppendEntriesRejected  term log-id:8 bytes prev-index hint-index hint-term read-round may-vote:bool
 ///  8 ReadIndexRequest       term context
 ///  9 ReadIndexResponse      term context index
@@ -26,7 +26,7 @@ namespace DistDb.Node.Transport;
 ///                           trace:bytes (empty, or trace-id:16 span-id:8 flags:1) is-queued:bool predecessor
 /// 21 WriteRefused           write-id term failure
 /// 22 WriteDuplicate         write-id term index results
-/// 23 NodeReport             clock-ms is-trusted:bool status:bytes
+/// 23 NodeReport             clock-ms is-trusted:bool status:bytes free-bytes reserve-bytes is-stalled:bool applied-index
 /// 24 SnapshotRequest        min-index database:optional text
 /// 25 SnapshotOffer          id:8 bytes index term made-in count count x (name:text byte-count) sha256:bytes database:optional text
 /// 26 SnapshotChunkRequest   id:8 bytes offset
@@ -97,6 +97,10 @@ internal static class PeerMessageCodec
                 writer.WriteSigned(m.ClockMs);
                 writer.WriteBool(m.IsTrusted);
                 writer.WriteBytes(m.Status.Span);
+                writer.WriteSigned(m.Disk.FreeBytes);
+                writer.WriteSigned(m.Disk.ReserveBytes);
+                writer.WriteBool(m.Disk.IsStalled);
+                writer.WriteSigned(m.Disk.Applied.Value);
                 break;
             case SnapshotRequest m:
                 writer.WriteByte(24);
@@ -443,6 +447,7 @@ internal static class PeerMessageCodec
                 writer.WriteSigned(m.MatchIndex.Value);
                 writer.WriteSigned(m.ReadRound);
                 writer.WriteBool(m.MayVote);
+                writer.WriteBool(m.IsFull);
                 break;
             case AppendEntriesRejected m:
                 Begin(7);
@@ -520,7 +525,12 @@ internal static class PeerMessageCodec
                     StatementResultCodec.Read(ref reader)
                 );
             case 23:
-                return new NodeReport(reader.ReadSigned(), reader.ReadBool(), reader.ReadBytes());
+                return new NodeReport(
+                    reader.ReadSigned(),
+                    reader.ReadBool(),
+                    reader.ReadBytes(),
+                    new(reader.ReadSigned(), reader.ReadSigned(), reader.ReadBool(), ReadIndex(ref reader))
+                );
             case 24:
                 return new SnapshotRequest(ReadIndex(ref reader), reader.ReadOptionalText());
             case 25:
@@ -610,6 +620,7 @@ internal static class PeerMessageCodec
             )
             {
                 HasUpstream = kind == 12,
+                IsFull = reader.ReadBool(),
             },
             7 => new AppendEntriesRejected(
                 from,

@@ -67,6 +67,9 @@ internal sealed class SimulatedNode(
     /// <summary>A real file with the same content as <see cref="Disk"/>, or null. It decides whether a write survives a crash.</summary>
     public SimulatedLogFile? LogFile { get; init; }
 
+    /// <summary>Until this time, its log has no room for the leader's entries.</summary>
+    public long FullUntil { get; set; }
+
     /// <summary>The identity of the log on <see cref="Disk"/>.</summary>
     public ulong LogId { get; private set; } = NewLogId(world.Random);
 
@@ -408,7 +411,8 @@ internal sealed class SimulatedNode(
         switch (input)
         {
             case Input.TimePassed:
-                Core!.IsLeaderDisconnected =
+                Core!.IsFull = world.Clock.Now < FullUntil;
+                Core.IsLeaderDisconnected =
                     world.Parameters.NoticesDisconnects
                     && Core.Leader is { } followed
                     && (cluster[followed.Value].Core is null || !world.Network.IsConnected(id, followed));

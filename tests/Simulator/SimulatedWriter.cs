@@ -1,5 +1,6 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Disk;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Integrity;
@@ -56,7 +57,12 @@ internal sealed class SimulatedWriter : ILaneHost
     {
         (_node, _process, _world, _pending, _position) = (node, process, world, pending, position);
         _queue = new(options, process.Time, pending.Dropped);
-        var checkpoints = new CheckpointSchedule(new() { CheckpointEntries = Random.Next(1, 30) }, changedMax: 100, process.Time);
+        var checkpoints = new CheckpointSchedule(
+            new() { CheckpointEntries = Random.Next(1, 30) },
+            changedMax: 100,
+            DiskAccount.None,
+            process.Time
+        );
         Scheduler = new(_queue, pending, position, health, node.Disk, checkpoints, this, parallelMax: Random.Next(1, 4), process.Time);
         CheckFiles(node.Applied, "A checkpoint is on disk");
         Scheduler.Restart(node.Applied, _restartedAt = Files.Last);

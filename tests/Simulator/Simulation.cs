@@ -29,6 +29,9 @@ internal sealed class Simulation
     /// <inheritdoc cref="MembershipPolicyFrom"/>
     private const int MembershipPolicyCount = 1000;
 
+    /// <summary>From this seed up to <see cref="UpstreamsFrom"/> in every 10,000, logs sometimes have no room for entries.</summary>
+    public const int FullLogsFrom = 7500;
+
     /// <summary>From this seed on in every 10,000, learners fetch entries from other nodes, and followers may notice disconnects.</summary>
     public const int UpstreamsFrom = 8000;
 
@@ -74,6 +77,10 @@ internal sealed class Simulation
         else if (seed % 10_000 is >= MembershipPolicyFrom and < MembershipPolicyFrom + MembershipPolicyCount)
         {
             _parameters = _parameters.ForMembershipPolicy();
+        }
+        else if (seed % 10_000 is >= FullLogsFrom and < UpstreamsFrom && sabotage == Sabotage.None)
+        {
+            _parameters = (seed % 2 == 0 ? _parameters : _parameters.ForUpstreams()) with { FillsLogs = true };
         }
         else if (seed % DamagedContentEvery == 0)
         {
@@ -230,6 +237,13 @@ internal sealed class Simulation
     {
         // Often choose the leader, whose failure has the greatest effect.
         var victim = _random.Next(2) == 0 && Leader is { } leader ? leader : _nodes[_random.Next(_nodes.Count)];
+        if (_parameters.FillsLogs)
+        {
+            var node = _nodes[AnyNode.Value];
+            node.FullUntil = Math.Min(_parameters.FaultyTime, _clock.Now + Around(2 * _parameters.ElectionTimeoutMax));
+            _trace.Add("is full until", node.Id, number: node.FullUntil);
+        }
+
         switch (_random.Next(3) == 0 ? _parameters.FavouriteFault : _random.Next(FaultKinds))
         {
             case 0 or 1:

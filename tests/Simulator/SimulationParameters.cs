@@ -34,6 +34,9 @@ internal sealed record SimulationParameters
     /// </summary>
     public bool RunsMembershipPolicy { get; private init; }
 
+    /// <summary>Whether followers sometimes have no room for entries.</summary>
+    public bool FillsLogs { get; init; }
+
     /// <summary>Whether followers notice that their leader is down or cut off.</summary>
     public bool NoticesDisconnects { get; init; }
 

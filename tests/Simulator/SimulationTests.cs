@@ -52,6 +52,10 @@ public sealed class SimulationTests
     }
 
     [Fact]
+    public void Followers_with_full_logs_confirm_nothing_and_catch_up_later() =>
+        RunAll(Simulation.FullLogsFrom, SeedsPerTest / 2).CommittedCount.Should().BeGreaterThan(20 * SeedsPerTest);
+
+    [Fact]
     public void Log_files_survive_the_crashes_of_simulations()
     {
         var count = TestSize.Of(small: 6, large: 30);

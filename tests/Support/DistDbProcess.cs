@@ -74,8 +74,8 @@ internal sealed class DistDbProcess : IDisposable
         params IEnumerable<string> arguments
     ) => StartProgram(workingFolder, environment, Executable, arguments);
 
-    /// <summary>Starts a process with a maximum file size, to simulate a full disk.</summary>
-    public static DistDbProcess StartOnSmallDisk(string workingFolder, int fileKiBMax, params IEnumerable<string> arguments) =>
+    /// <summary>Starts a process with a maximum file size.</summary>
+    public static DistDbProcess StartWithFileSizeLimit(string workingFolder, int fileKiBMax, params IEnumerable<string> arguments) =>
         StartProgram(
             workingFolder,
             new Dictionary<string, string>

@@ -30,9 +30,9 @@ internal sealed class FaultyFile(string path) : DiskFile(path)
 
     private void Check(FaultyCall call)
     {
-        if (DiskFault.AnyArmed && DiskFault.Of(_path, call) is not 0 and var code)
+        if (DiskFault.AnyArmed && DiskFault.Of(_path, call) != 0)
         {
-            throw new IOException(code == DiskFault.Full ? "No space left on device" : "Input/output error");
+            throw new IOException("Input/output error");
         }
     }
 }

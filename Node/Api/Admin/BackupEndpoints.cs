@@ -2,12 +2,12 @@ using System.Diagnostics;
 using System.Text.Json.Serialization;
 using DistDb.Master;
 using DistDb.Node.Api.Pipeline;
-using DistDb.Node.Api.Query;
 using DistDb.Node.Backups;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Statements;
+using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication;
@@ -144,11 +144,7 @@ internal static class BackupEndpoints
             // During the upload, the name may be given to another tenant, whose data the file must not replace.
             var asOf = node.Authority.CreationOf(name.Value) ?? node.LastLogIndex.Value;
             var path = Path.Combine(folder, "upload");
-            if (await ReceiveAsync(context, path).ConfigureAwait(false) is { } unfit)
-            {
-                return Problem.ToResult(unfit);
-            }
-
+            await ReceiveAsync(context, path).ConfigureAwait(false);
             path = source is null ? path : await UnpackAsync(path, source, folder, context.RequestAborted).ConfigureAwait(false);
             var file = new RestoredFile(path, name, replaces, wanted, DatabaseFile.IsInWalMode(path) ? [WalWarning] : []) { AsOf = asOf };
             return await LoadAsync(file, started, context, node, schema).ConfigureAwait(false);
@@ -278,13 +274,18 @@ internal static class BackupEndpoints
             // The error concerns the copy, not the database. Its message is logged but not returned, because it contains paths of this
             // node.
             node.Transfers.ReportFailure(e);
+            if (DiskFullException.Find(e) is { } refusal)
+            {
+                return Problem.ToResult(SqliteErrors.DiskFull(refusal));
+            }
+
             return Problem.ToResult(
                 new(
                     FailureCode.Overloaded,
                     e is StorageFailedException { SqliteCode: SqliteErrors.Interrupt }
-                        ? "A database was dropped, replaced or closed while this node copied it. Nothing was changed; try again."
-                        : "This node could not write a copy to its disk, which may be full; see the node's log. "
-                            + "Nothing was changed; free disk space, or use another node."
+                        ? "A database was dropped, replaced or closed while this node copied it, or the disk has filled up. Nothing was "
+                            + "changed; try again."
+                        : "This node could not write a copy to its disk; see the node's log. Nothing was changed; use another node."
                 )
             );
         }
@@ -297,20 +298,13 @@ internal static class BackupEndpoints
         }
     }
 
-    /// <summary>Writes a request's body to a file. Returns the error, or null.</summary>
-    private static async Task<Failure?> ReceiveAsync(HttpContext context, string path)
+    /// <summary>Writes a request's body to a file.</summary>
+    /// <exception cref="DiskFullException">The disk has no room to import it.</exception>
+    private static async Task ReceiveAsync(HttpContext context, string path)
     {
         // The general limit is for requests that are held in memory.
         context.Features.GetRequiredFeature<IHttpMaxRequestBodySizeFeature>().MaxRequestBodySize = null;
-        var file = new FileStream(
-            path,
-            new FileStreamOptions
-            {
-                Mode = FileMode.CreateNew,
-                Access = FileAccess.Write,
-                Options = FileOptions.Asynchronous,
-            }
-        );
+        var file = new CountedFile(path, FileMode.CreateNew);
         await using var _ = file.ConfigureAwait(false);
 
         // Checked before each piece, because a chunked body has no known length and the disk may fill up in the meantime.
@@ -319,12 +313,7 @@ internal static class BackupEndpoints
         int count;
         do
         {
-            var known = Math.Max(context.Request.ContentLength ?? 0, arrived);
-            if (DiskProbe.DescribeMissingSpace(Path.GetDirectoryName(path)!, known, arrived) is { } lacking)
-            {
-                return new(FailureCode.TooLarge, $"This node's disk {lacking}");
-            }
-
+            ImportedFile.RequireRoom(Path.GetDirectoryName(path)!, Math.Max(context.Request.ContentLength ?? 0, arrived), arrived);
             count = await context
                 .Request.Body.ReadAtLeastAsync(piece, piece.Length, throwOnEndOfStream: false, context.RequestAborted)
                 .ConfigureAwait(false);
@@ -335,8 +324,6 @@ internal static class BackupEndpoints
                 FileSync.Sync(file);
             }
         } while (count == piece.Length);
-
-        return null;
     }
 
     private static DatabaseName ReadName(string? text) =>

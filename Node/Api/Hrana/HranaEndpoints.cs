@@ -6,7 +6,6 @@ using DistDb.Node.Api.Sessions;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Reads;
-using DistDb.Node.Database.Writes;
 using DistDb.Node.Replication;
 
 namespace DistDb.Node.Api.Hrana;

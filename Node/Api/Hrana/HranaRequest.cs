@@ -1,5 +1,4 @@
 using DistDb.Node.Api.Pipeline;
-using DistDb.Node.Api.Query;
 using DistDb.Node.Database;
 
 namespace DistDb.Node.Api.Hrana;

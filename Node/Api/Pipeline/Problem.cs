@@ -22,6 +22,7 @@ internal static class Problem
             FailureCode.PrivilegedFlag => ("privileged_flag", StatusCodes.Status403Forbidden, "This option is reserved for cluster nodes"),
             FailureCode.NoSuchDatabase => ("no_such_database", StatusCodes.Status404NotFound, "Database not found"),
             FailureCode.TooLarge => ("too_large", StatusCodes.Status413PayloadTooLarge, "Too large"),
+            FailureCode.DiskFull => ("disk_full", StatusCodes.Status507InsufficientStorage, "Not enough disk space"),
             FailureCode.Timeout => ("timeout", StatusCodes.Status408RequestTimeout, "Time limit exceeded"),
             FailureCode.Overloaded => ("overloaded", StatusCodes.Status503ServiceUnavailable, "Overloaded"),
             FailureCode.NoQuorum => ("no_quorum", StatusCodes.Status503ServiceUnavailable, "No majority available"),

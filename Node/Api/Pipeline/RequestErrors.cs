@@ -1,4 +1,6 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Database.Statements;
+using DistDb.Node.Disk;
 
 namespace DistDb.Node.Api.Pipeline;
 
@@ -23,6 +25,10 @@ internal static partial class RequestErrors
         catch (BadHttpRequestException e)
         {
             failure = Problem.BodyUnreadable(e, "this node (--max-body)");
+        }
+        catch (Exception e) when (DiskFullException.Find(e) is { } refusal && !context.Response.HasStarted)
+        {
+            failure = SqliteErrors.DiskFull(refusal);
         }
         catch (OperationCanceledException) when (context.RequestAborted.IsCancellationRequested)
         {

@@ -5,7 +5,6 @@ using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Query;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
-using DistDb.Node.Database.Writes;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Transactions;
 using DistDb.Node.Replication.Writes;

@@ -1,4 +1,5 @@
 using System.Globalization;
+using DistDb.Node.Disk;
 
 namespace DistDb.Node.Api.Status;
 
@@ -24,7 +25,12 @@ internal static class ClusterDiagnosis
     /// <summary>More databases would make the text unreadable.</summary>
     private const int NamedDatabasesMax = 5;
 
-    private const long DiskReserveBytes = 1L << 30;
+    /// <summary>The warning comes at this many times a node's reserve, usually 1 GiB, plus the room for a copy of the databases.</summary>
+    private const int ReservesMin = 4;
+
+    /// <summary>Several times the size at which a node restarts a write-ahead log.</summary>
+    private const long WalBytesMax = 256 << 20;
+
     private const double LogSyncMsMax = 100;
     private const double OpenFilesShareMax = 0.8;
 
@@ -83,12 +89,19 @@ internal static class ClusterDiagnosis
             Check(
                 "disk space",
                 nodes,
-                n =>
-                    n.Machine?.DiskFreeBytes is { } free && free < DiskReserveBytes + nodes.Max(any => any.Machine?.DatabaseBytes ?? 0)
-                        ? $"has only {free >> 20} MiB free"
-                        : null,
+                n => DescribeDisk(n.Machine, nodes.Max(any => any.Machine?.DatabaseBytes ?? 0)),
                 "All nodes have enough free space.",
-                "Free disk space: a node needs 1 GiB, and room for a copy of all databases."
+                "Delete rows, drop tables or databases, or add disk space. A node needs its reserve, and room for a copy of all databases."
+            ),
+            Check(
+                "write-ahead logs",
+                nodes,
+                n =>
+                    n.Machine is { LargestWalBytes: > WalBytesMax and var bytes }
+                        ? $"has a write-ahead log of {DiskRoom.Format(bytes)}"
+                        : null,
+                "No write-ahead log is unusually large.",
+                "This is normal during a long write, read or backup. Otherwise, end other programs that have the node's files open."
             ),
             Check(
                 "disk speed",
@@ -130,6 +143,18 @@ internal static class ClusterDiagnosis
             ),
         ];
     }
+
+    /// <summary>Null if the disk has enough room.</summary>
+    private static string? DescribeDisk(MachineStatus? machine, long databaseBytes) =>
+        machine switch
+        {
+            { IsDiskStalled: true, DiskFreeBytes: var free } => $"waits for room on its disk, which has {(free ?? 0) >> 20} MiB free",
+            { DiskFreeBytes: { } free } when free <= machine.DiskReserveBytes =>
+                $"has only {free >> 20} MiB free, and no room for writes that add data",
+            { DiskFreeBytes: { } free } when free < (ReservesMin * machine.DiskReserveBytes) + databaseBytes =>
+                $"has only {free >> 20} MiB free",
+            _ => null,
+        };
 
     private static Diagnosis Writes(NodeStatus[] nodes)
     {

@@ -1,16 +1,15 @@
 using DistDb.Node.Platform;
+using DistDb.Node.Replication;
 using DistDb.Node.Telemetry;
 
 namespace DistDb.Node.Api.Status;
 
 /// <summary>Reads the state of this node's machine. Thread safe.</summary>
-/// <param name="folder">The folder with the node's files.</param>
-/// <param name="databaseBytes">Returns the total size of the databases.</param>
+/// <param name="node">Has the disk and the databases.</param>
 /// <param name="certificateExpiresAt">Returns when the current certificate expires; null without TLS.</param>
 /// <param name="instruments">The durations of disk syncs.</param>
 internal sealed class MachineMonitor(
-    string folder,
-    Func<long> databaseBytes,
+    ClusterNode node,
     Func<DateTimeOffset?> certificateExpiresAt,
     NodeInstruments instruments,
     TimeProvider time
@@ -35,8 +34,12 @@ internal sealed class MachineMonitor(
                     (_last, _readAt) = (Read(), time.GetTimestamp());
                 }
 
+                var room = node.DiskRoom;
                 return _last with
                 {
+                    DiskFreeBytes = room.IsKnown ? Math.Max(0, room.FreeBytes) : null,
+                    DiskReserveBytes = room.ReserveBytes,
+                    IsDiskStalled = room.IsStalled,
                     Time = time.GetUtcNow(),
                     LogSyncMs = instruments.LogSyncMs,
                 };
@@ -48,12 +51,13 @@ internal sealed class MachineMonitor(
         new()
         {
             Time = time.GetUtcNow(),
-            DiskFreeBytes = Try<long>(() => new DriveInfo(Path.GetFullPath(folder)).AvailableFreeSpace),
+            DiskFreeBytes = null,
             LogSyncMs = instruments.LogSyncMs,
             OpenFiles = Try(HostSystem.Current.CountOpenFiles),
             OpenFilesMax = HostSystem.Current.FindOpenFilesMax(),
             CertificateExpiresAt = certificateExpiresAt(),
-            DatabaseBytes = databaseBytes(),
+            DatabaseBytes = node.DatabaseBytes,
+            LargestWalBytes = node.Storage.LargestWalBytes,
         };
 
     /// <summary>Null if the operating system does not provide the value.</summary>

@@ -6,8 +6,17 @@ internal sealed record MachineStatus
     /// <summary>The node's clock when it created this status, in UTC.</summary>
     public required DateTimeOffset Time { get; init; }
 
-    /// <summary>Free bytes on the disk with the node's files; null if unknown.</summary>
+    /// <summary>Free bytes on the disk with the node's files, without those that checkpoints will need; null if unknown.</summary>
     public required long? DiskFreeBytes { get; init; }
+
+    /// <summary>The free bytes that the node keeps for its log. With less, it has no room for writes that add data.</summary>
+    public long DiskReserveBytes { get; init; }
+
+    /// <summary>Whether the node waits for room to store or apply log entries.</summary>
+    public bool IsDiskStalled { get; init; }
+
+    /// <summary>The size of the largest write-ahead log of a database.</summary>
+    public long LargestWalBytes { get; init; }
 
     /// <summary>Average duration of the last disk syncs of the log in milliseconds; null if there were none since the start.</summary>
     public required double? LogSyncMs { get; init; }

@@ -181,6 +181,14 @@ internal sealed class NodeGauges
             "By"
         );
         Gauge("distdb.database.wal", "Total size of the SQLite write-ahead logs.", () => Sample.Storage.WalBytes, "By");
+        Gauge(
+            "distdb.disk.free",
+            "Free space on the node's disk; absent if unknown.",
+            () => Picture.Machine?.DiskFreeBytes is { } free ? [new(free)] : [],
+            "By"
+        );
+        Gauge("distdb.disk.reserve", "Free space that writes must leave on the node's disk.", () => node.DiskRoom.ReserveBytes, "By");
+        Gauge("distdb.disk.stalled", "1 if log entries wait for room on the node's disk.", () => node.DiskRoom.IsStalled ? 1 : 0);
         Gauge("distdb.databases", "Number of databases.", () => Picture.Databases!.Count);
         Gauge("distdb.databases.open", "Number of open databases.", () => Sample.Storage.OpenDatabases);
         Gauge("distdb.sqlite.memory", "Memory used by SQLite, mostly for page caches.", () => SqliteLibrary.MemoryBytes, "By");

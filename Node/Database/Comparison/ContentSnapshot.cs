@@ -169,6 +169,15 @@ internal sealed class ContentSnapshot(
         }
     }
 
+    /// <summary>Whether it has a read transaction on a database.</summary>
+    public bool HasOpened(string name)
+    {
+        lock (_lock)
+        {
+            return _open.ContainsKey(name);
+        }
+    }
+
     /// <summary>Closes a database, if it is still needed. Its reader gets an error.</summary>
     public void Lose(string name)
     {

@@ -47,7 +47,19 @@ internal sealed class OpenSnapshots(DatabaseCache databases, DatabaseList list)
     public void PreserveRemoved(string name, long index, long timeMs)
     {
         Preserve(name, index, timeMs);
-        foreach (var snapshot in HostSystem.Current.CanRemoveOpenFiles ? [] : _open)
+        if (!HostSystem.Current.CanRemoveOpenFiles)
+        {
+            Lose(name);
+        }
+    }
+
+    /// <summary>Whether a snapshot has a read transaction on a file.</summary>
+    public bool HasOpened(string name) => _open.Any(snapshot => snapshot.HasOpened(name));
+
+    /// <summary>Ends the snapshots' read transactions on a file. Their readers get an error.</summary>
+    public void Lose(string name)
+    {
+        foreach (var snapshot in _open)
         {
             snapshot.Lose(name);
         }

@@ -2,6 +2,7 @@ using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Native;
 using DistDb.Node.Database.Statements;
+using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 using Microsoft.Data.Sqlite;
 
@@ -264,9 +265,17 @@ internal static class DatabaseFile
     {
         var sqlite = source.Sqlite;
         nint target = 0;
+
+        // Also on a lane's thread, whose own writes would wait for room.
+        using var scope = new DiskScope(DiskUse.Temporary);
         try
         {
-            var code = sqlite.Open(copy, out target, Sqlite3.OpenReadWrite | Sqlite3.OpenCreate);
+            var code = sqlite.Open(
+                copy,
+                out target,
+                Sqlite3.OpenReadWrite | Sqlite3.OpenCreate,
+                CountedVfs.NameOf(sqlite, DiskAccount.Of(copy))
+            );
             if (code == Sqlite3.Ok)
             {
                 code = TurnOffSyncs(sqlite, target);
@@ -275,6 +284,11 @@ internal static class DatabaseFile
             if (code == Sqlite3.Ok)
             {
                 code = CopyPages(sqlite, source.Handle, target, cancellationToken);
+            }
+
+            if (CountedVfs.TakeRefusal(code) is { } refusal)
+            {
+                throw new StorageFailedException(refusal, $"The database {source.Path} could not be copied to {copy}.");
             }
 
             if (code != Sqlite3.Ok)

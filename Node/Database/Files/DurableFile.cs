@@ -1,4 +1,5 @@
 using System.Text;
+using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 
 namespace DistDb.Node.Database.Files;
@@ -14,17 +15,18 @@ internal static class DurableFile
         FileSync.Sync(handle, path);
     }
 
-    /// <summary>Writes or replaces a file atomically. File and name are on disk when this returns.</summary>
+    /// <summary>Writes or replaces a file atomically. File and name are on disk when this returns. It waits for room.</summary>
     /// <exception cref="IOException">It cannot be written.</exception>
     public static void Write(string path, string text)
     {
         var draft = path + ".draft";
-        using (var file = new FileStream(draft, FileMode.Create, FileAccess.Write))
+        var bytes = Encoding.UTF8.GetBytes(text);
+        using (new DiskScope(DiskUse.Essential) { Waits = true })
         {
-            file.Write(Encoding.UTF8.GetBytes(text));
-            FileSync.Sync(file);
+            CountedFile.Write(DiskAccount.Of(path), bytes.Length, () => File.WriteAllBytes(draft, bytes));
         }
 
+        Flush(draft);
         FileRemoval.Replace(draft, path);
         FolderSync.Flush(Path.GetDirectoryName(path)!);
     }

@@ -4,6 +4,7 @@ using DistDb.Node.Commands;
 using DistDb.Node.Database.Recomputing;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 using Microsoft.Data.Sqlite;
 
@@ -178,6 +179,17 @@ internal sealed class ImportedFile
         {
             DatabaseFile.Delete(rewritten);
         }
+    }
+
+    /// <summary>Checks that the disk has room to import a file, as far as its size is known.</summary>
+    /// <param name="folder">Where it is stored.</param>
+    /// <param name="byteCount">The size of the file, or the bytes known so far.</param>
+    /// <param name="arrivedCount">Bytes of it that are already on the disk.</param>
+    /// <exception cref="DiskFullException">It does not fit.</exception>
+    public static void RequireRoom(string folder, long byteCount, long arrivedCount)
+    {
+        // It exists twice at any time: first with its rewritten copy, then as a staging database and a draft.
+        DiskAccount.Of(folder).Require((2 * Math.Min(byteCount, long.MaxValue / 4)) - arrivedCount);
     }
 
     /// <summary>Rewrites the file, and syncs the copy while it grows. One sync of gigabytes would delay those of the log.</summary>

@@ -1,5 +1,7 @@
 using DistDb.Data.Core;
 using DistDb.Node.Database.Native;
+using DistDb.Node.Database.Statements;
+using DistDb.Node.Disk;
 using Microsoft.Data.Sqlite;
 using SQLitePCL;
 
@@ -7,7 +9,7 @@ namespace DistDb.Node.Database.Files;
 
 /// <summary>
 /// Plain SQLite connections for files that are exported or imported, without the clock and the rules of the running databases. Errors are
-/// <see cref="SqliteException"/>s.
+/// <see cref="SqliteException"/>s, or <see cref="DiskFullException"/>s.
 /// </summary>
 internal static class PlainSqlite
 {
@@ -27,6 +29,7 @@ internal static class PlainSqlite
                 DataSource = path,
                 Mode = mode,
                 Pooling = false,
+                Vfs = CountedVfs.NameOf(SqliteLibrary.Bundled.Api, DiskAccount.Of(path)),
             }.ToString()
         );
         try
@@ -65,7 +68,15 @@ internal static class PlainSqlite
             command.Parameters.AddWithValue("$file", file);
         }
 
-        command.ExecuteNonQuery();
+        try
+        {
+            command.ExecuteNonQuery();
+        }
+        catch (SqliteException e) when (e.SqliteErrorCode == SqliteErrors.Full)
+        {
+            // Only this thread knows why.
+            throw (Exception?)DiskScope.TakeRefusal() ?? e;
+        }
     }
 
     /// <summary>Returns the first column of a query's rows, without a time limit.</summary>

@@ -1,6 +1,7 @@
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Statements;
+using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 
 namespace DistDb.Node.Database.Files;
@@ -64,7 +65,8 @@ internal static class StagedFile
             var last = after;
             while (pieces.Step())
             {
-                RandomAccess.Write(file, pieces.Blob(2), pieces.Integer(1));
+                var (bytes, position) = (pieces.Blob(2), pieces.Integer(1));
+                CountedFile.Write(connection.Disk, bytes.Length, () => RandomAccess.Write(file, bytes, position));
                 last = pieces.Integer(0);
             }
 
@@ -77,7 +79,8 @@ internal static class StagedFile
                 $"The uploaded file {path} could not be written: {e.Message} The database is unchanged. Check the "
                     + "free disk space, then start the node again.",
                 SqliteErrors.Full,
-                e.Message
+                e.Message,
+                refusal: e as DiskFullException
             );
         }
     }

@@ -3,8 +3,8 @@ using System.Runtime.InteropServices;
 namespace DistDb.Node.Database.Native;
 
 /// <summary>
-/// A copy of SQLite's default virtual file system (VFS) whose clock returns the time of the current log entry. Every form of <c>'now'</c>
-/// uses this clock: in statements, column defaults and triggers.
+/// The clock of the writers' virtual file system (VFS). It returns the time of the current log entry. Every form of <c>'now'</c> uses this
+/// clock: in statements, column defaults and triggers.
 /// </summary>
 internal static unsafe class EntryTimeVfs
 {
@@ -22,19 +22,11 @@ internal static unsafe class EntryTimeVfs
     /// </summary>
     public static void SetClock(long unixMs) => _unixMs = unixMs;
 
-    /// <summary>Registers the VFS with a library.</summary>
-    /// <returns>The name to open a database with.</returns>
-    public static byte* Register(Sqlite3 sqlite)
+    /// <summary>Gives a VFS this clock.</summary>
+    public static void Install(Sqlite3.Vfs* vfs)
     {
-        var vfs = IncrementalSync.Wrap(sqlite.sqlite3_vfs_find(null));
-        vfs->Next = 0;
-        vfs->Name = (byte*)Marshal.StringToCoTaskMemUTF8("distdb");
         vfs->CurrentTime = &CurrentTime;
         vfs->CurrentTimeInt64 = &CurrentTimeInt64;
-        var code = sqlite.sqlite3_vfs_register(vfs, 0);
-        return code == Sqlite3.Ok
-            ? vfs->Name
-            : throw new InvalidOperationException($"SQLite did not register the entry time file system (code {code}).");
     }
 
     [UnmanagedCallersOnly]

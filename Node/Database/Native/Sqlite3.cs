@@ -46,6 +46,8 @@ internal sealed unsafe class Sqlite3(nint library)
     public readonly delegate* unmanaged<Vfs*, int, int> sqlite3_vfs_register = (delegate* unmanaged<Vfs*, int, int>)Export(library);
     public readonly delegate* unmanaged<byte*, nint*, int, byte*, int> sqlite3_open_v2 =
         (delegate* unmanaged<byte*, nint*, int, byte*, int>)Export(library);
+    public readonly delegate* unmanaged<byte*, nint> sqlite3_database_file_object = (delegate* unmanaged<byte*, nint>)Export(library);
+    public readonly delegate* unmanaged<nint, int> sqlite3_db_cacheflush = (delegate* unmanaged<nint, int>)Export(library);
     public readonly delegate* unmanaged<nint, int> sqlite3_close_v2 = (delegate* unmanaged<nint, int>)Export(library);
     public readonly delegate* unmanaged<nint, void> sqlite3_interrupt = (delegate* unmanaged<nint, void>)Export(library);
 
@@ -219,9 +221,10 @@ internal sealed unsafe class Sqlite3(nint library)
     }
 
     /// <summary>Opens a file; see <c>sqlite3_open_v2</c>.</summary>
-    public int Open(string path, out nint database, int flags, byte* vfs = null)
+    public int Open(string path, out nint database, int flags, string? vfsName = null)
     {
         fixed (byte* text = Encoding.UTF8.GetBytes(path + "\0"))
+        fixed (byte* vfs = vfsName is null ? null : Encoding.UTF8.GetBytes(vfsName + "\0"))
         fixed (nint* opened = &database)
         {
             return sqlite3_open_v2(text, opened, flags, vfs);

@@ -25,6 +25,9 @@ internal sealed class ReadPool : IDisposable
     private readonly CancellationTokenSource _dropped = new();
     private Connection? _watch;
     private volatile CancellationTokenSource _closing = new();
+
+    // Cancelled to end the reads that began before the last MarkReads.
+    private CancellationTokenSource _outdated = new();
     private volatile bool _disposed;
     private volatile bool _isReplaced;
 
@@ -68,6 +71,14 @@ internal sealed class ReadPool : IDisposable
         TimeSpan limit,
         CancellationToken cancellationToken
     ) => (onlyCompiles ? _options.CompilerThreads : _options.QueryThreads).EnterAsync(share ?? _path, limit, cancellationToken);
+
+    /// <summary>The error for a read that was ended, so that the write-ahead log can restart.</summary>
+    public static Failure Outdated { get; } =
+        new(
+            FailureCode.Overloaded,
+            "The read was ended, because so much was written to the database beside running reads that its write-ahead log became too "
+                + "large. Nothing was changed; begin it again, or read less at a time."
+        );
 
     /// <summary>
     /// Runs a query on the calling thread as soon as a connection is free, or finds that the statement is not a query. For results of more
@@ -232,6 +243,28 @@ internal sealed class ReadPool : IDisposable
         }
     }
 
+    /// <summary>Returns an action that ends the queries and read transactions which have begun by now, with <see cref="Outdated"/>.</summary>
+    internal Action MarkReads()
+    {
+        var queries = Interlocked.Exchange(ref _outdated, new());
+        List<ReadSnapshot> snapshots;
+        lock (_snapshots)
+        {
+            snapshots = [.. _snapshots];
+        }
+
+        return () =>
+        {
+            // Not on this thread, which would run the continuations of the cancelled queries.
+            _ = queries.CancelAsync();
+            foreach (var snapshot in snapshots)
+            {
+                snapshot.Close(Outdated with { Code = FailureCode.TransactionLost });
+                Forget(snapshot);
+            }
+        };
+    }
+
     /// <summary>Runs an action that drops the database. Running and waiting queries fail with <see cref="Dropped"/>.</summary>
     internal void RunDrop(Action action)
     {
@@ -295,7 +328,9 @@ internal sealed class ReadPool : IDisposable
 
             Take(ref reader);
             ReadOutcome outcome;
+            var outdated = Volatile.Read(ref _outdated).Token;
             using (stop.UnsafeRegister(static r => ((DatabaseReader)r!).Interrupt(), reader))
+            using (outdated.UnsafeRegister(static r => ((DatabaseReader)r!).Interrupt(), reader))
             {
                 outcome = reader.Begin(statement, limits, Left(limits.Time, started), stop);
             }
@@ -303,14 +338,14 @@ internal sealed class ReadPool : IDisposable
             switch (outcome)
             {
                 case ReadOutcome.RowsBegun { Rest: var rest }:
-                    rest.Lend(Left(limits.Time, started), () => GiveBack(reader, free), ClosingFailure, client, _closing.Token);
+                    rest.Lend(Left(limits.Time, started), () => GiveBack(reader, free), ClosingFailure, client, _closing.Token, outdated);
                     rest.Threads = (_options.QueryThreads, limits.Memory?.Share ?? _path);
                     isLent = true;
                     break;
                 case ReadOutcome.Failed:
                     // SQLite does not always report an interrupt.
                     stop.ThrowIfCancellationRequested();
-                    break;
+                    return outdated.IsCancellationRequested ? new ReadOutcome.Failed(Outdated) : outcome;
             }
 
             return outcome;

@@ -18,6 +18,7 @@ internal sealed class RowCursor : IDisposable
     private CancellationTokenSource? _stop;
     private CancellationToken _client;
     private CancellationToken _closing;
+    private CancellationToken _outdated;
     private Func<Failure>? _closingFailure;
     private Action? _giveBack;
 
@@ -29,8 +30,8 @@ internal sealed class RowCursor : IDisposable
     }
 
     /// <summary>
-    /// Cancelled when the time limit is over, the client has disconnected, or the database file is about to be dropped or replaced. Callers
-    /// must not wait for anything else while they hold this cursor.
+    /// Cancelled when the time limit is over, the client has disconnected, the write-ahead log is too large, or the database file is about
+    /// to be dropped or replaced. Callers must not wait for anything else while they hold this cursor.
     /// </summary>
     public CancellationToken Stopped => _stop!.Token;
 
@@ -84,12 +85,21 @@ internal sealed class RowCursor : IDisposable
     /// <param name="closingFailure">Returns why the pool is closing.</param>
     /// <param name="client">Cancelled when the client has disconnected.</param>
     /// <param name="closing">Cancelled when the pool needs all connections back.</param>
-    internal void Lend(TimeSpan left, Action giveBack, Func<Failure> closingFailure, CancellationToken client, CancellationToken closing)
+    /// <param name="outdated">Cancelled when the write-ahead log must restart.</param>
+    internal void Lend(
+        TimeSpan left,
+        Action giveBack,
+        Func<Failure> closingFailure,
+        CancellationToken client,
+        CancellationToken closing,
+        CancellationToken outdated
+    )
     {
+        _outdated = outdated;
         _client = client;
         _closing = closing;
         _closingFailure = closingFailure;
-        _stop = CancellationTokenSource.CreateLinkedTokenSource(client, closing);
+        _stop = CancellationTokenSource.CreateLinkedTokenSource(client, closing, outdated);
         _stop.CancelAfter(left);
         _reader.SetLimit(Timeout.InfiniteTimeSpan, _stop.Token);
         _giveBack = giveBack;
@@ -98,8 +108,8 @@ internal sealed class RowCursor : IDisposable
     private Failure StopFailure()
     {
         _client.ThrowIfCancellationRequested();
-        return _closing.IsCancellationRequested
-            ? _closingFailure!()
+        return _closing.IsCancellationRequested ? _closingFailure!()
+            : _outdated.IsCancellationRequested ? ReadPool.Outdated
             : new(
                 FailureCode.Timeout,
                 "The time limit was reached before the client had read all rows; request fewer rows (WHERE, "

@@ -1,5 +1,6 @@
 using DistDb.Node.Commands;
-using DistDb.Node.Database.Files;
+using DistDb.Node.Database.Native;
+using DistDb.Node.Disk;
 
 namespace DistDb.Node.Database.Statements;
 
@@ -89,6 +90,21 @@ internal static class SqliteErrors
             CorruptVirtualTable
         );
 
+    /// <summary>The error for a client whose request does not fit on a disk.</summary>
+    public static Failure DiskFull(DiskFullException refusal) =>
+        new(
+            FailureCode.DiskFull,
+            $"{refusal.Message} Nothing was changed; "
+                + refusal.Use switch
+                {
+                    DiskUse.Temporary => "use another node, or make room: delete rows, drop tables or databases, or add disk space.",
+                    DiskUse.Write => "write less, or make room: delete rows, drop tables or databases, or add disk space.",
+                    DiskUse.Cleanup => "delete fewer rows at a time, drop a table or database, or add disk space.",
+                    _ => "use another node, or add disk space.",
+                },
+            Full
+        );
+
     /// <summary>Whether an error is about the statement or the file's content, not about the disk or the memory.</summary>
     public static bool BlamesStatement(int code) =>
         code == CorruptVirtualTable || (code & 0xff) is Error or Internal or TooBig or Constraint or Mismatch;
@@ -122,7 +138,7 @@ internal static class SqliteErrors
             12 /* NOTFOUND */
             => Cause.Statement,
 
-            // Also for an AUTOINCREMENT key at its maximum, and for temporary files. A write to the disk tells them apart.
+            // Also for an AUTOINCREMENT key at its maximum. The VFS knows whether it has refused a write.
             Full => Cause.Either,
 
             // Within a statement, SQLite opens only temporary files.
@@ -170,17 +186,14 @@ internal static class SqliteErrors
         }
 
         var message = connection.ErrorMessage;
-        if (
-            cause is Cause.FileSystem or Cause.Damage
-            || (cause == Cause.Either && !connection.Limit.IsBounded)
-            || (code == Full && !DiskProbe.HasRoom(connection.Path))
-        )
+        if (cause is Cause.FileSystem or Cause.Damage || (cause == Cause.Either && !connection.Limit.IsBounded))
         {
             throw connection.StorageFailed(code);
         }
 
         return (code & 0xff) switch
         {
+            _ when CountedVfs.TakeRefusal(code) is { } noRoom => DiskFull(noRoom),
             Constraint => new(FailureCode.Constraint, message, code),
             Interrupt => Interrupted,
             TooBig => new(

@@ -31,6 +31,8 @@ internal sealed class DatabaseWriter : IDisposable
     private readonly ChangeLog _changeLog;
     private readonly WriterSchema _schema;
     private readonly WriterTransaction _transaction;
+    private readonly SizeLimit _size;
+    private readonly WriteRoom _room;
     private readonly FileCompactor _compactor;
     private readonly WriteSavepoint _savepoint;
     private readonly InteractiveStatementExecutor _interactive;
@@ -69,7 +71,10 @@ internal sealed class DatabaseWriter : IDisposable
         _schema = new(connection, _cache, _changes, foreignKeys);
         _state = new(connection);
         _changeLog = new(connection, _changes);
-        _transaction = new(connection);
+        Wal = new(connection);
+        _transaction = new(connection, Wal);
+        _size = new(connection, options.DatabaseBytesMax);
+        _room = new(connection, _transaction, _size);
         _compactor = new(connection, _transaction, options.FreePercentMax);
         _savepoint = new(connection, _transaction, _schema, _changes, _changeLog);
         var statements = new StatementExecutor(
@@ -91,7 +96,7 @@ internal sealed class DatabaseWriter : IDisposable
             statements,
             _interactive,
             options.ResultBytesMax,
-            options.DatabaseBytesMax
+            _size
         );
     }
 
@@ -106,8 +111,8 @@ internal sealed class DatabaseWriter : IDisposable
 
     /// <summary>
     /// Whether the whole entry was rolled back, including earlier writes, because the last write failed: with a timeout during a change,
-    /// <c>ON CONFLICT ROLLBACK</c> or <c>RAISE(ROLLBACK)</c>, after changing many pages, or in an entry that has written to a virtual
-    /// table. The caller must call <see cref="Rollback"/> and execute the entry again without that write.
+    /// <c>ON CONFLICT ROLLBACK</c> or <c>RAISE(ROLLBACK)</c>, after changing many pages, for lack of room, or in an entry that has
+    /// written to a virtual table. The caller must call <see cref="Rollback"/> and execute the entry again without that write.
     /// </summary>
     public bool TransactionLost => _begun && !_connection.InTransaction;
 
@@ -116,6 +121,9 @@ internal sealed class DatabaseWriter : IDisposable
 
     /// <summary>Whether the last commit contains changes for clients that follow them.</summary>
     internal bool HasChanges => _changeLog.HasChanges;
+
+    /// <summary>The state of its write-ahead log.</summary>
+    internal WriteAheadLog Wal { get; }
 
     /// <summary>In the cluster's file: its content.</summary>
     internal ClusterState? Cluster { get; }
@@ -234,7 +242,17 @@ internal sealed class DatabaseWriter : IDisposable
     public WriteOutcome Execute(WriteCommand command, int ordinal, WriteRights rights, TimeSpan limit)
     {
         RequireEntry();
-        var outcome = _writes.Execute(_entry, command, ordinal, rights, limit);
+        WriteOutcome outcome = null!;
+        if (command.Operation is not null)
+        {
+            // Operations write only a few rows, and the operator needs them most when the disk is full.
+            _ = Run();
+        }
+        else if (_room.Run(rights, Run) is { } refusal)
+        {
+            return new WriteOutcome.Failed(refusal);
+        }
+
         if (outcome is WriteOutcome.Succeeded { Effect: var effect })
         {
             _executed.Add(new(command, effect));
@@ -242,6 +260,11 @@ internal sealed class DatabaseWriter : IDisposable
         }
 
         return outcome;
+
+        long? Run() =>
+            (outcome = _writes.Execute(_entry, command, ordinal, rights, limit)) is WriteOutcome.Succeeded
+                ? WriteSize.Of(command.Statements)
+                : null;
     }
 
     /// <summary>
@@ -262,7 +285,7 @@ internal sealed class DatabaseWriter : IDisposable
             return null;
         }
 
-        var failure = _session.Resume(transaction, _version, rights, limit);
+        var failure = InSession(rights, () => new(null, _session.Resume(transaction, _version, rights, limit))).Failure;
         try
         {
             Restore(_entry.Index);
@@ -328,8 +351,13 @@ internal sealed class DatabaseWriter : IDisposable
         var outcome = _writes.Replay(_entry, write, ordinal, collectRows, interruption);
         NoteChange();
         interruption.ThrowIfCancellationRequested();
-        return outcome;
+
+        // An extension may have hidden the error. Then the outcome is not the write's, and must not count as a divergence.
+        return _connection.WasRefused ? throw _connection.StorageFailed(SqliteErrors.Full) : outcome;
     }
+
+    /// <inheritdoc cref="WriteRoom.Flush"/>
+    internal void PrepareCommit() => _room.Flush();
 
     /// <summary>Commits a change that is not part of the content, and so belongs to no entry.</summary>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
@@ -424,8 +452,8 @@ internal sealed class DatabaseWriter : IDisposable
     }
 
     /// <summary>Copies committed changes from SQLite's write-ahead log into the database file, and syncs it.</summary>
-    /// <returns>The last entry that now survives a power failure. Null if readers prevented a complete checkpoint, or another program is
-    /// doing one: try again later.</returns>
+    /// <returns>The last entry that now survives a power failure. Null if readers or a full disk prevented a complete checkpoint, or
+    /// another program is doing one: try again later.</returns>
     /// <exception cref="InvalidOperationException">An entry is open.</exception>
     /// <exception cref="DatabaseTamperedException">Another program has changed the file.</exception>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
@@ -436,13 +464,23 @@ internal sealed class DatabaseWriter : IDisposable
 
         // SQLite does not allow it within a transaction.
         _transaction.Rollback();
-        var isWhole = _connection.Checkpoint();
+        var isWhole = Wal.Checkpoint();
         _transaction.Begin();
         return isWhole ? AppliedIndex : null;
     }
 
+    /// <inheritdoc cref="WriteAheadLog.Restart"/>
+    internal void RestartWal(Func<Action>? markReads)
+    {
+        RequireNoEntry();
+        _transaction.Rollback();
+        Wal.Restart(markReads);
+        _transaction.Begin();
+    }
+
     /// <summary>
     /// Returns free pages of the file to the operating system for a few milliseconds, if there are many or a client requested it.
+    /// Also truncates a write-ahead log that is larger than it needs to be.
     /// </summary>
     /// <returns>Whether there was something to do.</returns>
     /// <exception cref="InvalidOperationException">An entry is open.</exception>
@@ -451,17 +489,20 @@ internal sealed class DatabaseWriter : IDisposable
     public bool Compact()
     {
         RequireNoEntry();
-        if (_session.IsActive || !_connection.InTransaction || !_compactor.IsDue())
+        if (_session.IsActive || !_connection.InTransaction)
         {
             // An interactive transaction would have to be executed again.
             return false;
         }
 
-        _compactor.Run();
+        var isBusy = _compactor.IsDue() && _compactor.Run();
+        if (isBusy || Wal.HasUnusedSpace)
+        {
+            // This makes the files smaller. After many steps at once, it would pause the writes for long.
+            _ = Checkpoint();
+        }
 
-        // This makes the file smaller. After many steps at once, it would pause the writes for long.
-        _ = Checkpoint();
-        return true;
+        return isBusy;
     }
 
     /// <summary>
@@ -474,14 +515,16 @@ internal sealed class DatabaseWriter : IDisposable
     /// <param name="limit">The time limit of the statement.</param>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public StepOutcome Step(InteractiveTransaction transaction, Statement statement, WriteRights rights, TimeSpan limit) =>
-        Resume(transaction, rights, limit) ?? _session.Step(statement, rights, _begun ? _onEntryMax : limit, _begun);
+        InSession(rights, () =>
+            Resume(transaction, rights, limit) ?? _session.Step(statement, rights, _begun ? _onEntryMax : limit, _begun)
+        );
 
     /// <summary>On the leader, returns the parameters and columns of a statement without executing it.</summary>
     /// <returns>The result is a <see cref="StatementDescription"/>.</returns>
     /// <inheritdoc cref="Step" path="/param"/>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public StepOutcome Describe(InteractiveTransaction transaction, Statement statement, WriteRights rights, TimeSpan limit) =>
-        Resume(transaction, rights, limit) ?? _session.Describe(statement);
+        InSession(rights, () => Resume(transaction, rights, limit) ?? _session.Describe(statement));
 
     /// <summary>Rolls back the effects of the current interactive transaction, if there is one, until it continues.</summary>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
@@ -493,6 +536,7 @@ internal sealed class DatabaseWriter : IDisposable
         _begun = false;
         _cache.Dispose();
         _writes.Dispose();
+        _size.Dispose();
         Cluster?.Dispose();
         History?.Dispose();
         _state.Dispose();
@@ -527,6 +571,26 @@ internal sealed class DatabaseWriter : IDisposable
         _transaction.Begin();
         _state.Read();
         Cluster?.Read();
+    }
+
+    /// <summary>Executes statements of an interactive transaction. If they do not fit, the transaction is over.</summary>
+    private StepOutcome InSession(WriteRights rights, Func<StepOutcome> run)
+    {
+        StepOutcome outcome = default!;
+        _size.Impose();
+        if (_room.Run(rights, Run) is not { } refusal)
+        {
+            return outcome;
+        }
+
+        _session.End();
+        return new(null, refusal with { Detail = $"{refusal.Detail} The transaction was rolled back." }, IsOver: true);
+
+        long? Run()
+        {
+            outcome = run();
+            return null;
+        }
     }
 
     /// <summary>Makes the effects of a transaction present. Returns null, or the outcome of its request if that is not possible.</summary>

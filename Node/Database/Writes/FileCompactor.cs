@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using DistDb.Node.Disk;
 
 namespace DistDb.Node.Database.Writes;
 
@@ -22,25 +23,40 @@ internal sealed class FileCompactor(Connection connection, WriterTransaction tra
     /// <summary>Returns all free pages as soon as possible, however few they are.</summary>
     public void Request() => _isRunning = true;
 
-    /// <summary>Whether there is something to do.</summary>
+    /// <summary>Whether there is something to do. On a disk that is nearly full, the share of free pages does not matter.</summary>
     public bool IsDue()
     {
         var free = Read(_countFree);
-        _isRunning = free > 0 && (_isRunning || (free >= FreePagesMin && free * 100 > Read(_countAll) * freePercentMax));
+        var percentMax = connection.Disk.Room.BytesFor(DiskUse.Temporary) > 0 ? freePercentMax : 0;
+        _isRunning = free > 0 && (_isRunning || (free >= connection.Disk.Scale(FreePagesMin) && free * 100 > Read(_countAll) * percentMax));
         return _isRunning;
     }
 
     /// <summary>Returns free pages for a few milliseconds. No entry is open.</summary>
-    public void Run()
+    /// <returns>False if the disk has no room even for that.</returns>
+    public bool Run()
     {
-        var started = Stopwatch.GetTimestamp();
-        while (Read(_countFree) > 0 && Stopwatch.GetElapsedTime(started) < _stepMax)
+        var (started, fits) = (Stopwatch.GetTimestamp(), true);
+        using (new DiskScope(DiskUse.Replay))
         {
-            _release.Run();
+            try
+            {
+                while (Read(_countFree) > 0 && Stopwatch.GetElapsedTime(started) < _stepMax)
+                {
+                    _release.Run();
+                }
+
+                transaction.Commit();
+            }
+            catch (StorageFailedException e) when (e.IsDiskFull)
+            {
+                transaction.Rollback();
+                fits = false;
+            }
         }
 
-        transaction.Commit();
         transaction.Begin();
+        return fits;
     }
 
     public void Dispose()

@@ -107,6 +107,13 @@ internal sealed class InteractiveSession(
             return;
         }
 
+        End();
+    }
+
+    /// <summary>Rolls back the transaction that is present, or ends one whose SQLite transaction was rolled back.</summary>
+    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
+    public void End()
+    {
         _current = null;
         savepoint.Rollback();
         interactive.ClearSavepoints();

@@ -25,18 +25,52 @@ internal sealed class SizeLimit(Connection connection, long bytesMax) : IDisposa
         """
     );
 
-    /// <summary>The size before a write; null if it is not limited. The node's own writes and restores are not.</summary>
+    /// <summary>The error for a write that was stopped while it grew.</summary>
+    public Failure Exceeded =>
+        new(
+            FailureCode.TooLarge,
+            $"The database would grow beyond its limit of {bytesMax} bytes (--max-database). Nothing was changed; write less, or delete "
+                + "rows or drop tables first."
+        );
+
+    /// <summary>Begins to limit a write. Returns the size before it; null if it is not limited, like restores and the node's own.</summary>
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
-    public long? MeasureBefore(WriteCommand write) =>
-        bytesMax == 0 || write.Client is null || DatabaseName.IsStaging(write.Database) ? null : Measure();
+    public long? Begin(WriteCommand write)
+    {
+        if (bytesMax == 0 || write.Client is null || DatabaseName.IsStaging(write.Database))
+        {
+            return null;
+        }
+
+        Impose();
+        return Measure();
+    }
+
+    /// <summary>
+    /// Until <see cref="Lift"/>, stops statements as soon as they write a page that no write within the limit needs. <see cref="Check"/>
+    /// alone would let them fill the disk first.
+    /// </summary>
+    /// <exception cref="StorageFailedException">The file cannot be read.</exception>
+    public void Impose()
+    {
+        if (bytesMax > 0)
+        {
+            connection.Meter.DatabaseBytesMax = connection.Meter.CommittedBytes + Read(_internalBytes) + (2 * bytesMax);
+        }
+    }
+
+    /// <summary>Lets the database grow again, for example by its change feed.</summary>
+    public void Lift() => connection.Meter.DatabaseBytesMax = long.MaxValue;
 
     /// <summary>Checks the size after the statements of a write.</summary>
-    /// <param name="before">The result of <see cref="MeasureBefore"/>.</param>
+    /// <param name="before">The result of <see cref="Begin"/>.</param>
     /// <param name="onlyDeletes">Whether the statements only read, delete and drop.</param>
     /// <returns>Why the write must fail, or null.</returns>
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
     public Failure? Check(long before, bool onlyDeletes)
     {
+        Lift();
+
         // Deletes may need space, for example in a full-text index. But their triggers must not be a way around the limit.
         var after = Measure();
         return after <= (onlyDeletes ? Math.Max(2 * bytesMax, before) : bytesMax)

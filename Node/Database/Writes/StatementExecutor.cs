@@ -2,6 +2,7 @@ using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Changes;
 using DistDb.Node.Database.Statements;
+using DistDb.Node.Disk;
 
 namespace DistDb.Node.Database.Writes;
 
@@ -139,9 +140,21 @@ internal sealed class StatementExecutor(
         AlterTableCheck? alterTable;
         _summaries.Add(prepared.Summary);
         OnlyReads &= kind == StatementKind.Read;
-        OnlyDeletes = OnlyDeletes && (kind == StatementKind.Read || FreesSpace(prepared.Summary, statement.Sql));
+        var freesSpace = kind != StatementKind.Read && FreesSpace(prepared.Summary, statement.Sql);
+        OnlyDeletes &= kind == StatementKind.Read || freesSpace;
+        var disk = DiskScope.Current;
+        disk.Use = disk.Use is DiskUse.Write or DiskUse.Cleanup ? (OnlyDeletes ? DiskUse.Cleanup : DiskUse.Write) : disk.Use;
+
+        // Overwriting the freed pages needs as much space in the write-ahead log, so a full disk could not drop a large table.
+        var sparesDisk = freesSpace && disk.BytesLeft(connection.Disk, DiskUse.Temporary) < connection.Meter.CommittedBytes;
         try
         {
+            if (sparesDisk)
+            {
+                connection.OverwriteFreedPages(false);
+                compactor.Request();
+            }
+
             if (FindRefusal(kind, statement.Sql, isTransaction, rights) is { } refusal)
             {
                 return refusal;
@@ -197,6 +210,10 @@ internal sealed class StatementExecutor(
         finally
         {
             prepared.Release();
+            if (sparesDisk)
+            {
+                connection.OverwriteFreedPages(true);
+            }
         }
 
         if (inserted is not null && (rights.FindsKeys || statement.ExpectedKeys is not null))
@@ -218,7 +235,7 @@ internal sealed class StatementExecutor(
             _ = new SchemaCompiler(connection).FindReadError(table);
         }
 
-        if (connection.Limit.IsBounded && !FreesSpace(prepared.Summary, statement.Sql))
+        if (connection.Limit.IsBounded && !freesSpace)
         {
             failure ??= CheckNewSchema(prepared.Summary, statement.Sql);
         }

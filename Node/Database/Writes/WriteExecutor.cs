@@ -11,7 +11,7 @@ namespace DistDb.Node.Database.Writes;
 /// <param name="operations">Null unless this is the cluster's file, which alone gets operations.</param>
 /// <param name="interactive">Executes statements of interactive transactions.</param>
 /// <param name="resultBytesMax">Maximum result bytes of a client's write.</param>
-/// <param name="databaseBytesMax">Maximum size of the database; 0 for no limit.</param>
+/// <param name="size">Limits the size of the database.</param>
 internal sealed class WriteExecutor(
     Connection connection,
     WriterTransaction transaction,
@@ -20,12 +20,11 @@ internal sealed class WriteExecutor(
     StatementExecutor statements,
     InteractiveStatementExecutor interactive,
     long resultBytesMax,
-    long databaseBytesMax
+    SizeLimit size
 ) : IDisposable
 {
     private readonly IdempotencyStore _requests = new(connection);
     private readonly ReceiptStore _receipts = new(connection);
-    private readonly SizeLimit _size = new(connection, databaseBytesMax);
 
     /// <inheritdoc cref="DatabaseWriter.Execute"/>
     public WriteOutcome Execute(EntryContext entry, WriteCommand command, int ordinal, WriteRights rights, TimeSpan limit)
@@ -117,7 +116,6 @@ internal sealed class WriteExecutor(
     {
         _requests.Dispose();
         _receipts.Dispose();
-        _size.Dispose();
     }
 
     /// <summary>The stored result for a write's idempotency key; null if it has none, or a new one.</summary>
@@ -187,7 +185,7 @@ internal sealed class WriteExecutor(
 
     private WriteOutcome ExecuteStatements(EntryContext entry, WriteCommand command, int ordinal, WriteRights rights, TimeSpan limit)
     {
-        var bytesBefore = _size.MeasureBefore(command);
+        var bytesBefore = size.Begin(command);
         savepoint.Begin(entry, ordinal, command);
         statements.SetLimits(limit, resultBytesMax, rights);
         var results = new StatementResult[command.Statements.Count];
@@ -211,7 +209,7 @@ internal sealed class WriteExecutor(
             return new WriteOutcome.Failed(InteractiveTransaction.Irreproducible);
         }
 
-        var tooLarge = (bytesBefore is { } before ? _size.Check(before, statements.OnlyDeletes) : null)
+        var tooLarge = (bytesBefore is { } before ? size.Check(before, statements.OnlyDeletes) : null)
             ?? Remember(entry, command, command.Interactive is null ? results : [], DatabaseOptions.RememberedBytesMax);
         if (tooLarge is not null)
         {

@@ -8,18 +8,12 @@ namespace DistDb.Node.Database.Writes;
 /// program can change the content. It is interrupted only by a commit, a rollback or a checkpoint, and <see cref="Begin"/> checks
 /// afterwards whether another program has written to the file.
 /// </summary>
-internal sealed class WriterTransaction(Connection connection) : IDisposable
+internal sealed class WriterTransaction(Connection connection, WriteAheadLog wal) : IDisposable
 {
     private readonly InternalStatement _begin = connection.CreateInternal("BEGIN IMMEDIATE");
     private readonly InternalStatement _commit = connection.CreateInternal("COMMIT");
     private readonly InternalStatement _rollback = connection.CreateInternal("ROLLBACK");
     private readonly InternalStatement _readDataVersion = connection.CreateInternal("PRAGMA data_version");
-
-    /// <summary>
-    /// The pages in the write-ahead log at which a commit also does a checkpoint, which delays it. With SQLite's default of 1,000, that is
-    /// more than one write in a hundred. It is random, so that not all nodes do it at the same entry: then no majority would be fast.
-    /// </summary>
-    private readonly int _checkpointPages = Random.Shared.Next(3_000, 5_000);
 
     private long? _dataVersion;
     private bool _isOpen;
@@ -65,18 +59,14 @@ internal sealed class WriterTransaction(Connection connection) : IDisposable
         }
 
         _dataVersion = version;
+        connection.OnTransactionBegun();
     }
 
     public void Commit()
     {
         _commit.Run();
         _isOpen = false;
-
-        // SQLite's automatic checkpoints would ignore a failed sync.
-        if (connection.WalPageCount >= _checkpointPages)
-        {
-            _ = connection.Checkpoint();
-        }
+        wal.Committed();
     }
 
     /// <summary>Rolls it back, unless SQLite has already done that by itself, for example because the disk is full.</summary>
@@ -85,7 +75,9 @@ internal sealed class WriterTransaction(Connection connection) : IDisposable
         if (connection.InTransaction)
         {
             _rollback.Run();
-            _isOpen = false;
+
+            // After a refused write, SQLite discards its cache also in this rollback; see Begin.
+            _isOpen = connection.WasRefused;
         }
     }
 

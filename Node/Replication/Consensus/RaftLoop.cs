@@ -18,6 +18,7 @@ namespace DistDb.Node.Replication.Consensus;
 /// <item>Send the messages that depend on what was written.</item>
 /// <item>Report the write to the core, and the rest of the commit index to the scheduler.</item>
 /// </list>
+/// <para>Entries reach the core only if the log has room for them, because after that, they cannot be refused.</para>
 /// <para>If the disk fails, the loop ends and the node stops. After a failed sync, the state of the file is unknown until it is read again,
 /// so a retry would not be safe.</para>
 /// </summary>
@@ -34,6 +35,9 @@ internal sealed class RaftLoop : IDisposable
 
     // If the next entry arrives sooner after a sync, it was probably waiting in the socket.
     private static readonly TimeSpan _idleDiskMin = TimeSpan.FromMicroseconds(100);
+
+    // After the log had no room for entries, it takes none for this long. Then the leader sends them again.
+    private const long FullMs = 1000;
 
     private readonly RaftNode _core;
     private readonly RaftStorage _storage;
@@ -54,6 +58,10 @@ internal sealed class RaftLoop : IDisposable
     private ClusterView _view;
     private long _commitIndex;
     private long _trimTo;
+    private long _fullUntilMs = long.MinValue;
+
+    // The bytes of the entries that the core has got in this pass.
+    private long _unwrittenBytes;
 
     // The timestamp at which the last append ended, if it was fast; otherwise 0.
     private long _fastSyncEndedAt;
@@ -103,6 +111,9 @@ internal sealed class RaftLoop : IDisposable
     }
 
     public Leadership Leadership => Volatile.Read(ref _leadership);
+
+    /// <summary>Whether the log has just had no room for entries, and takes none now.</summary>
+    public bool IsFull => _time.GetTickMs() < Interlocked.Read(ref _fullUntilMs);
 
     /// <summary>The last committed entry.</summary>
     public LogIndex CommitIndex => new(Interlocked.Read(ref _commitIndex));
@@ -253,7 +264,7 @@ internal sealed class RaftLoop : IDisposable
     public void Dispose() => _heartbeats.Dispose();
 
     /// <summary>
-    /// Transfers leadership to the connected follower with the most complete log, preferably one with trusted content. Completes when this
+    /// Transfers leadership to the connected follower with the most complete log, preferably one that is fit to lead. Completes when this
     /// node is not the leader, or if there is no such follower.
     /// </summary>
     public Task TransferLeadershipAsync()
@@ -278,6 +289,7 @@ internal sealed class RaftLoop : IDisposable
         _tickedAt += elapsed * tickLength;
         var (idle, dueCount) = CountTicks(elapsed, _dueTicks);
         Tick(idle);
+        (_core.IsFull, _unwrittenBytes) = (_core.IsFull && IsFull, 0);
         _core.IsLeaderDisconnected = _core is { Role: Role.Follower, Leader: { } leader } && !_transport.StateOf(leader).IsConnected;
         foreach (var input in _inputs)
         {
@@ -347,8 +359,22 @@ internal sealed class RaftLoop : IDisposable
         if (to > 0)
         {
             using var writing = _heartbeats.During(bytes: 0);
-            _storage.Trim(new(to), _options.Log.TailEntriesMax, _options.Log.TailBytesMax);
+            _storage.Trim(new(to), _options.Log.TailEntriesMax, _storage.Disk.Scale(_options.Log.TailBytesMax));
         }
+    }
+
+    /// <summary>Makes room in the log for entries that the core gets next. If there is none, the core takes no entries for a while.</summary>
+    private bool TryMakeRoom(int entryCount, long dataBytes)
+    {
+        _unwrittenBytes += ((long)entryCount * LogRecord.EntryHeaderBytes) + dataBytes;
+        if (!_core.IsFull && !_storage.TryMakeRoom(_unwrittenBytes))
+        {
+            _core.IsFull = true;
+            Interlocked.Exchange(ref _fullUntilMs, _time.GetTickMs() + FullMs);
+            _storage.Disk.NoteStall();
+        }
+
+        return !_core.IsFull;
     }
 
     private void Send(Message message)
@@ -372,6 +398,11 @@ internal sealed class RaftLoop : IDisposable
                     _pulse.Receive(message.From);
                 }
 
+                if (((message as AppendEntries)?.Entries ?? (message as FetchResponse)?.Entries) is { Count: > 0 } entries)
+                {
+                    _ = TryMakeRoom(entries.Count, entries.Sum(e => (long)e.Data.Length));
+                }
+
                 _core.Step(message);
 
                 // Until a new leader has committed an entry, its commit index may be lower than that of the previous leader.
@@ -390,7 +421,7 @@ internal sealed class RaftLoop : IDisposable
                 var index = _core.LastIndex.Next;
                 var isAppended = p.Membership is { } membership
                     ? _core.Membership.Equals(p.Basis) && _core.TryProposeMembership(p.Term, index, membership)
-                    : _core.TryPropose(p.Term, index, p.Data);
+                    : TryMakeRoom(entryCount: 1, p.Data.Length) && _core.TryPropose(p.Term, index, p.Data);
                 p.Placed(isAppended ? index : null);
                 break;
             case AllowVotingInput when _storage.IsVotingSuspended:
@@ -420,7 +451,7 @@ internal sealed class RaftLoop : IDisposable
                 ];
                 if (
                     successors.Length > 0
-                    && _core.TransferLeadership(successors.MaxBy(f => (_preference.IsPreferred(f.Id), f.MatchIndex.Value)).Id)
+                    && _core.TransferLeadership(successors.MaxBy(f => (_preference.RankOf(f.Id), f.MatchIndex.Value)).Id)
                 )
                 {
                     _transfers.Add(done);

@@ -30,6 +30,7 @@ internal sealed partial class RepairCoordinator(
     SnapshotSender sender,
     ReplicaVerifier verifier,
     DivergenceResolver resolver,
+    LeaderPreference preference,
     RaftStorage log,
     NodeInstruments instruments,
     TimeProvider time,
@@ -367,8 +368,8 @@ internal sealed partial class RepairCoordinator(
             return;
         }
 
-        // This node was elected because its log is complete, but it can neither execute writes nor send snapshots.
-        if ((!health.Current.IsSound && !WillResolveSoon) || BlocksPeer)
+        // This node was elected because its log is complete, but it can neither execute writes nor send snapshots, or has no room.
+        if ((!health.Current.IsSound && !WillResolveSoon) || BlocksPeer || preference.LacksRoom)
         {
             _transferAtMs = time.GetTickMs();
             _ = raft.TransferLeadershipAsync();

@@ -4,6 +4,7 @@ using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 using Microsoft.Data.Sqlite;
 
@@ -139,6 +140,9 @@ internal sealed class OutboxFile(string path) : IOutboxStore
     private T Use<T>(Func<SqliteConnection, T> action)
     {
         ObjectDisposedException.ThrowIf(_isDisposed, this);
+
+        // A new write was counted when it was executed on its tentative copy. All other changes must succeed.
+        using var scope = new DiskScope(DiskUse.Essential) { Waits = true };
         try
         {
             if (_connection is null)

@@ -66,6 +66,7 @@ internal sealed partial class OutboxSubmitter(
             is FailureCode.NoQuorum
                 or FailureCode.OutcomeUnknown
                 or FailureCode.Overloaded
+                or FailureCode.DiskFull
                 or FailureCode.NotReady
                 or FailureCode.Repairing
                 or FailureCode.Conflict

@@ -1,7 +1,9 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Disk;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Telemetry;
@@ -173,6 +175,11 @@ internal sealed class TentativeCopies(
     private Failure OnFailed(string database, Exception error)
     {
         Invalidate(database);
+        if (DiskFullException.Find(error) is { } refusal)
+        {
+            return SqliteErrors.DiskFull(refusal);
+        }
+
         var reason = (error as StorageFailedException)?.Reason ?? error.Message;
         return new(
             FailureCode.NotReady,
@@ -288,6 +295,7 @@ internal sealed class TentativeCopies(
         try
         {
             LogIndex index;
+            databases.RequireRoomToCopy(database);
             using (var content = await pinner.PinAsync(database, hasInternals: true, stopping).ConfigureAwait(false))
             {
                 if (content is not { Names.Count: 1 } || databases.CreationOf(database) != creation)

@@ -1,5 +1,6 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Telemetry;
@@ -36,7 +37,7 @@ internal sealed class SnapshotReceiver(
 
     // The node that was last requested to send something, and its part count at the last check.
     private (NodeId Node, long PartCount)? _sender;
-    private (string Text, long AtMs)? _lastProblem;
+    private long? _problemAtMs;
 
     /// <summary>Received and total bytes; null if no snapshot is being fetched.</summary>
     public (long Arrived, long Total)? Progress
@@ -217,11 +218,10 @@ internal sealed class SnapshotReceiver(
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            var text = $"A snapshot cannot be stored in {folder}: {e.Message} The node will try again; free disk space.";
-            if (_lastProblem is not { } last || last.Text != text || NowMs - last.AtMs >= RepeatProblemMs)
+            if (!(NowMs - _problemAtMs < RepeatProblemMs))
             {
-                _lastProblem = (text, NowMs);
-                problem(text);
+                _problemAtMs = NowMs;
+                problem($"A snapshot cannot be stored in {folder}: {e.Message} The node will try again; free disk space.");
             }
 
             End();
@@ -321,7 +321,7 @@ internal sealed class SnapshotReceiver(
         private readonly Dictionary<long, ReadOnlyMemory<byte>> _ahead = [];
         private long _requested;
         private int _part;
-        private FileStream? _file;
+        private CountedFile? _file;
 
         private Transfer(NodeId from, SnapshotOffer offer, string folder, long nowMs)
         {
@@ -373,6 +373,7 @@ internal sealed class SnapshotReceiver(
             try
             {
                 transfer.GoToFirstGap();
+                DiskAccount.Of(folder).Require(transfer.ByteCount - transfer.Arrived, DiskUse.Replay);
                 return transfer;
             }
             catch
@@ -473,8 +474,7 @@ internal sealed class SnapshotReceiver(
                 return;
             }
 
-            // Unbuffered, so that a failed write is not repeated when the file is closed.
-            _file = new(PathOf(Offer.Parts[_part]), FileMode.OpenOrCreate, FileAccess.Write, FileShare.Read, bufferSize: 0);
+            _file = new CountedFile(PathOf(Offer.Parts[_part]), FileMode.OpenOrCreate, DiskUse.Replay);
             if (_file.Length > Offer.Parts[_part].ByteCount)
             {
                 _file.SetLength(0);

@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Comparison;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Storage;
@@ -56,6 +57,9 @@ internal sealed class SnapshotSender(
     private readonly HashSet<string?> _making = [];
     private LogIndex? _makingFrom;
     private int _generation;
+
+    // A peer repeats its request every second.
+    private readonly LogThrottle _throttle = new(time);
 
     /// <summary>
     /// The log must keep all entries after this one while a peer may need them; null if there is no such peer. A snapshot that would keep
@@ -118,6 +122,13 @@ internal sealed class SnapshotSender(
                     Database = database,
                 }
             );
+        }
+        catch (Exception e) when (DiskFullException.Find(e) is { } refusal)
+        {
+            if (_throttle.IsDue(to.ToString()))
+            {
+                problem($"Node {to} needs a snapshot, but this node has no room for the copy. {refusal.Message} Add disk space.");
+            }
         }
         catch (Exception e)
             when (e
@@ -244,6 +255,7 @@ internal sealed class SnapshotSender(
         try
         {
             var generation = Volatile.Read(ref _generation);
+            databases.RequireRoomToCopy(database);
             using var content = await pin(database).ConfigureAwait(false);
             var snapshot = Copy(content, id, path, database);
             lock (_lock)

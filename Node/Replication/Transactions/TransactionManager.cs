@@ -3,6 +3,7 @@ using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Disk;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Monitoring;
@@ -55,6 +56,9 @@ internal sealed class TransactionManager(
 
     /// <inheritdoc cref="DamagePolicy.KeepsDamaged"/>
     public required Func<StorageFailedException, bool> KeepsDamaged { get; init; }
+
+    /// <inheritdoc cref="DiskMonitor.FollowerRoom"/>
+    public Func<DiskRoom?> FollowerRoom { get; init; } = () => null;
 
     /// <summary>Accepts the transactions of a term from now on, and ends those of another.</summary>
     /// <param name="term">The term; null if this node is not the leader.</param>
@@ -521,6 +525,7 @@ internal sealed class TransactionManager(
         )
         {
             KeepsDamaged = KeepsDamaged,
+            FollowerRoom = FollowerRoom(),
             Interruption = interruption,
         };
         var (left, limit) = (transaction.End.Remaining, transaction.RequestDeadline.Remaining);

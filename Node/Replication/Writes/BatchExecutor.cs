@@ -1,7 +1,9 @@
 using System.Diagnostics;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
+using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Disk;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
@@ -19,6 +21,7 @@ namespace DistDb.Node.Replication.Writes;
 /// <param name="applied">The state as of the last applied entry.</param>
 /// <param name="clock">The time of new entries.</param>
 /// <param name="damage">What happens to damaged databases.</param>
+/// <param name="disks">Knows how much a majority has room for.</param>
 /// <param name="logger">Logs failures of background work.</param>
 /// <param name="stopped">Cancelled when the node stops.</param>
 internal sealed class BatchExecutor(
@@ -34,6 +37,7 @@ internal sealed class BatchExecutor(
     MemberDirectory directory,
     EntryClock clock,
     DamagePolicy damage,
+    DiskMonitor disks,
     ReplicationOptions options,
     NodeInstruments instruments,
     ILogger logger,
@@ -109,7 +113,7 @@ internal sealed class BatchExecutor(
             raft.CommitIndex.Next.Value,
             clock.Next(databases.LastTimeMs),
             _seeds.Next(),
-            options.Writes.ChangesBytesMax
+            disks.Scale(options.Writes.ChangesBytesMax)
         );
         var run = new Run(batch, applied.Rules, running);
         try
@@ -130,6 +134,7 @@ internal sealed class BatchExecutor(
             queue.EndRun(batch.Scope.Lane);
         }
 
+        RefuseForLackOfRoom(batch);
         var (isInterrupted, operation) = (
             run.Interruption.IsCancellationRequested,
             batch.Succeeded.FirstOrDefault().Write?.Command.Operation
@@ -161,7 +166,7 @@ internal sealed class BatchExecutor(
                 transactions.DatabaseGone(gone);
             }
 
-            Propose(worker, batch);
+            Propose(worker, batch, context.ChangesBytesMax!.Value);
         }
     }
 
@@ -188,6 +193,23 @@ internal sealed class BatchExecutor(
         AnswerUnlogged(batch, index => index == assumedIndex ? entry.Index : new(index));
     }
 
+    /// <summary>
+    /// Answers the writes that did not fit, at once. Other failures wait until this node is confirmed as the leader, and are sent to the
+    /// next one otherwise. But a write that has filled one disk must not go on to fill the others.
+    /// </summary>
+    private void RefuseForLackOfRoom(ExecutedBatch batch)
+    {
+        for (var i = 0; i < batch.Unlogged.Count; i++)
+        {
+            if (batch.Unlogged[i] is (var write, WriteOutcome.Failed { Failure: { Code: FailureCode.DiskFull } failure }))
+            {
+                batch.Unlogged.RemoveAt(i--);
+                queue.Refuse(write.Command.Id, failure, batch.Term);
+                responder.Refuse(write.Command.Id, batch.Term, failure);
+            }
+        }
+    }
+
     /// <summary>Fails all writes of an interrupted batch, which would otherwise be executed again on the new content.</summary>
     private void Abort(ExecutedBatch batch)
     {
@@ -205,7 +227,7 @@ internal sealed class BatchExecutor(
         AnswerOnceStillLeader(batch);
     }
 
-    private void Propose(Worker worker, ExecutedBatch batch)
+    private void Propose(Worker worker, ExecutedBatch batch, long changesBytesMax)
     {
         var transaction = batch.Transaction!;
         instruments.BatchExecuted(batch.Succeeded.Count, _time.GetElapsedTime(batch.BegunAt));
@@ -218,7 +240,7 @@ internal sealed class BatchExecutor(
             Scope = batch.Scope,
             Previous = transaction.Previous,
             History = HistorySettingsOf(batch),
-            ChangesBytesMax = options.Writes.ChangesBytesMax,
+            ChangesBytesMax = changesBytesMax,
         };
         foreach (var (write, _) in batch.Succeeded.Where(s => s.Write.Command.Interactive is not null))
         {
@@ -335,7 +357,7 @@ internal sealed class BatchExecutor(
         options.Writes.HistoryRowsMax == 0
             ? null
             : new(
-                options.Writes.HistoryRowsMax,
+                Math.Min(options.Writes.HistoryRowsMax, disks.HistoryRowsMax),
                 (long)options.Writes.HistoryAgeMax.TotalMilliseconds,
                 batch.Succeeded.Select(s => s.Write.Command.Id.Node).Distinct().ToDictionary(n => n, n => directory.AddressOf(new(n)))
             );
@@ -368,6 +390,7 @@ internal sealed class BatchExecutor(
         )
         {
             KeepsDamaged = damage.KeepsDamaged,
+            FollowerRoom = disks.FollowerRoom,
             DiscardsRows = write.IsQueued,
             Interruption = run.Interruption,
         };
@@ -477,6 +500,10 @@ internal sealed class BatchExecutor(
         authority.Check(command)
         ?? command switch
         {
+            { Operation: not null } when raft.IsFull => SqliteErrors.DiskFull(disks.Room.Refuse(DiskUse.Log, 0)),
+            { Operation: CreateDatabaseOperation } when disks.FindFull() is { } room => SqliteErrors.DiskFull(
+                room.Refuse(DiskUse.Write, 0)
+            ),
             { Operation: PromoteOperation { Node: var candidate } } => RefusalToPromote(new(candidate)),
             { Client: not null, Operation: null or CreateDatabaseOperation or DropDatabaseOperation or LoadDatabaseOperation }
                 when rules.Phase == ClusterPhase.Restoring => NodeAvailability.Restoring,

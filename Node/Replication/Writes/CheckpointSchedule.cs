@@ -1,3 +1,4 @@
+using DistDb.Node.Disk;
 using DistDb.Node.Raft;
 
 namespace DistDb.Node.Replication.Writes;
@@ -8,8 +9,9 @@ namespace DistDb.Node.Replication.Writes;
 /// </summary>
 /// <param name="log">How much the log may grow between two checkpoints.</param>
 /// <param name="changedMax">How many files may change between two checkpoints.</param>
+/// <param name="disk">The log's disk. On a small one, the log may grow less.</param>
 /// <param name="time">The clock.</param>
-internal sealed class CheckpointSchedule(LogOptions log, int changedMax, TimeProvider time)
+internal sealed class CheckpointSchedule(LogOptions log, int changedMax, DiskAccount disk, TimeProvider time)
 {
     /// <summary>An idle node syncs its files if more than this many have changed.</summary>
     public const int IdleChangedMax = 16;
@@ -49,7 +51,7 @@ internal sealed class CheckpointSchedule(LogOptions log, int changedMax, TimePro
         var entryCount = applied - _index;
         var isDue =
             entryCount >= Math.Max(1, Math.Min(log.CheckpointEntries, log.TailEntriesMax)) * Math.Max(1L, _changed.Count / FilesPerInterval)
-            || logBytes - _logBytesMin >= LogOptions.CheckpointBytes
+            || logBytes - _logBytesMin >= disk.Scale(LogOptions.CheckpointBytes)
             || _changed.Count > Math.Max(IdleChangedMax, time.GetElapsedTime(_changedAt) >= IdleTime ? 0 : changedMax);
         if (_isRunning || entryCount <= 0 || !isDue)
         {

@@ -1,6 +1,7 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Disk;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Storage;
@@ -40,25 +41,32 @@ internal sealed class EntryApplier(
             return;
         }
 
+        using var scope = new DiskScope(DiskUse.Replay);
         try
         {
             Execute(run, entry, batch);
             Open(worker, run, entry, isFromLog: false);
         }
-        catch (Exception e) when (e is ReplayMismatchException or OperationCanceledException)
+        catch (Exception e) when (e is ReplayMismatchException or OperationCanceledException or StorageFailedException { IsDiskFull: true })
         {
             // This matters only if the entry is committed. Then it is executed again.
             run.Transaction?.Rollback();
         }
     }
 
-    /// <summary>Opens the first of a lane's next entries, and those that can share its commit. Opens none if it is interrupted.</summary>
+    /// <summary>
+    /// Opens the first of a lane's next entries, and those that can share its commit. Opens none if it is interrupted, or has to wait for
+    /// room on the disk.
+    /// </summary>
     /// <exception cref="ReplayMismatchException">An entry has a different effect here than recorded; see
     /// <see cref="OnMismatch"/>.</exception>
     public void Replay(Worker worker, IReadOnlyList<LaneEntry> entries)
     {
         options.DelayApplying(time.GetElapsedTime(entries[0].DispatchedAt));
         var (run, started) = (new Run(entries[0].Scope, worker.Interruption), time.GetTimestamp());
+
+        // Operations write little, and may be the ones that make room.
+        using var scope = run.Scope.Lane == DatabaseName.Cluster ? null : new DiskScope(DiskUse.Replay);
         try
         {
             Entry entry;
@@ -86,6 +94,12 @@ internal sealed class EntryApplier(
         {
             run.Transaction?.Rollback();
         }
+        catch (StorageFailedException e) when (e.IsDiskFull && scope is not null)
+        {
+            // The rollback gives the space back, which other lanes can use in the meantime.
+            run.Transaction?.Rollback();
+            AwaitRoom(worker, scope.Refusal!.NeededBytes);
+        }
     }
 
     /// <summary>Commits open entries to the files.</summary>
@@ -112,6 +126,7 @@ internal sealed class EntryApplier(
     public void Record(Worker worker, LogIndex first, LogIndex last)
     {
         var entries = log.Read(first, last, LogEntries.BytesAtOnce);
+        using var disk = new DiskScope(DiskUse.Replay) { Waits = true };
         databases.Record(
             from entry in entries
             where entry.ReadScope() is { } scope && !DatabaseName.IsStaging(scope.Lane)
@@ -170,6 +185,13 @@ internal sealed class EntryApplier(
     private static EntryContext ContextOf(LogIndex index, WriteBatch batch) =>
         new(index.Value, batch.TimeMs, batch.Seed, batch.ChangesBytesMax);
 
+    /// <summary>Waits until the disk has more room than an attempt had, so that a large entry is not executed again and again.</summary>
+    private void AwaitRoom(Worker worker, long bytes)
+    {
+        while (log.Disk.TryWait() && !worker.Interruption.IsCancellationRequested && log.Disk.Room.BytesFor(DiskUse.Replay) <= bytes * 1.1)
+        { }
+    }
+
     private Entry Read(LogIndex index) => log.Read(index, index, bytesMax: 0)[0];
 
     /// <summary>Several lanes may diverge at once, so the first divergence is read under the monitor's lock.</summary>
@@ -192,6 +214,7 @@ internal sealed class EntryApplier(
     /// <summary>Reports executed entries to the scheduler. Only the last one has results that clients of this node wait for.</summary>
     private void Open(Worker worker, Run run, Entry last, bool isFromLog)
     {
+        run.Transaction?.Writer.PrepareCommit();
         foreach (var (id, _) in NodeTracing.IsOn ? run.Own : [])
         {
             NodeTracing.Ended("apply", pending.TraceOf(id), run.Entries[^1].Duration, last.Index.Value);

@@ -69,8 +69,8 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     /// <summary>Returns an explanation for clients of which nodes are missing.</summary>
     public required Func<string> DescribeQuorum { get; init; }
 
-    /// <summary>Returns why the cluster cannot execute an operation yet, or null.</summary>
-    public Func<Operation, Failure?> RefusalOf { get; init; } = _ => null;
+    /// <summary>Returns why this node or the cluster cannot take a write now, or null.</summary>
+    public Func<WriteCommand, Failure?> RefusalOf { get; init; } = _ => null;
 
     /// <summary>
     /// How long a write waits while no leader is known, however late its deadline is, so that its client can try another node.
@@ -114,7 +114,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         CancellationToken abandoned = default
     )
     {
-        if (write.Operation is { } operation && RefusalOf(operation) is { } refusal)
+        if (RefusalOf(write) is { } refusal)
         {
             return Task.FromResult<WriteResult>(new WriteResult.NotDone(refusal));
         }

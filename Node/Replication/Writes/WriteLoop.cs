@@ -2,6 +2,7 @@ using System.Diagnostics;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
@@ -51,6 +52,7 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
         EntryClock clock,
         DamagePolicy damage,
         LogRetention retention,
+        DiskMonitor disks,
         IPeerTransport transport,
         ReplicationOptions options,
         NodeInstruments instruments,
@@ -71,7 +73,7 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
         var time = options.TimeProvider;
         Authority = new(applied, databases, time);
         _queue = new(options.Writes, time, pending.Dropped);
-        var checkpoints = new CheckpointSchedule(options.Log, changedMax: 2 * databases.Options.OpenDatabasesMax, time);
+        var checkpoints = new CheckpointSchedule(options.Log, changedMax: 2 * databases.Options.OpenDatabasesMax, log.Disk, time);
         Scheduler = new(_queue, pending, position, health, log, checkpoints, this, _parallelMax, time);
         _responder = new(folder.Node, transport, pending, events);
         _transactions = new(databases, _queue, Scheduler, applied, Authority, options.Transactions, instruments, time, _responder.Reply)
@@ -79,6 +81,7 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
             OriginOf = node => node == folder.Node ? default : OriginState.Of(node, transport, raft, options.Transactions),
             NextTimeMs = () => clock.Next(databases.LastTimeMs),
             KeepsDamaged = damage.KeepsDamaged,
+            FollowerRoom = () => disks.FollowerRoom,
         };
         _batches = new(
             folder.Node,
@@ -93,6 +96,7 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
             directory,
             clock,
             damage,
+            disks,
             options,
             instruments,
             logger,
@@ -187,7 +191,7 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
     {
         var mayAuthorize = Scheduler.MayAuthorize;
         var ended = mayAuthorize ? _queue.RefuseEnded(Authority.Check) : [];
-        foreach (var (id, term, failure) in ended.Concat(Scheduler.Sweep(_log.EntryBytes)))
+        foreach (var (id, term, failure) in ended.Concat(Scheduler.Sweep(_log.EntryBytes, _log.Disk.Room.IsStalled)))
         {
             _responder.Refuse(id, term, failure);
         }
@@ -245,6 +249,10 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
         {
             var signal = HostSystem.Current.CreateWakeSignal();
             var worker = new Worker(signal.Set);
+
+            // Steps that can be refused or repeated have their own scopes. The others, such as a commit, can only wait.
+            using var scope = new DiskScope(DiskUse.Essential) { Waits = true };
+
             // Only now, so that an error while the log is read stops the node like any other.
             Scheduler.Committed(_raft.CommitIndex);
             while (Scheduler.Next(worker) is var step and not WriteStep.Stop)
@@ -261,8 +269,9 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
         }
         catch (Exception e)
         {
-            // It keeps its lanes, so no other worker uses their files.
-            Interlocked.CompareExchange(ref _failure, e, null);
+            // It keeps its lanes, so no other worker uses their files. A wait for room fails only because the node stops, which is no
+            // failure: the log has the entries.
+            Interlocked.CompareExchange(ref _failure, DiskFullException.Find(e) is null ? e : null, null);
             Stop();
         }
 

@@ -259,6 +259,16 @@ internal sealed class WriteScheduler
         }
     }
 
+    /// <summary>Has databases release their unused space soon, even if they were not changed.</summary>
+    public void Compact(IEnumerable<string> databases)
+    {
+        using var turn = Enter();
+        foreach (var name in databases)
+        {
+            _lanes[name].CompactAt ??= _time.DeadlineAfter(TimeSpan.Zero);
+        }
+    }
+
     /// <summary>Acknowledges no more entries, and ends the workers as soon as the acknowledged ones are in the files.</summary>
     public void Stop()
     {
@@ -290,8 +300,9 @@ internal sealed class WriteScheduler
 
     /// <summary>Begins the work that is due, and ends the writes that have timed out. Called every few dozen milliseconds.</summary>
     /// <param name="logBytes">The size of the entries in the log.</param>
+    /// <param name="isStalled">Whether entries wait for room on the disk. Clients then do not wait for them beyond their limits.</param>
     /// <returns>The answers to send.</returns>
-    public List<WriteRefused> Sweep(long logBytes)
+    public List<WriteRefused> Sweep(long logBytes, bool isStalled = false)
     {
         List<WriteRefused> refused;
         Dictionary<string, LaneBacklog> backlogs = [];
@@ -306,7 +317,7 @@ internal sealed class WriteScheduler
                     _lanes.Touch(lane);
                 }
 
-                if (BacklogOf(lane) is { } backlog)
+                if (!isStalled && BacklogOf(lane) is { } backlog)
                 {
                     backlogs.Add(lane.Name, backlog);
                 }

@@ -13,6 +13,7 @@ public sealed class ClusterDiagnosisTests
     {
         Time = _now,
         DiskFreeBytes = 10L << 30,
+        DiskReserveBytes = 256 << 20,
         LogSyncMs = 5,
         OpenFiles = 200,
         OpenFilesMax = 1024,
@@ -28,6 +29,9 @@ public sealed class ClusterDiagnosisTests
     {
         ShouldReport(_good with { Time = _now.AddSeconds(-9) }, "clocks", "nodes 1 and 0 differ by 9 s");
         ShouldReport(_good with { DiskFreeBytes = 500 << 20 }, "disk space", "Node 1 has only 500 MiB free");
+        ShouldReport(_good with { DiskFreeBytes = 200 << 20 }, "disk space", "no room for writes that add data");
+        ShouldReport(_good with { IsDiskStalled = true }, "disk space", "Node 1 waits for room");
+        ShouldReport(_good with { LargestWalBytes = 370 << 20 }, "write-ahead logs", "Node 1 has a write-ahead log of 370 MiB");
         ShouldReport(_good with { LogSyncMs = 250 }, "disk speed", "Node 1 needs 250 ms");
         ShouldReport(_good with { OpenFiles = 1000 }, "open files", "Node 1 has 1000 open files of at most 1024");
         ShouldReport(_good with { CertificateExpiresAt = _now.AddDays(2) }, "certificates", "expires at 2026-05-03 12:00:00Z");

@@ -15,6 +15,7 @@ public sealed partial class LayeringTests
     [
         "Node/Raft",
         "Node/Commands",
+        "Node/Disk",
         "Node/Storage",
         "Node/Telemetry",
         "Node/Tls",
@@ -36,18 +37,20 @@ public sealed partial class LayeringTests
         ["Node"] = [.. Parts, "Node/Platform", "Master"],
         ["Tools/NodeCommands"] = [.. Parts, "Node/Platform", "Master", "Tools"],
         ["Node/Platform"] = [],
+        ["Node/Disk"] = ["Node/Platform"],
         ["Node/Raft"] = [],
         ["Node/Commands"] = [],
 
         // From Database only the helpers for files.
-        ["Node/Storage"] = ["Node/Platform", "Node/Raft", "Node/Database", "Node/Telemetry"],
+        ["Node/Storage"] = ["Node/Platform", "Node/Disk", "Node/Raft", "Node/Database", "Node/Telemetry"],
         ["Node/Telemetry"] = [],
         ["Node/Tls"] = ["Node/Platform"],
-        ["Node/Transport"] = ["Node/Platform", "Node/Raft", "Node/Commands", "Node/Telemetry", "Node/Tls"],
-        ["Node/Database"] = ["Node/Platform", "Node/Commands"],
+        ["Node/Transport"] = ["Node/Platform", "Node/Disk", "Node/Raft", "Node/Commands", "Node/Telemetry", "Node/Tls"],
+        ["Node/Database"] = ["Node/Platform", "Node/Disk", "Node/Commands"],
         ["Node/Archive"] =
         [
             "Node/Platform",
+            "Node/Disk",
             "Node/Raft",
             "Node/Commands",
             "Node/Storage",
@@ -58,6 +61,7 @@ public sealed partial class LayeringTests
         ["Node/Replication"] =
         [
             "Node/Platform",
+            "Node/Disk",
             "Node/Raft",
             "Node/Commands",
             "Node/Storage",
@@ -70,6 +74,7 @@ public sealed partial class LayeringTests
         ["Node/Backups"] =
         [
             "Node/Platform",
+            "Node/Disk",
             "Node/Archive",
             "Node/Commands",
             "Node/Database",
@@ -77,13 +82,14 @@ public sealed partial class LayeringTests
             "Node/ObjectStorage",
             "Node/Replication",
         ],
-        ["Node/Encryption"] = [],
-        ["Node/ObjectStorage"] = [],
+        ["Node/Encryption"] = ["Node/Disk"],
+        ["Node/ObjectStorage"] = ["Node/Disk"],
         // From Raft only NodeId, LogIndex and Role, which become plain numbers on the wire.
         ["Node/Api"] =
         [
             "Master",
             "Node/Platform",
+            "Node/Disk",
             "Node/Replication",
             "Node/Backups",
             "Node/Database",
@@ -151,7 +157,6 @@ public sealed partial class LayeringTests
     /// <summary>Existing dependencies against this order, each with its reason.</summary>
     private static readonly Dictionary<(string Folder, string Used), string> Exceptions = new()
     {
-        [("Node/Database/Statements", "Files")] = "after the error FULL, SqliteErrors checks whether the disk is full (DiskProbe)",
         [("Node/Database/Files", "Writes")] = "imported and staged files are completed by a DatabaseWriter",
         [("Node/Database/Changes", "Writes")] = "ChangeLog stores changes with the EntryContext of their write",
         [("Node/Replication/Snapshots", "Integrity")] = "an installed snapshot ends a repair (DatabaseQuarantine)",
@@ -161,6 +166,30 @@ public sealed partial class LayeringTests
         [("Node/Replication/Writes", "Reads")] = "a node catches up before it names the master (ReadBarrier)",
         [("Node/Replication/Writes", "Transactions")] = "the write loop executes interactive transactions in their lanes",
     };
+
+    /// <summary>The files that call <c>CountedFile.Write</c>, or open a database with a <c>CountedVfs</c>.</summary>
+    private static readonly string[] CountedWriters =
+    [
+        "DurableFile",
+        "StagedFile",
+        "DiskFile",
+        "PlainSqlite",
+        "DatabaseFile",
+        "Connection",
+    ];
+
+    /// <summary>The files that create only empty files, headers, locks, or databases in memory.</summary>
+    private static readonly string[] HarmlessWriters =
+    [
+        "ImportedFile",
+        "LogEnd",
+        "LogFile",
+        "NodeLock",
+        "BackupFolder",
+        "SqliteExtensions",
+        "GeopolyFunctions",
+        "ExtensionLoader",
+    ];
 
     private static readonly string[] Tops = ["Node", "Master", "Tools"];
     private static readonly string Root = Repository.Root;
@@ -193,6 +222,18 @@ public sealed partial class LayeringTests
             .SelectMany(file => OtherClocks().Matches(File.ReadAllText(file.Path)).Select(m => $"{Path.GetFileName(file.Path)}: {m}"))
             .Should()
             .BeEmpty();
+
+    /// <summary>A file that grows around the account could fill the disk. See ADR 40.</summary>
+    [Fact]
+    public void Files_are_written_through_the_account_of_their_disk() =>
+        SourceFiles()
+            .Where(file =>
+                !file.Folder.StartsWith("Tools", StringComparison.Ordinal) && file.Folder is not ("Node/Disk" or "Node/Platform")
+            )
+            .Where(file => FileWrites().IsMatch(Comments().Replace(File.ReadAllText(file.Path), "")))
+            .Select(file => Path.GetFileNameWithoutExtension(file.Path))
+            .Should()
+            .BeEquivalentTo([.. CountedWriters, .. HarmlessWriters]);
 
     [Fact]
     public void Types_of_the_node_are_internal() =>
@@ -305,6 +346,11 @@ public sealed partial class LayeringTests
             + @"|(Task\.Delay|new PeriodicTimer|new CancellationTokenSource)\((?!\)|.*\b_?time\b)"
     )]
     private static partial Regex OtherClocks();
+
+    [GeneratedRegex(
+        @"FileMode\.(Create|OpenOrCreate|Append)(?<!CountedFile\(.*)|\bFile\.(Create|Copy|OpenWrite|Write|Append)|RandomAccess\.Write|new SqliteConnection\(|[sS]qlite\.Open\((?=.*out )"
+    )]
+    private static partial Regex FileWrites();
 
     [GeneratedRegex(@"//[^\n]*|/\*.*?\*/", RegexOptions.Singleline)]
     private static partial Regex Comments();

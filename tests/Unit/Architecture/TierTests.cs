@@ -26,7 +26,7 @@ public sealed class TierTests
 
     [Fact]
     public void The_mission_needs_no_signals_and_no_files_of_Linux() =>
-        FindFiles("Mission", @"Posix|\.(Pause|Terminate|StopAsync)\(|MemoryBytes|OnSmallDisk|""/(proc|bin)/").Should().BeEmpty();
+        FindFiles("Mission", @"Posix|\.(Pause|Terminate|StopAsync)\(|MemoryBytes|WithFileSizeLimit|""/(proc|bin)/").Should().BeEmpty();
 
     /// <summary>A test with a random seed can fail for a commit that has nothing to do with the failure.</summary>
     [Fact]

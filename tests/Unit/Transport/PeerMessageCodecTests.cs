@@ -153,7 +153,11 @@ public sealed class PeerMessageCodecTests
             3 => new RaftPeerMessage(new PreVoteResponse(_from, _to, term, (ulong)random.Long(), Bool(), Index(), new(random.Long()))),
             4 => new RaftPeerMessage(Append()),
             5 => new RaftPeerMessage(
-                new AppendEntriesAccepted(_from, _to, term, (ulong)random.Long(), Index(), random.Long(), Bool()) { HasUpstream = Bool() }
+                new AppendEntriesAccepted(_from, _to, term, (ulong)random.Long(), Index(), random.Long(), Bool())
+                {
+                    HasUpstream = Bool(),
+                    IsFull = Bool(),
+                }
             ),
             6 => new RaftPeerMessage(
                 new AppendEntriesRejected(_from, _to, term, (ulong)random.Long(), Index(), Index(), Term(), random.Long(), Bool())
@@ -242,7 +246,12 @@ public sealed class PeerMessageCodecTests
             26 => new RaftPeerMessage(
                 new FetchResponse(_from, _to, term, new(4), Term(), [new(new(5), Term(), EntryKind.Command, random.Bytes(9))])
             ),
-            _ => new NodeReport(random.Long(), random.Next(2) == 0, random.Bytes(random.Next(40))),
+            _ => new NodeReport(
+                random.Long(),
+                random.Next(2) == 0,
+                random.Bytes(random.Next(40)),
+                new(random.Long(), random.Long(), random.Next(2) == 0, new(random.Next(1000)))
+            ),
         };
 
         Caller Caller() =>

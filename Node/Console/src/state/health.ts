@@ -46,6 +46,7 @@ const problemTitles: Record<string, string> = {
   data: 'Replicas differ',
   clocks: 'Clocks differ',
   'disk space': 'Disk space is low',
+  'write-ahead logs': 'A write-ahead log is large',
   'disk speed': 'A disk is slow',
   'open files': 'Too many open files',
   certificates: 'A certificate expires',

@@ -349,7 +349,7 @@ public sealed class DatabaseWriterTests : IDisposable
     }
 
     [Fact]
-    public void Full_disk_while_a_transaction_is_resumed_is_a_storage_error()
+    public void Full_disk_while_a_transaction_is_resumed_ends_only_that_transaction()
     {
         _database.Do("CREATE TABLE t(a)");
         var writer = _database.Writer;
@@ -359,9 +359,9 @@ public sealed class DatabaseWriterTests : IDisposable
         Step("INSERT INTO t VALUES (zeroblob(20000000))").Failure.Should().BeNull();
         writer.Suspend();
         using var fault = DiskFault.Arm(_database.Path, FaultyCall.Write, DiskFault.Full, passes: 1000);
-        var resume = () => Step("SELECT 1");
-        resume.Should().Throw<StorageFailedException>().Which.SqliteCode.Should().Be(DiskFault.Full);
-        fault.Count.Should().Be(1);
+        var outcome = Step("SELECT 1");
+        (outcome.Failure?.Code, outcome.IsOver, fault.Count).Should().Be((FailureCode.DiskFull, true, 1));
+        _database.Do("INSERT INTO t VALUES (2)");
 
         StepOutcome Step(string sql) => writer.Step(transaction, Sql(sql), _all, Timeout.InfiniteTimeSpan);
     }

@@ -26,34 +26,27 @@ public sealed class DiskFaultTests
     /// <param name="file">The affected file.</param>
     /// <param name="suffix">Suffix of the affected file, such as "-wal".</param>
     /// <param name="call">The failing call.</param>
-    /// <param name="code">The SQLite error code; null for an I/O error.</param>
     /// <param name="passes">Number of successful calls before the failure.</param>
     /// <param name="losesUnsynced">Whether unsynced data is lost, like in a power failure.</param>
     [Theory]
-    [InlineData(0, Log, "", FaultyCall.Sync, null, 0, false)]
-    [InlineData(0, Log, "", FaultyCall.Sync, null, 0, true)]
-    [InlineData(2, Log, "", FaultyCall.Sync, null, 0, false)]
-    [InlineData(2, Log, "", FaultyCall.Sync, null, 3, true)]
-    [InlineData(0, Log, "", FaultyCall.Write, null, 0, true)]
-    [InlineData(2, Log, "", FaultyCall.Write, null, 7, false)]
-    [InlineData(0, Log, "", FaultyCall.Write, DiskFault.Full, 4, false)]
-    [InlineData(2, Log, "", FaultyCall.Write, DiskFault.Full, 0, true)]
-    [InlineData(0, Database, "-wal", FaultyCall.Write, null, 2, false)]
-    [InlineData(2, Database, "-wal", FaultyCall.Write, null, 2, true)]
-    [InlineData(0, Database, "-wal", FaultyCall.Write, DiskFault.Full, 1, true)]
-    [InlineData(2, Database, "-wal", FaultyCall.Write, DiskFault.Full, 1, false)]
-    [InlineData(0, Database, "-wal", FaultyCall.Sync, null, 0, true)]
-    [InlineData(2, Database, "-wal", FaultyCall.Sync, null, 1, false)]
-    [InlineData(0, Database, ".db", FaultyCall.Write, null, 0, false)]
-    [InlineData(2, Database, ".db", FaultyCall.Write, DiskFault.Full, 1, true)]
-    [InlineData(0, Database, ".db", FaultyCall.Sync, null, 0, true)]
-    [InlineData(2, Database, ".db", FaultyCall.Sync, null, 0, false)]
+    [InlineData(0, Log, "", FaultyCall.Sync, 0, false)]
+    [InlineData(0, Log, "", FaultyCall.Sync, 0, true)]
+    [InlineData(2, Log, "", FaultyCall.Sync, 0, false)]
+    [InlineData(2, Log, "", FaultyCall.Sync, 3, true)]
+    [InlineData(0, Log, "", FaultyCall.Write, 0, true)]
+    [InlineData(2, Log, "", FaultyCall.Write, 7, false)]
+    [InlineData(0, Database, "-wal", FaultyCall.Write, 2, false)]
+    [InlineData(2, Database, "-wal", FaultyCall.Write, 2, true)]
+    [InlineData(0, Database, "-wal", FaultyCall.Sync, 0, true)]
+    [InlineData(2, Database, "-wal", FaultyCall.Sync, 1, false)]
+    [InlineData(0, Database, ".db", FaultyCall.Write, 0, false)]
+    [InlineData(0, Database, ".db", FaultyCall.Sync, 0, true)]
+    [InlineData(2, Database, ".db", FaultyCall.Sync, 0, false)]
     public async Task Disk_failures_stop_the_node_without_losing_acknowledged_writes(
         int victim,
         string file,
         string suffix,
         FaultyCall call,
-        int? code,
         int passes,
         bool losesUnsynced
     )
@@ -61,7 +54,7 @@ public sealed class DiskFaultTests
         await using var cluster = await InProcessCluster.StartAsync(_ => _options);
         await InsertAsync(cluster, 1, "before", 5);
         var path = Path.Combine(cluster.FolderOf(victim).Path, file);
-        using (var fault = DiskFault.Arm(path, call, code, passes, suffix))
+        using (var fault = DiskFault.Arm(path, call, code: null, passes, suffix))
         {
             var failure = cluster.FailureAsync(victim);
             var during = new List<Task<WriteResult>>();
@@ -88,6 +81,26 @@ public sealed class DiskFaultTests
         await InsertAsync(cluster, 1, "without", 5);
         await cluster.StartAsync(victim);
         await InsertAsync(cluster, victim, "after", 5);
+        await cluster.CheckAsync();
+    }
+
+    /// <summary>Another program fills the disk for a moment, after the node has found room on it.</summary>
+    [Theory]
+    [InlineData(0, "-wal")]
+    [InlineData(2, "-wal")]
+    [InlineData(0, ".db")]
+    [InlineData(2, ".db")]
+    public async Task A_write_that_finds_the_disk_full_is_repeated(int victim, string suffix)
+    {
+        await using var cluster = await InProcessCluster.StartAsync(_ => _options);
+        await InsertAsync(cluster, 1, "before", 5);
+        using var fault = DiskFault.Arm(cluster.FolderOf(victim).DatabasePath("main"), FaultyCall.Write, DiskFault.Full, 1, suffix);
+        for (var i = 0; fault.RetryCount == 0; i++)
+        {
+            i.Should().BeLessThan(1000);
+            await InsertAsync(cluster, 1, $"during{i}-", 1);
+        }
+
         await cluster.CheckAsync();
     }
 

@@ -1,109 +1,304 @@
-using System.Globalization;
-using System.Net;
-using System.Net.Http.Json;
-using System.Net.Sockets;
 using System.Text.Json;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.System.Cluster;
 
-/// <summary>A node with a full disk stops with a clear error and loses no acknowledged write.</summary>
-public sealed class FullDiskTests : IDisposable
+/// <summary>On a full disk, the statement fails, and the node continues (ADR 40). Each node has its own small disk.</summary>
+public sealed class FullDiskTests : IAsyncDisposable
 {
-    private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(60);
+    private const int MiB = 1 << 20;
 
-    private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("distdb-full-disk-");
-    private readonly HttpClient _client = new(new SocketFailures(new SocketsHttpHandler())) { Timeout = _timeout };
+    private readonly List<SmallDisk> _disks = [];
+    private ProcessCluster _cluster = null!;
 
-    public void Dispose()
+    public async ValueTask DisposeAsync()
     {
-        _client.Dispose();
-        _folder.Delete(recursive: true);
+        _disks.ForEach(disk => disk.Dispose());
+        await (_cluster?.DisposeAsync() ?? default);
     }
 
-    /// <param name="statement">The statement that fills the disk; <c>{0}</c> is the row's ID.</param>
-    /// <param name="padding">Additional bytes per write for the log.</param>
-    /// <param name="file">The file that reaches its limit first.</param>
-    [Theory]
-    [InlineData("INSERT INTO t VALUES ({0}, randomblob(200000))", 0, "main.db")]
-    [InlineData("INSERT INTO t VALUES ({0}, NULL)", 200_000, "raft.db")]
-    public async Task Node_stops_when_its_disk_is_full_and_can_be_restarted_with_more_space(string statement, int padding, string file)
+    [Fact]
+    public async Task Writes_that_do_not_fit_fail_and_give_their_space_back()
     {
-        var port = FreePort();
-        _client.BaseAddress = new($"http://127.0.0.1:{port}");
-        string[] arguments = ["master", "0", "--host", "127.0.0.1", "--base-port", $"{port}", "--data", _folder.FullName];
-        var done = 1;
-        using (var process = DistDbProcess.StartOnSmallDisk(_folder.FullName, 4096, arguments))
-        {
-            await ReadyAsync(process);
-            (await ExecAsync("CREATE TABLE t(id INTEGER PRIMARY KEY, b BLOB)")).Should().Be(HttpStatusCode.OK);
-            while (
-                await ExecAsync(string.Format(CultureInfo.InvariantCulture, statement, done) + $" /*{new string('.', padding)}*/")
-                == HttpStatusCode.OK
-            )
-            {
-                done++;
-                done.Should().BeLessThan(1000, "the disk is small");
-            }
+        await StartAsync([40, 40, 40]);
+        var leader = await _cluster.FindLeaderAsync();
+        var term = (await leader.StatusAsync())!.Value.GetProperty("term").GetInt64();
 
-            (await process.WaitForExitAsync(_timeout)).Should().Be(1);
-            (process.Output + process.Errors).Should().Contain(file).And.Contain("start the node again").And.NotContain("   at ");
+        // The first fits into the write-ahead log, but its checkpoint would not.
+        foreach (var (node, megabytes) in _cluster.Nodes.SelectMany(node => new[] { (node, 24), (node, 60) }))
+        {
+            var answer = await node.ExecAsync(Insert(megabytes));
+            (answer.Status, answer.Code).Should().Be((507, "disk_full"), answer.Text);
+            answer.Detail.Should().MatchRegex(@"^The disk of node \d has 3\d(\.\d)? MiB free\. This needs .* Nothing was changed; ");
+            FreeBytesOf(leader).Should().BeGreaterThan(34 * MiB);
         }
 
-        using (var process = DistDbProcess.Start(_folder.FullName, new Dictionary<string, string>(), arguments))
+        var begun = await leader.PostAsync(
+            "/transactions",
+            JsonSerializer.Serialize(new { statements = new[] { new { query = Insert(24) } } })
+        );
+        begun.Code.Should().Be("disk_full", begun.Text);
+        FreeBytesOf(leader).Should().BeGreaterThan(34 * MiB);
+        (await leader.ExecAsync(Insert(8))).Status.Should().Be(200);
+        (await leader.StatusAsync())!.Value.GetProperty("term").GetInt64().Should().Be(term, "no write went to another leader");
+        await _cluster.ConvergeAsync();
+    }
+
+    [Fact]
+    public async Task The_operator_can_make_room_on_full_disks_even_after_a_restart()
+    {
+        await StartAsync([48, 48, 48]);
+        await DoAsync("CREATE DATABASE other");
+        await DoAsync("CREATE TABLE small AS WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n LIMIT 9999) SELECT i FROM n");
+        await FillAsync();
+        (await _cluster.Master.ExecAsync("CREATE DATABASE third")).Code.Should().Be("disk_full");
+        (await _cluster.Master.GetAsync("/backup/main")).Code.Should().Be("disk_full");
+        (await _cluster.Master.GetAsync("/cluster")).Text.Should().Contain("no room for writes that add data");
+        foreach (var node in _cluster.Nodes)
         {
-            await ReadyAsync(process);
-            (await ExecAsync("INSERT INTO t VALUES (100000, NULL)")).Should().Be(HttpStatusCode.OK);
-            var answer = await _client.PostAsJsonAsync(
-                "/query",
-                new { command = "query", query = "SELECT count(*) FROM t WHERE id < 100000" }
+            node.Kill();
+        }
+
+        _cluster.StartAll();
+        await _cluster.WaitUntilReadyAsync();
+        (await _cluster[1].QueryAsync("SELECT count(*) FROM small")).Rows.Should().Be("[[9999]]");
+        (await _cluster[1].VerifyAsync(repair: false)).Status.Should().Be(200);
+        await DoAsync("DELETE FROM small WHERE i % 2");
+        await DoAsync("DROP DATABASE other");
+        await DoAsync("DELETE FROM t WHERE rowid % 2");
+        await UntilDoneAsync(_cluster[1], Insert(2));
+        await FillAsync();
+        await DoAsync("DROP TABLE t");
+        await _cluster.WaitUntilAsync("the files shrink", () => _cluster.Nodes.All(node => FreeBytesOf(node) > 36 * MiB));
+        await _cluster.ConvergeAsync();
+    }
+
+    [Fact]
+    public async Task The_limit_of_a_database_stops_a_write_while_it_grows()
+    {
+        await StartAsync([24, 24, 24], "--max-database", $"{2 * MiB}");
+        var answer = await _cluster[1].ExecAsync(Insert(40));
+        answer.Code.Should().Be("too_large", answer.Text);
+        answer.Detail.Should().Contain("--max-database");
+        await DoAsync(Insert(1));
+    }
+
+    [Fact]
+    public async Task Temporary_files_of_queries_leave_room_for_writes()
+    {
+        await StartAsync([32]);
+        await DoAsync("CREATE DATABASE other");
+        const string Sort =
+            "WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n LIMIT 100000) "
+            + "SELECT count(*) FROM (SELECT DISTINCT printf('%0900d', i) FROM n)";
+        var body = JsonSerializer.Serialize(
+            new
+            {
+                command = "query",
+                database = "other",
+                query = Sort,
+            }
+        );
+        var queries = Task.WhenAll(Enumerable.Range(0, 8).Select(_ => _cluster.Master.PostAsync(body)));
+        do
+        {
+            await DoAsync("REPLACE INTO t (rowid, b) VALUES (1, randomblob(100000))");
+        } while (!queries.IsCompleted);
+
+        (await queries).Should().AllSatisfy(answer => answer.Code.Should().Be("disk_full", answer.Text));
+        FreeBytesOf(_cluster.Master).Should().BeGreaterThan(24 * MiB);
+    }
+
+    [Fact]
+    public async Task A_snapshot_that_does_not_fit_waits_until_both_nodes_have_room()
+    {
+        await StartAsync([48, 48, 48], "--log-tail", "5");
+        _cluster[2].Kill();
+        for (var i = 0; i < 28; i++)
+        {
+            await UntilDoneAsync(_cluster.Master, Insert(1));
+        }
+
+        var leader = await _cluster.FindLeaderAsync();
+        _disks[2].Resize(24 << 10);
+        _cluster[2].Start();
+        await LoggedAsync(leader, "Node 2 needs a snapshot, but this node has no room");
+        await DoAsync("INSERT INTO t VALUES (1)");
+        _disks[leader.Id].Resize(128 << 10);
+        await LoggedAsync(_cluster[2], "A snapshot cannot be stored");
+        FreeBytesOf(_cluster[2]).Should().BeGreaterThan(20 * MiB, "the transfer has not begun");
+        _disks[2].Resize(64 << 10);
+        await _cluster.ConvergeAsync();
+    }
+
+    [Fact]
+    public async Task A_write_needs_room_on_a_majority_and_the_others_catch_up_later()
+    {
+        await StartAsync([200, 200, 200]);
+        var leader = await _cluster.FindLeaderAsync();
+        var followers = _cluster.Nodes.Where(node => node != leader).ToList();
+        var (smaller, larger) = (followers[0], followers[1]);
+        _disks[smaller.Id].Resize(16 << 10);
+        _disks[larger.Id].Resize(48 << 10);
+        await _cluster.WaitUntilAsync("the leader knows", async () =>
+            (await leader.GetAsync("/cluster")).Text.Contains($"\"disk_reserve_bytes\":{6 * MiB}", StringComparison.Ordinal)
+        );
+
+        (await leader.ExecAsync(Insert(30))).Detail.Should().StartWith($"The disk of node {larger.Id} has 4");
+        (await leader.ExecAsync(Insert(12))).Status.Should().Be(200);
+        await LoggedAsync(smaller, "too little for the next log entry");
+        (await smaller.LocalQueryAsync("SELECT count(*) FROM t")).Rows.Should().Be("[[0]]");
+        (await smaller.ExecAsync(Insert(1))).Detail.Should().StartWith($"The disk of node {smaller.Id}");
+        (await smaller.StopAsync()).Should().Be(0, smaller.Current());
+        smaller.Start();
+        await LoggedAsync(smaller, "too little for the next log entry");
+        _disks[smaller.Id].Resize(200 << 10);
+        await _cluster.ConvergeAsync();
+    }
+
+    [Fact]
+    public async Task If_another_program_fills_the_disk_the_node_stops_leading_serves_reads_and_continues_later()
+    {
+        await StartAsync([64, 64, 64]);
+        await DoAsync("INSERT INTO t VALUES ('before')");
+        await _cluster.ConvergeAsync();
+        var victim = await _cluster.FindLeaderAsync();
+        var other = _cluster.Nodes.First(node => node != victim);
+        var filler = FillByOtherProgram(victim);
+        await _cluster.WaitUntilAsync("another node leads", async () => await _cluster.FindLeaderAsync() != victim);
+
+        // Enough for both the database and the log to need more space.
+        for (var i = 0; i < 10; i++)
+        {
+            await UntilDoneAsync(other, "INSERT INTO t VALUES (?)", new string('x', 100_000));
+        }
+
+        await LoggedAsync(victim, "too little for the next log entry");
+        (await victim.IsReadyAsync()).Should().BeFalse();
+        (await victim.LocalQueryAsync("SELECT b FROM t WHERE rowid = 1")).Rows.Should().Be("""[["before"]]""");
+        (await victim.GetAsync("/metrics")).Text.Should().Contain("\ndistdb_disk_stalled 1");
+        victim.Kill();
+        FillByOtherProgram(victim);
+        victim.Start();
+        await LoggedAsync(victim, "too little for the next log entry");
+        File.Delete(filler);
+        await _cluster.ConvergeAsync();
+        await UntilDoneAsync(victim, "INSERT INTO t VALUES ('after')");
+    }
+
+    [Fact]
+    public async Task A_database_can_be_dropped_although_another_program_has_filled_the_only_disk()
+    {
+        await StartAsync([64]);
+        await DoAsync("CREATE DATABASE large");
+        const string Create = "CREATE TABLE t AS SELECT randomblob(15000000)";
+        var body = JsonSerializer.Serialize(
+            new
+            {
+                command = "exec",
+                database = "large",
+                query = Create,
+            }
+        );
+        (await _cluster.Master.PostAsync(body)).Status.Should().Be(200);
+        await _cluster.WaitUntilAsync("it is checkpointed", () => new FileInfo(_cluster.Master.PathOf("large") + "-wal").Length < MiB);
+        (await _cluster.Master.StopAsync()).Should().Be(0);
+        FillByOtherProgram(_cluster.Master);
+        _cluster.Master.Start();
+        await _cluster.WaitUntilAsync("it serves reads", async () => await _cluster.Master.StatusAsync() is not null);
+        await UntilDoneAsync(_cluster.Master, "DROP DATABASE large");
+        await UntilDoneAsync(_cluster.Master, "INSERT INTO t VALUES (1)");
+    }
+
+    [Fact]
+    public async Task Overlapping_read_transactions_do_not_make_the_write_ahead_log_grow()
+    {
+        // On a disk of this size, the log restarts after 16 MiB instead of 64.
+        await StartAsync([256]);
+        var node = _cluster.Master;
+        await DoAsync(Insert(1));
+        Queue<string> readers = [];
+        long largest = 0;
+        for (var i = 0; i < 40; i++)
+        {
+            var begun = await node.PostAsync(
+                "/transactions",
+                """{"mode": "read_only", "statements": [{"query": "SELECT count(*) FROM t"}]}"""
             );
-            using var json = JsonDocument.Parse(await answer.Content.ReadAsStringAsync());
-            json.RootElement.GetProperty("rows")[0][0]
-                .GetInt32()
-                .Should()
-                .BeInRange(done - 1, done, "one more may have been stored unanswered");
-        }
-    }
-
-    private static int FreePort()
-    {
-        using var listener = new TcpListener(IPAddress.Loopback, 0);
-        listener.Start();
-        return ((IPEndPoint)listener.LocalEndpoint).Port;
-    }
-
-    private async Task ReadyAsync(DistDbProcess process)
-    {
-        using var deadline = new CancellationTokenSource(_timeout);
-        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(50));
-        while (await poll.WaitForNextTickAsync(deadline.Token))
-        {
-            process.HasExited.Should().BeFalse($"the node starts: {process.Output} {process.Errors}");
-            try
+            readers.Enqueue(begun.Json.GetProperty("id").GetString()!);
+            await DoAsync("UPDATE t SET b = randomblob(length(b))");
+            largest = Math.Max(largest, new FileInfo(node.DatabasePath + "-wal").Length);
+            if (readers.Count > 2)
             {
-                if ((await _client.GetAsync("/health/ready", deadline.Token)).IsSuccessStatusCode)
+                (await node.PostAsync($"/transactions/{readers.Dequeue()}", """{"rollback": true}""")).Status.Should().BeLessThan(500);
+            }
+        }
+
+        largest.Should().BeInRange(16 * MiB, 32 * MiB);
+    }
+
+    private static string Insert(int megabytes) =>
+        $"WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n LIMIT {megabytes * 10}) "
+        + "INSERT INTO t SELECT randomblob(100000) FROM n";
+
+    private static long FreeBytesOf(ProcessNode node) => new DriveInfo(node.Folder).AvailableFreeSpace;
+
+    /// <summary>Takes all free space of a node's disk, and returns the file that has it.</summary>
+    private static string FillByOtherProgram(ProcessNode node)
+    {
+        var path = Path.Combine(node.Folder, "filler");
+        using var file = new FileStream(path, FileMode.Append, FileAccess.Write, FileShare.None, bufferSize: 0);
+        FluentActions
+            .Invoking(() =>
+            {
+                while (true)
                 {
-                    return;
+                    file.Write(new byte[MiB]);
                 }
-            }
-            catch (HttpRequestException)
-            {
-                // The node is not listening yet.
-            }
+            })
+            .Should()
+            .Throw<IOException>();
+        return path;
+    }
+
+    /// <summary>Starts a node on a disk of each size, and creates the table <c>t</c>.</summary>
+    private async Task StartAsync(int[] mebibytes, params string[] options)
+    {
+        _cluster = ProcessCluster.Create(mebibytes.Length - 1, _ => ["--host", "127.0.0.1", .. options]);
+        foreach (var node in _cluster.Nodes)
+        {
+            _disks.Add(SmallDisk.Mount(node.Folder, mebibytes[node.Id] << 10));
+        }
+
+        _cluster.StartAll();
+        await _cluster.WaitUntilReadyAsync();
+        await DoAsync("CREATE TABLE t (b BLOB)");
+    }
+
+    /// <summary>Inserts ever smaller rows, until none fits.</summary>
+    private async Task FillAsync()
+    {
+        foreach (var bytes in new[] { 1_000_000, 100_000, 10_000, 1000 })
+        {
+            Answer answer;
+            while ((answer = await _cluster[1].ExecAsync($"INSERT INTO t VALUES (randomblob({bytes}))")).IsOk) { }
+
+            answer.Code.Should().Be("disk_full", $"{answer.Text} {_cluster.Logs}");
         }
     }
 
-    /// <summary>Returns the status, or null if the node exited without a response.</summary>
-    private async Task<HttpStatusCode?> ExecAsync(string sql)
+    private async Task DoAsync(string sql)
     {
-        try
-        {
-            return (await _client.PostAsJsonAsync("/query", new { command = "exec", query = sql })).StatusCode;
-        }
-        catch (HttpRequestException)
-        {
-            return null;
-        }
+        var answer = await _cluster.Master.ExecAsync(sql);
+        answer.Status.Should().Be(200, $"{sql}: {answer.Text}");
     }
+
+    private Task UntilDoneAsync(ProcessNode node, string sql, params object?[] parameters)
+    {
+        var id = Guid.NewGuid().ToString();
+        return _cluster.WaitUntilAsync($"{sql} succeeds", async () => (await node.ExecOnceAsync(id, sql, parameters)).IsOk);
+    }
+
+    private Task LoggedAsync(ProcessNode node, string text) =>
+        _cluster.WaitUntilAsync($"node {node.Id} logs \"{text}\"", () => node.Current().Contains(text, StringComparison.Ordinal));
 }

@@ -1,62 +1,31 @@
-using System.Globalization;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.System.Cluster;
 
 /// <summary>
-/// A node's disk is full or read-only: the node reports this and exits, and the others continue. When there is space again, the node
-/// catches up.
+/// A part of a node's folder is on another disk, which its account does not measure, or the disk is read-only. See also
+/// <see cref="FullDiskTests"/>.
 /// </summary>
 public sealed class SmallDiskTests
 {
-    /// <param name="victim">The node with the full disk; node 0 is the master.</param>
-    /// <param name="statement">The statement that fills the disk; <c>{0}</c> is the row's ID.</param>
-    /// <param name="padding">Additional bytes per write for the log.</param>
-    /// <param name="file">The file that reaches the limit.</param>
-    [Theory]
-    [InlineData(2, "INSERT INTO t VALUES ({0}, randomblob(100000))", 0, "main.db")]
-    [InlineData(2, "INSERT INTO t VALUES ({0}, NULL)", 100_000, "raft.db")]
-    [InlineData(0, "INSERT INTO t VALUES ({0}, NULL)", 100_000, "raft.db")]
-    public async Task Node_with_a_full_disk_exits_with_a_message_and_later_catches_up(
-        int victim,
-        string statement,
-        int padding,
-        string file
-    )
+    [Fact]
+    public async Task Node_whose_databases_are_on_a_full_disk_of_their_own_waits_and_later_catches_up()
     {
         await using var cluster = ProcessCluster.Create(2, _ => ["--host", "127.0.0.1"]);
-        var node = cluster[victim];
-        var databases = Path.Combine(FolderOf(node), "databases");
-        using var first = SmallDisk.Mount(file == "raft.db" ? FolderOf(node) : databases, 6 << 10);
-        using var second = file == "raft.db" ? SmallDisk.Mount(databases, 64 << 10) : null;
-        cluster.StartAll();
-        await cluster.WaitUntilReadyAsync();
+        using var disk = SmallDisk.Mount(Path.Combine(cluster[2].Folder, "databases"), 6 << 10);
+        cluster[0].Start();
+        cluster[1].Start();
+        await cluster.WaitUntilAsync("another node leads", cluster.Master.IsReadyAsync);
+        await cluster.RestartAsync(cluster[2]);
         (await cluster.Master.ExecAsync("CREATE TABLE t(id INTEGER PRIMARY KEY, b BLOB)")).Status.Should().Be(200);
-        var id = 0;
-        for (; node.IsRunning; id++)
+        for (var id = 0; id < 10; id++)
         {
-            id.Should().BeLessThan(1000, "the disk is small");
-            await WriteAsync(cluster, id, string.Format(CultureInfo.InvariantCulture, statement, id) + $" /*{new string('.', padding)}*/");
+            await WriteAsync(cluster, id, $"INSERT INTO t VALUES ({id}, randomblob(1000000))");
         }
 
-        (await node.WaitForExitAsync()).Should().Be(1, cluster.Logs);
-        node.Current()
-            .Should()
-            .Contain(file == "main.db" ? databases : Path.Combine(FolderOf(node), file))
-            .And.Contain("start the node again")
-            .And.NotContain("   at ");
-        for (var more = id + 10; id < more; id++)
-        {
-            await WriteAsync(cluster, id, string.Format(CultureInfo.InvariantCulture, statement, id));
-        }
-
-        node.Start();
-        (await node.WaitForExitAsync()).Should().Be(1, "there is still no room");
-        node.Current().Should().NotContain("   at ");
-        first.Resize(64 << 10);
-        await cluster.RestartAsync(node);
+        await cluster.WaitUntilAsync("it says so", () => cluster[2].Current().Contains("for the next log entry", StringComparison.Ordinal));
+        disk.Resize(64 << 10);
         await cluster.ConvergeAsync();
-        (await node.QueryAsync("SELECT count(*) FROM t")).Json.GetProperty("rows")[0][0].GetInt32().Should().Be(id);
     }
 
     [Theory]
@@ -73,8 +42,8 @@ public sealed class SmallDiskTests
         request.Content = new ByteArrayContent(new byte[48 << 20]);
         request.Headers.TransferEncodingChunked = isChunked;
         var answer = await node.SendAsync(request);
-        answer.Code.Should().Be("too_large", answer.Text);
-        answer.Detail.Should().Contain("free disk space");
+        answer.Code.Should().Be("disk_full", answer.Text);
+        answer.Detail.Should().StartWith("The disk of node 0 has");
         var transfers = new DirectoryInfo(Path.Combine(FolderOf(node), "transfers"));
         transfers.EnumerateFileSystemInfos().Should().BeEmpty();
         (await node.ExecAsync("CREATE TABLE t (a)")).IsOk.Should().BeTrue();

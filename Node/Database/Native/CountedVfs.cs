@@ -1,0 +1,308 @@
+using System.Collections.Concurrent;
+using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
+using System.Text;
+using DistDb.Node.Disk;
+
+namespace DistDb.Node.Database.Native;
+
+/// <summary>
+/// A copy of SQLite's default virtual file system (VFS) that takes every byte from a <see cref="DiskAccount"/> before it is written, in the
+/// calling thread's <see cref="DiskScope"/>. If that refuses, SQLite sees a full disk. Temporary files are in the account's folder, so that
+/// one account covers them too.
+/// </summary>
+internal static unsafe class CountedVfs
+{
+    /// <summary>
+    /// The most that a writer writes to a file between two syncs. Otherwise SQLite would sync gigabytes at once, and the syncs of the Raft
+    /// log, which all databases need, would wait for the disk meanwhile. PostgreSQL's <c>checkpoint_flush_after</c> does the same.
+    /// </summary>
+    public const int UnsyncedBytesMax = 24 << 20;
+
+    private const int Full = 13;
+    private const int CannotOpen = 14;
+    private const int CannotOpenIndex = 10 | (18 << 8);
+    private const int CannotEnlargeIndex = 10 | (19 << 8);
+    private const int OpenMainDatabase = 0x100;
+    private const int OpenStatementJournal = 0x2000;
+    private const int OpenWal = 0x80000;
+    private const int NormalSync = 2;
+
+    /// <summary>SQLite looks for the zeros that surround the names which it makes itself.</summary>
+    private const int NamePaddingBytes = 8;
+
+    /// <summary>Opening a file reports no reason. If it fails with less free space than this, the disk is taken to be full.</summary>
+    private const long OpenBytesMax = 64 << 10;
+
+    // Never freed, because SQLite may use a VFS after its connection was disposed. Each start of a node adds two.
+    private static readonly ConcurrentDictionary<(Sqlite3, DiskAccount, bool), Lazy<string>> _names = [];
+    private static int _count;
+
+    /// <summary>The name of the VFS to open a file with.</summary>
+    /// <param name="sqlite">The library.</param>
+    /// <param name="disk">The file's account.</param>
+    /// <param name="forWrites">Whether the connection executes log entries. Then it has the <see cref="EntryTimeVfs"/>'s clock.</param>
+    public static string NameOf(Sqlite3 sqlite, DiskAccount disk, bool forWrites = false) =>
+        _names.GetOrAdd((sqlite, disk, forWrites), key => new(() => Register(key.Item1, key.Item2, key.Item3))).Value;
+
+    /// <summary>Why the calling thread's last call of SQLite had no room; null if it has failed for another reason.</summary>
+    /// <param name="code">The extended result code of that call.</param>
+    public static DiskFullException? TakeRefusal(int code) =>
+        code is Full or CannotOpen or CannotOpenIndex or CannotEnlargeIndex ? DiskScope.TakeRefusal() : null;
+
+    /// <summary>The meter of a connection that can write. Its VFS must be one of these.</summary>
+    public static WalMeter MeterOf(Sqlite3 sqlite, nint connection)
+    {
+        const int FilePointer = 7;
+        FileState** file;
+        _ = sqlite.sqlite3_file_control(connection, null, FilePointer, &file);
+        return (*file)->Meter ?? new(DiskAccount.None);
+    }
+
+    /// <summary>Shortens a connection's write-ahead log. It must hold the write lock, and no committed page may be cut off.</summary>
+    /// <returns>SQLite's result code.</returns>
+    public static int TruncateWal(Sqlite3 sqlite, nint connection, long bytes)
+    {
+        const int JournalPointer = 28;
+        FileState** file;
+        _ = sqlite.sqlite3_file_control(connection, null, JournalPointer, &file);
+        return (*file)->Own.Truncate(file, bytes);
+    }
+
+    private static string Register(Sqlite3 sqlite, DiskAccount disk, bool forWrites)
+    {
+        var name = $"distdb-{Interlocked.Increment(ref _count)}";
+        var original = sqlite.sqlite3_vfs_find(null);
+        var vfs = (Vfs*)NativeMemory.Alloc((nuint)sizeof(Vfs));
+        *vfs = new()
+        {
+            Own = *original,
+            Original = original,
+            StateOffset = (original->FileStructBytes + 7) & ~7,
+            DiskHandle = GCHandle.ToIntPtr(GCHandle.Alloc(disk)),
+            DatabaseOf = sqlite.sqlite3_database_file_object,
+            SyncsEarly = forWrites,
+        };
+        vfs->Own.Next = 0;
+        vfs->Own.Name = (byte*)Marshal.StringToCoTaskMemUTF8(name);
+        vfs->Own.FileStructBytes = vfs->StateOffset + sizeof(FileState);
+        vfs->Own.Open = (nint)(delegate* unmanaged<Vfs*, byte*, FileState**, int, int*, int>)&Open;
+        if (forWrites)
+        {
+            EntryTimeVfs.Install(&vfs->Own);
+        }
+
+        var code = sqlite.sqlite3_vfs_register(&vfs->Own, 0);
+        return code == Sqlite3.Ok ? name : throw new InvalidOperationException($"SQLite did not register a file system (code {code}).");
+    }
+
+    // An sqlite3_file begins with the address of its methods. Here they are the start of its state, which follows the original's fields.
+    [UnmanagedCallersOnly]
+    private static int Open(Vfs* vfs, byte* name, FileState** file, int flags, int* outFlags)
+    {
+        var open = (delegate* unmanaged<Sqlite3.Vfs*, byte*, FileState**, int, int*, int>)vfs->Original->Open;
+        var temporaryName = name == null ? NameTemporaryFile(vfs->Disk) : null;
+        int code;
+        do
+        {
+            code = open(vfs->Original, temporaryName == null ? name : temporaryName + NamePaddingBytes, file, flags, outFlags);
+        } while (code != Sqlite3.Ok && TryFindRoomToOpen(vfs->Disk));
+
+        if (code != Sqlite3.Ok)
+        {
+            NativeMemory.Free(temporaryName);
+            return code;
+        }
+
+        var meter =
+            (flags & OpenWal) != 0 ? (*(FileState**)vfs->DatabaseOf(name))->Meter
+            : name != null && (flags & OpenMainDatabase) != 0 && (flags & Sqlite3.OpenReadWrite) != 0 ? new WalMeter(vfs->Disk)
+            : null;
+        var original = (IoMethods*)*file;
+        var state = (FileState*)((byte*)file + vfs->StateOffset);
+        *state = new()
+        {
+            Own = *original,
+            Original = original,
+            Vfs = vfs,
+            IsWal = (flags & OpenWal) != 0,
+            IsForSorting = name == null && (flags & OpenStatementJournal) == 0,
+            MeterHandle = meter is null ? 0 : GCHandle.ToIntPtr(GCHandle.Alloc(meter)),
+            TemporaryName = temporaryName,
+        };
+        state->Own.Close = &Close;
+        state->Own.Write = &Write;
+        state->Own.Truncate = &Truncate;
+        state->Own.Sync = &Sync;
+        state->Own.MapShared = original->Version > 1 && original->MapShared != null ? &MapShared : null;
+        *file = state;
+        if (meter is not null && original->FileSize(file, &state->Length) == Sqlite3.Ok)
+        {
+            meter.SetLength(state->IsWal, state->Length);
+        }
+
+        return code;
+    }
+
+    /// <summary>A new path in the account's folder; null to let SQLite choose one. SQLite deletes the file, on Unix at once.</summary>
+    private static byte* NameTemporaryFile(DiskAccount disk)
+    {
+        if (!Directory.Exists(disk.Folder))
+        {
+            return null;
+        }
+
+        var path = Encoding.UTF8.GetBytes($"{disk.Folder}temporary-{Guid.NewGuid():n}");
+        var name = (byte*)NativeMemory.AllocZeroed((nuint)(path.Length + (2 * NamePaddingBytes)));
+        path.CopyTo(new Span<byte>(name + NamePaddingBytes, path.Length));
+        return name;
+    }
+
+    /// <summary>Even a read needs a little space if its database is closed, so every use gets the ballast for this.</summary>
+    private static bool TryFindRoomToOpen(DiskAccount disk) =>
+        disk.Measure().FreeBytes < OpenBytesMax && (disk.TryShedBallast() || DiskScope.Current.TryFindRoom(disk));
+
+    [UnmanagedCallersOnly]
+    private static int MapShared(FileState** file, int region, int regionBytes, int extends, void** memory)
+    {
+        int code;
+        do
+        {
+            code = (*file)->Original->MapShared(file, region, regionBytes, extends, memory);
+        } while (code is CannotEnlargeIndex or CannotOpenIndex && TryFindRoomToOpen((*file)->Vfs->Disk));
+
+        return code;
+    }
+
+    [UnmanagedCallersOnly]
+    private static int Write(FileState** file, void* buffer, int count, long offset)
+    {
+        var state = *file;
+        var (disk, meter, scope) = (state->Vfs->Disk, state->Meter, DiskScope.Current);
+        var newBytes = Math.Max(0, offset + count - state->Length);
+        var mayWrite =
+            state->IsForSorting ? scope.TrySpendOnSorting(disk, newBytes)
+            : meter is null ? scope.TrySpend(disk, newBytes, newBytes)
+            : state->IsWal ? meter.TryWriteWal(new(buffer, count), offset, newBytes, scope)
+            : meter.TryExtendDatabase(newBytes, scope);
+        var code = Full;
+        while (mayWrite && (code = state->Original->Write(file, buffer, count, offset)) == Full)
+        {
+            mayWrite = scope.TryFindRoom(disk);
+        }
+
+        if (code != Sqlite3.Ok)
+        {
+            return code;
+        }
+
+        if (newBytes > 0)
+        {
+            state->Length += newBytes;
+            meter?.SetLength(state->IsWal, state->Length);
+        }
+
+        state->UnsyncedBytes += count;
+        return state->UnsyncedBytes >= UnsyncedBytesMax && state->Vfs->SyncsEarly && meter is not null ? SyncNow(file, NormalSync) : code;
+    }
+
+    [UnmanagedCallersOnly]
+    private static int Truncate(FileState** file, long bytes)
+    {
+        var state = *file;
+        var code = state->Original->Truncate(file, bytes);
+        if (code == Sqlite3.Ok)
+        {
+            Shorten(state, bytes);
+        }
+
+        return code;
+    }
+
+    [UnmanagedCallersOnly]
+    private static int Close(FileState** file)
+    {
+        var state = *file;
+        Shorten(state, 0);
+        var (meter, handle) = (state->Meter, state->MeterHandle);
+        var temporaryName = state->TemporaryName;
+        var code = state->Original->Close(file);
+        NativeMemory.Free(temporaryName);
+        if (meter is not null)
+        {
+            meter.Close();
+            GCHandle.FromIntPtr(handle).Free();
+        }
+
+        return code;
+    }
+
+    private static void Shorten(FileState* state, long bytes)
+    {
+        if (state->Meter is { } meter)
+        {
+            meter.SetLength(state->IsWal, bytes);
+        }
+        else
+        {
+            DiskScope.Innermost?.Refund(Math.Max(0, state->Length - bytes));
+        }
+
+        state->Length = bytes;
+    }
+
+    [UnmanagedCallersOnly]
+    private static int Sync(FileState** file, int flags) => SyncNow(file, flags);
+
+    private static int SyncNow(FileState** file, int flags)
+    {
+        (*file)->UnsyncedBytes = 0;
+        return (*file)->Original->Sync(file, flags);
+    }
+
+    [StructLayout(LayoutKind.Sequential)]
+    private struct Vfs
+    {
+        public Sqlite3.Vfs Own;
+        public Sqlite3.Vfs* Original;
+        public int StateOffset;
+        public nint DiskHandle;
+        public delegate* unmanaged<byte*, nint> DatabaseOf;
+        public bool SyncsEarly;
+
+        public readonly DiskAccount Disk => (DiskAccount)GCHandle.FromIntPtr(DiskHandle).Target!;
+    }
+
+    [StructLayout(LayoutKind.Sequential)]
+    private struct FileState
+    {
+        public IoMethods Own;
+        public IoMethods* Original;
+        public Vfs* Vfs;
+        public byte* TemporaryName;
+        public nint MeterHandle;
+        public long Length;
+        public long UnsyncedBytes;
+        public bool IsWal;
+        public bool IsForSorting;
+
+        /// <summary>Null unless it is a database that can be written, or the write-ahead log of one.</summary>
+        public readonly WalMeter? Meter => MeterHandle == 0 ? null : (WalMeter?)GCHandle.FromIntPtr(MeterHandle).Target;
+    }
+
+    /// <summary>struct sqlite3_io_methods, version 3.</summary>
+    [StructLayout(LayoutKind.Sequential)]
+    private struct IoMethods
+    {
+        public int Version;
+        public delegate* unmanaged<FileState**, int> Close;
+        public nint Read;
+        public delegate* unmanaged<FileState**, void*, int, long, int> Write;
+        public delegate* unmanaged<FileState**, long, int> Truncate;
+        public delegate* unmanaged<FileState**, int, int> Sync;
+        public delegate* unmanaged<FileState**, long*, int> FileSize;
+        public InlineArray6<nint> LockToDeviceCharacteristics;
+        public delegate* unmanaged<FileState**, int, int, int, void**, int> MapShared;
+        public InlineArray5<nint> LockSharedToUnfetch;
+    }
+}

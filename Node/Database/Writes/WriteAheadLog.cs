@@ -1,0 +1,90 @@
+using DistDb.Node.Disk;
+
+namespace DistDb.Node.Database.Writes;
+
+/// <summary>
+/// Keeps a database's write-ahead log small. SQLite begins the log again only at a moment when no read uses it, so reads that overlap, even
+/// short ones, make it grow for ever (https://sqlite.org/wal.html#avoiding_excessively_large_wal_files). Members that do checkpoints
+/// require that no transaction is open.
+/// </summary>
+internal sealed class WriteAheadLog(Connection connection)
+{
+    private const int PageBytes = 4096;
+
+    /// <summary>How long writes wait for reads to end, in each of the <see cref="RestartRounds"/>. Most take a millisecond.</summary>
+    private const int RoundMs = 50;
+
+    /// <summary>
+    /// The first round ends the reads of older commits, so that the checkpoint can complete. The second ends those that began meanwhile.
+    /// Reads that begin after the checkpoint do not use the log, so the third succeeds unless another program reads.
+    /// </summary>
+    private const int RestartRounds = 3;
+
+    /// <summary>
+    /// The pages in the log at which a commit also does a checkpoint, which delays it. With SQLite's default of 1,000, that is more than
+    /// one write in a hundred. It is random, so that not all nodes do it at the same entry: then no majority would be fast.
+    /// </summary>
+    private readonly int _checkpointPages = Random.Shared.Next(3_000, 5_000);
+
+    // The log's size at its first checkpoint since it began, and the excess at the last attempt to restart it.
+    private (long RestartCount, long Bytes)? _due;
+    private long _triedAtBytes;
+
+    /// <summary>Whether reads have kept the log from restarting for so long that <see cref="Restart"/> is due.</summary>
+    public bool IsHeldUp => ExcessBytes - _triedAtBytes >= connection.WalBytesKept;
+
+    /// <summary>Whether that has gone on for so long that clients' reads must end: the log could hold the whole database.</summary>
+    public bool IsTooLarge => ExcessBytes >= connection.Meter.CommittedBytes || ThreatensDisk;
+
+    /// <summary>Whether the disk has little room left for it, so that even backups, snapshots and comparisons must end.</summary>
+    public bool ThreatensDisk => ExcessBytes >= connection.Disk.Room.BytesFor(DiskUse.Temporary);
+
+    /// <summary>Whether its file is larger than it needs to be. On a disk that is nearly full, any size is.</summary>
+    public bool HasUnusedSpace =>
+        connection.Meter.WalBytes > (connection.Disk.Room.BytesFor(DiskUse.Temporary) > 0 ? connection.WalBytesKept : 0);
+
+    private long UsedBytes => (long)connection.WalPageCount * PageBytes;
+
+    /// <summary>The bytes that were added since the log should have restarted. A single large write is no excess.</summary>
+    private long ExcessBytes => _due is var (count, bytes) && count == connection.Meter.RestartCount ? UsedBytes - bytes : 0;
+
+    /// <summary>Does a checkpoint if one is due. SQLite's automatic ones would ignore a failed sync.</summary>
+    /// <exception cref="StorageFailedException">The storage failed.</exception>
+    public void Committed()
+    {
+        if (_due?.RestartCount != connection.Meter.RestartCount)
+        {
+            (_due, _triedAtBytes) = (null, 0);
+        }
+
+        if (connection.WalPageCount >= connection.Disk.Scale(_checkpointPages))
+        {
+            _due ??= (connection.Meter.RestartCount, UsedBytes);
+            _ = Checkpoint();
+        }
+    }
+
+    /// <summary>Copies the committed pages into the database, and truncates the log's file if it <see cref="HasUnusedSpace"/>.</summary>
+    /// <inheritdoc cref="Connection.Checkpoint" path="/returns"/>
+    /// <exception cref="StorageFailedException">The storage failed.</exception>
+    public bool Checkpoint() => connection.Checkpoint(truncateWithinMs: HasUnusedSpace ? 0 : null);
+
+    /// <summary>Empties the log, which delays the lane by at most 150 ms plus the time of the checkpoint.</summary>
+    /// <param name="markReads">Returns an action that ends the reads which are running now; null if no read may be ended.</param>
+    /// <exception cref="StorageFailedException">The storage failed.</exception>
+    public void Restart(Func<Action>? markReads)
+    {
+        _triedAtBytes = ExcessBytes;
+        for (var round = 1; round <= (markReads is null ? 1 : RestartRounds); round++)
+        {
+            var endReads = round < RestartRounds ? markReads?.Invoke() : null;
+            _ = connection.Checkpoint(truncateWithinMs: RoundMs);
+            if (connection.Meter.WalBytes == 0)
+            {
+                return;
+            }
+
+            endReads?.Invoke();
+        }
+    }
+}

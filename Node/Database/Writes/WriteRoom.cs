@@ -1,0 +1,65 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Database.Statements;
+using DistDb.Node.Disk;
+
+namespace DistDb.Node.Database.Writes;
+
+/// <summary>
+/// Executes work that may still be refused, within the room of this node's disk and that of a majority (ADR 40). A commit cannot be
+/// refused, because the entry is in the log by then. So everything that it needs must be counted here.
+/// </summary>
+internal sealed class WriteRoom(Connection connection, WriterTransaction transaction, SizeLimit size)
+{
+    /// <summary>
+    /// SQLite keeps up to 8 MiB of changed pages in memory, and each may cost twice. With four times that left, the commit is sure to fit
+    /// beside those of other lanes. With less, the pages are written early, which is slower, but counts them.
+    /// </summary>
+    private const long AmpleBytes = 64 << 20;
+
+    /// <summary>Executes a new write, or statements of an interactive transaction.</summary>
+    /// <param name="rights">Has the room of the majority.</param>
+    /// <param name="run">Executes it. Returns the bytes that it adds to the log; null if it will not be committed now.</param>
+    /// <returns>Why it does not fit, or null. In the first case, the whole SQLite transaction was rolled back.</returns>
+    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
+    public Failure? Run(WriteRights rights, Func<long?> run)
+    {
+        var meter = connection.Meter;
+        using var scope = new DiskScope(DiskUse.Write) { Follower = rights.FollowerRoom, SpentBytes = meter.TransactionBytes };
+        try
+        {
+            if (run() is { } logBytes && !connection.WasRefused && scope.TrySpend(connection.Disk, logBytes, logBytes))
+            {
+                Flush();
+            }
+        }
+        catch (StorageFailedException e) when (connection.WasRefused && (e.IsDiskFull || e.SqliteCode == SqliteErrors.Full))
+        {
+            // An internal statement was refused, for example the one that stores the write's changes.
+        }
+        finally
+        {
+            size.Lift();
+        }
+
+        if (!connection.WasRefused)
+        {
+            return null;
+        }
+
+        // SQLite may have rolled back the statement, the transaction or nothing, and an extension may have ignored the error.
+        transaction.Rollback();
+        var failure = meter.IsTooLarge ? size.Exceeded : SqliteErrors.DiskFull(scope.Refusal!);
+        meter.IsTooLarge = false;
+        return failure;
+    }
+
+    /// <summary>Writes the open transaction's changed pages now, if they may not fit at its commit.</summary>
+    /// <exception cref="StorageFailedException">They do not fit, or the storage failed.</exception>
+    public void Flush()
+    {
+        if (DiskScope.Current is var scope && scope.BytesLeft(connection.Disk, scope.Use) < AmpleBytes)
+        {
+            connection.WriteChangedPages();
+        }
+    }
+}

@@ -1,0 +1,222 @@
+using System.Collections.Immutable;
+
+namespace DistDb.Node.Disk;
+
+/// <summary>
+/// The free space of the disk with a node's folder. All code that makes a file there grow takes the bytes from it first (ADR 40). The file
+/// system does the bookkeeping: the account asks it again after each mebibyte, so it also sees other programs, and deleted files need not
+/// be reported. Thread safe.
+/// </summary>
+internal sealed class DiskAccount : IDisposable
+{
+    /// <summary>Enough for the log's tail, a checkpoint, and a large <c>DELETE</c>. A small disk reserves an eighth instead.</summary>
+    private const long ReserveBytesMax = 256 << 20;
+
+    /// <summary>The sizes of logs and buffers on disk are chosen for a disk of at least this size; see <see cref="Scale"/>.</summary>
+    private const long UsualCapacityBytes = 1 << 30;
+
+    private const long UnmeasuredBytesMax = 1 << 20;
+
+    private static readonly TimeSpan _waitInterval = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>Longer than the pauses between two attempts of stalled work, so that the state does not flicker.</summary>
+    private static readonly TimeSpan _stallDuration = TimeSpan.FromSeconds(2);
+
+    // Files find their account by their path, because some are opened by code that knows no node, such as SQLite's.
+    private static ImmutableList<DiskAccount> _open = [];
+
+    private readonly Lock _lock = new();
+    private readonly string _owner;
+    private readonly TimeProvider _time;
+    private readonly Func<(long Free, long Capacity)> _measure;
+    private long _freeBytes = DiskRoom.UnknownBytes;
+    private long _capacityBytes = DiskRoom.UnknownBytes;
+    private long _unmeasuredBytes;
+    private long _owedBytes;
+    private long _uncommittedBytes;
+    private long _growthBytes;
+    private long? _stalledAt;
+    private Ballast? _ballast;
+    private CancellationToken _stopping = new(canceled: true);
+
+    private DiskAccount(string folder, string owner, TimeProvider time, Func<(long Free, long Capacity)> measure) =>
+        (Folder, _owner, _time, _measure) = (folder, owner, time, measure);
+
+    /// <summary>The account of files that belong to no node, such as those of the tools. Only the operating system limits them.</summary>
+    public static DiskAccount None { get; } =
+        new("", "this machine", TimeProvider.System, () => (DiskRoom.UnknownBytes, DiskRoom.UnknownBytes));
+
+    /// <summary>The full path of the folder, with a trailing separator; empty for <see cref="None"/>.</summary>
+    public string Folder { get; }
+
+    /// <summary>The room as of the last measurement, without what was taken since.</summary>
+    public DiskRoom Room
+    {
+        get
+        {
+            lock (_lock)
+            {
+                return new(
+                    _owner,
+                    _freeBytes - _unmeasuredBytes - _owedBytes,
+                    Math.Min(ReserveBytesMax, _capacityBytes / 8),
+                    IsStalled: _stalledAt is { } at && _time.GetElapsedTime(at) < _stallDuration
+                );
+            }
+        }
+    }
+
+    /// <summary>The size of the disk; <see cref="DiskRoom.UnknownBytes"/> if it is unknown.</summary>
+    public long CapacityBytes => Interlocked.Read(ref _capacityBytes);
+
+    /// <summary>The bytes that open write transactions have taken.</summary>
+    public long UncommittedBytes => Interlocked.Read(ref _uncommittedBytes);
+
+    /// <summary>The bytes by which committed transactions have made databases grow. It never decreases.</summary>
+    public long GrowthBytes => Interlocked.Read(ref _growthBytes);
+
+    /// <summary>Opens the account for the files in a folder and its subfolders, until it is disposed.</summary>
+    /// <param name="folder">The folder. It need not exist yet.</param>
+    /// <param name="owner">See <see cref="DiskRoom.Owner"/>.</param>
+    /// <param name="time">The clock.</param>
+    /// <param name="measure">Returns the free and the total bytes of the disk; null to ask the operating system.</param>
+    public static DiskAccount Open(string folder, string owner, TimeProvider time, Func<(long Free, long Capacity)>? measure = null)
+    {
+        folder = Path.TrimEndingDirectorySeparator(Path.GetFullPath(folder)) + Path.DirectorySeparatorChar;
+        var account = new DiskAccount(folder, owner, time, measure ?? (() => MeasureDisk(folder)));
+        account.Measure();
+        ImmutableInterlocked.Update(ref _open, open => open.Add(account));
+        return account;
+    }
+
+    /// <summary>The account of a file: the one with the innermost folder that contains it, or <see cref="None"/>.</summary>
+    public static DiskAccount Of(string path)
+    {
+        path = Path.GetFullPath(path) + Path.DirectorySeparatorChar;
+        return _open.Where(account => path.StartsWith(account.Folder, StringComparison.Ordinal)).MaxBy(account => account.Folder.Length)
+            ?? None;
+    }
+
+    /// <summary>
+    /// Reduces the size of a log or buffer in proportion if the disk has less than 1 GiB. Otherwise, those alone could fill it.
+    /// </summary>
+    public long Scale(long bytes) =>
+        CapacityBytes is var capacity and < UsualCapacityBytes ? (long)Math.Ceiling((double)bytes * capacity / UsualCapacityBytes) : bytes;
+
+    /// <summary>Asks the operating system, and returns the room. If that fails, the last answer remains valid.</summary>
+    public DiskRoom Measure()
+    {
+        lock (_lock)
+        {
+            try
+            {
+                // Some virtual and network file systems report no size at all.
+                (_freeBytes, _capacityBytes) = _measure() is (_, > 0) measured ? measured : (DiskRoom.UnknownBytes, DiskRoom.UnknownBytes);
+            }
+            catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
+            {
+                // The folder is missing, or is a network share on Windows. A full disk is then noticed only when a write fails.
+            }
+
+            _unmeasuredBytes = 0;
+            return Room;
+        }
+    }
+
+    /// <summary>Checks that a copy fits, before it begins. Its bytes are taken later, while it is written.</summary>
+    /// <exception cref="DiskFullException">It does not fit.</exception>
+    public void Require(long bytes, DiskUse use = DiskUse.Temporary)
+    {
+        if (Measure() is var room && bytes > room.BytesFor(use, bytes))
+        {
+            throw room.Refuse(use, bytes);
+        }
+    }
+
+    /// <summary>Takes bytes by which a file is about to grow. False if they do not fit.</summary>
+    /// <inheritdoc cref="DiskRoom.BytesFor" path="/param"/>
+    public bool TryTake(long bytes, DiskUse use, long spentBytes = 0)
+    {
+        lock (_lock)
+        {
+            var fits =
+                (_unmeasuredBytes < UnmeasuredBytesMax && bytes <= Room.BytesFor(use, spentBytes))
+                || bytes <= Measure().BytesFor(use, spentBytes);
+            _unmeasuredBytes += fits ? bytes : 0;
+            return fits;
+        }
+    }
+
+    /// <summary>
+    /// Changes the bytes by which checkpoints will make database files grow. The file system still shows them as free, so without this, a
+    /// write could be committed although its checkpoint can never complete.
+    /// </summary>
+    public void Owe(long bytes)
+    {
+        lock (_lock)
+        {
+            // The bytes were taken before they became a debt, and are written when they stop being one.
+            _owedBytes += bytes;
+            _unmeasuredBytes = Math.Max(0, _unmeasuredBytes - bytes);
+        }
+    }
+
+    /// <summary>Changes <see cref="UncommittedBytes"/> and <see cref="GrowthBytes"/>.</summary>
+    public void CountTransaction(long uncommittedBytes, long growthBytes)
+    {
+        Interlocked.Add(ref _growthBytes, growthBytes);
+        Interlocked.Add(ref _uncommittedBytes, uncommittedBytes);
+    }
+
+    /// <summary>Takes over the ballast of an earlier process, or creates one. The folder must be locked.</summary>
+    public void KeepBallast() => _ballast = new(Path.Combine(Folder, Ballast.Name), Room.ReserveBytes / 4);
+
+    /// <summary>Lets writes wait for room from now on. Before, they fail, so that a node does not hang silently while it starts.</summary>
+    /// <param name="stopping">Ends all waits.</param>
+    public void AllowWaits(CancellationToken stopping) => _stopping = stopping;
+
+    /// <summary>Notes that committed entries cannot be stored or applied now.</summary>
+    public void NoteStall()
+    {
+        lock (_lock)
+        {
+            _stalledAt = _time.GetTimestamp();
+        }
+    }
+
+    /// <summary>Notes a stall, and blocks the calling thread for a moment. False if the node stops.</summary>
+    public bool TryWait()
+    {
+        if (_stopping.IsCancellationRequested)
+        {
+            return false;
+        }
+
+        NoteStall();
+        return !_stopping.WaitHandle.WaitOne(_waitInterval);
+    }
+
+    /// <inheritdoc cref="Ballast.TryShed"/>
+    public bool TryShedBallast() => _ballast?.TryShed() == true;
+
+    /// <summary>Measures the disk, and restores the ballast if there is room. Called every few dozen milliseconds.</summary>
+    public DiskRoom Sweep()
+    {
+        var room = Measure();
+        if (room.BytesFor(DiskUse.Cleanup) > room.ReserveBytes / 4)
+        {
+            _ballast?.Restore();
+        }
+
+        return room;
+    }
+
+    /// <summary>Closes the account. The ballast stays, so that the node can start on a full disk.</summary>
+    public void Dispose() => ImmutableInterlocked.Update(ref _open, open => open.Remove(this));
+
+    private static (long Free, long Capacity) MeasureDisk(string folder)
+    {
+        var drive = new DriveInfo(folder);
+        return (drive.AvailableFreeSpace, drive.TotalSize);
+    }
+}

@@ -1,0 +1,121 @@
+namespace DistDb.Node.Disk;
+
+/// <summary>
+/// Says what the calling thread writes for, until it is disposed, and counts how much. It belongs to the thread, because SQLite does not
+/// tell its file system which statement writes. So it must not span an <c>await</c>. Scopes nest; outside of all, a thread's writes are
+/// <see cref="DiskUse.Temporary"/>.
+/// </summary>
+internal sealed class DiskScope : IDisposable
+{
+    [ThreadStatic]
+    private static DiskScope? _current;
+
+    private readonly DiskScope? _outer = _current;
+
+    /// <summary>Begins a scope on the calling thread.</summary>
+    public DiskScope(DiskUse use) => (Use, _current) = (use, this);
+
+    /// <summary>The innermost scope of the calling thread; null outside of all.</summary>
+    public static DiskScope? Innermost => _current;
+
+    /// <summary>The innermost scope of the calling thread, or the one for its writes outside of all.</summary>
+    public static DiskScope Current => _current ?? new(DiskUse.Temporary) { IsOutermost = true };
+
+    /// <summary>What the next bytes are for.</summary>
+    public DiskUse Use { get; set; }
+
+    /// <summary>Whether a write waits for room instead of failing, until the node stops.</summary>
+    public bool Waits { get; init; }
+
+    /// <summary>The room of another node that must be able to write the same; null for none.</summary>
+    public DiskRoom? Follower { get; init; }
+
+    /// <summary>The bytes by which this disk's files have grown.</summary>
+    public long TakenBytes { get; private set; }
+
+    /// <summary>The bytes that were written, including those in space that files already had. Another node may lack that space.</summary>
+    public long SpentBytes { get; set; }
+
+    /// <summary>Why a write has failed for lack of room; null if none has. SQLite reports only a code, and extensions may hide it.</summary>
+    public DiskFullException? Refusal { get; private set; }
+
+    private bool IsOutermost { get; init; }
+
+    /// <summary>Returns the <see cref="Refusal"/> that belongs to an error which has just occurred on the calling thread, or null.</summary>
+    public static DiskFullException? TakeRefusal()
+    {
+        var refusal = _current?.Refusal;
+        if (_current is { IsOutermost: true })
+        {
+            // The thread's next error may be that of another client.
+            _current = null;
+        }
+
+        return refusal;
+    }
+
+    /// <summary>The bytes that may still be written, on this disk and on the <see cref="Follower"/>'s.</summary>
+    public long BytesLeft(DiskAccount disk, DiskUse use) =>
+        Math.Min(disk.Room.BytesFor(use, SpentBytes), Follower?.BytesFor(use, SpentBytes) - SpentBytes ?? long.MaxValue);
+
+    /// <summary>Counts bytes that are about to be written. If they do not fit, waits for room, or sets <see cref="Refusal"/>.</summary>
+    /// <param name="disk">The disk.</param>
+    /// <param name="bytes">The bytes.</param>
+    /// <param name="newBytes">The part of them by which the files grow.</param>
+    public bool TrySpend(DiskAccount disk, long bytes, long newBytes)
+    {
+        SpentBytes += bytes;
+        while (newBytes > 0 && !disk.TryTake(newBytes, Use, SpentBytes))
+        {
+            if (!(Waits && disk.TryWait()))
+            {
+                return Refuse(disk, newBytes);
+            }
+        }
+
+        TakenBytes += newBytes;
+        if (bytes > 0 && Follower is { } follower && SpentBytes > follower.BytesFor(Use, SpentBytes))
+        {
+            Refusal ??= follower.Refuse(Use, SpentBytes);
+            return false;
+        }
+
+        return true;
+    }
+
+    /// <summary>
+    /// As <see cref="TrySpend"/>, for a file that a statement sorts in, or keeps temporary tables in. A new write gets no more of those
+    /// than a query. Otherwise any statement could take the reserve by calling itself a <c>DELETE</c>.
+    /// </summary>
+    public bool TrySpendOnSorting(DiskAccount disk, long newBytes)
+    {
+        var use = Use;
+        Use = use <= DiskUse.Cleanup ? DiskUse.Temporary : use;
+        var fits = TrySpend(disk, newBytes, newBytes);
+        Use = use;
+        return fits;
+    }
+
+    /// <summary>Counts bytes of a temporary file that was truncated or deleted.</summary>
+    public void Refund(long bytes) => (SpentBytes, TakenBytes) = (Math.Max(0, SpentBytes - bytes), Math.Max(0, TakenBytes - bytes));
+
+    /// <summary>
+    /// Handles a write that the operating system has refused, because another program has filled the disk since it was measured. Unlike a
+    /// failed sync, such a write can safely be repeated.
+    /// </summary>
+    /// <returns>Whether to repeat it now. Otherwise, <see cref="Refusal"/> is set.</returns>
+    public bool TryFindRoom(DiskAccount disk) =>
+        (Use == DiskUse.Essential && disk.TryShedBallast()) || (Waits && disk.TryWait()) || Refuse(disk, newBytes: 0);
+
+    public void Dispose() => _current = _outer;
+
+    private bool Refuse(DiskAccount disk, long newBytes)
+    {
+        // The message describes the disk as it will be again when the refused work is undone.
+        var room = disk.Measure();
+        var taken = IsOutermost ? 0 : TakenBytes;
+        Refusal = IsOutermost ? null : Refusal;
+        Refusal ??= (room with { FreeBytes = room.FreeBytes + taken }).Refuse(Use, taken + newBytes);
+        return false;
+    }
+}

@@ -1,0 +1,171 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Database.Statements;
+using DistDb.Node.Database.Writes;
+using DistDb.Node.Disk;
+using DistDb.Node.Raft;
+using DistDb.Node.Replication.Members;
+using DistDb.Node.Transport;
+
+namespace DistDb.Node.Replication;
+
+/// <summary>
+/// Watches the room on this node's disk, and on those of the other voters (ADR 40). It tells the leader how much a majority can apply, and
+/// the operator when this disk is full. Thread safe, except for <see cref="Sweep"/>.
+/// </summary>
+internal sealed partial class DiskMonitor(
+    NodeId self,
+    DiskAccount disk,
+    MemberDirectory directory,
+    PeerReports reports,
+    TimeProvider time,
+    ILogger logger
+)
+{
+    /// <summary>With a sample for each sweep, these cover a follower that is a minute behind.</summary>
+    private const int SamplesMax = 1200;
+
+    /// <summary>A large write fills the disk only until it is refused. A state that lasts this long is worth a log message.</summary>
+    private const long SettledMs = 1000;
+
+    /// <summary>How often the unused space of all open databases is released while the disk is nearly full.</summary>
+    private const long ReleaseIntervalMs = 10_000;
+
+    // How much this node's databases had grown when its log ended at an entry, oldest first.
+    private readonly Queue<(LogIndex Index, long GrowthBytes)> _samples = [];
+    private volatile Estimate? _follower;
+    private State _logged;
+    private long _loggedWasTrueAtMs = time.GetTickMs();
+    private long _releaseAtMs;
+
+    private enum State
+    {
+        Roomy,
+        Full,
+        Stalled,
+    }
+
+    /// <inheritdoc cref="DiskAccount.Room"/>
+    public DiskRoom Room => disk.Room;
+
+    /// <summary>
+    /// On the leader, the room of the follower that has least among those which a majority needs. Null if this node is a majority alone,
+    /// or does not know enough of the others.
+    /// </summary>
+    public DiskRoom? FollowerRoom => _follower?.At(disk.GrowthBytes);
+
+    /// <summary>The rows of the query history that fit into an eighth of the disk. No client could delete them to make room.</summary>
+    public int HistoryRowsMax => (int)Math.Clamp(disk.CapacityBytes / 8 / QueryHistory.QueryLengthMax, 1, int.MaxValue);
+
+    /// <inheritdoc cref="DiskAccount.Scale"/>
+    public long Scale(long bytes) => disk.Scale(bytes);
+
+    /// <summary>On the leader, the room of a node that keeps a majority from adding data; null if there is none.</summary>
+    public DiskRoom? FindFull() =>
+        Room is { IsFull: true } own ? own
+        : FollowerRoom is { IsFull: true } follower ? follower
+        : null;
+
+    /// <summary>What this node tells its peers.</summary>
+    /// <param name="applied">The last entry that all lanes have applied.</param>
+    public DiskReport Report(LogIndex applied)
+    {
+        // The leader subtracts the entries after that one, so those that are being applied must not count here too.
+        var room = disk.Room;
+        return new(room.FreeBytes + disk.UncommittedBytes, room.ReserveBytes, room.IsStalled, applied);
+    }
+
+    /// <summary>Why this node cannot take a client's write, or null. The write might be committed, but this node could not tell.</summary>
+    public Failure? RefusalOf(WriteCommand write) =>
+        write.IsPlain && disk.Room is { IsStalled: true } room ? SqliteErrors.DiskFull(room.Refuse(DiskUse.Replay, 0)) : null;
+
+    /// <summary>Called every few dozen milliseconds.</summary>
+    /// <param name="lastIndex">Returns the last entry of the log.</param>
+    /// <returns>Whether the databases should release their unused space now.</returns>
+    public bool Sweep(Func<LogIndex> lastIndex)
+    {
+        var (room, now) = (disk.Sweep(), time.GetTickMs());
+        Log(room, now);
+
+        // In this order, so that the growth is not from a later entry.
+        var (growth, index) = (disk.GrowthBytes, lastIndex());
+        if (_samples.Count == 0 || _samples.Last().GrowthBytes != growth)
+        {
+            _samples.Enqueue((index, growth));
+            _ = _samples.Count > SamplesMax && _samples.TryDequeue(out _);
+        }
+
+        NodeId[] voters = [.. directory.Membership.Voters];
+        var needed = Quorum.Size(Math.Max(1, voters.Length)) - 1;
+        _follower = voters
+            .Where(voter => voter != self)
+            .Select(EstimateOf)
+            .OfType<Estimate>()
+            .OrderByDescending(estimate => estimate.At(growth).BytesFor(DiskUse.Cleanup))
+            .ElementAtOrDefault(needed - 1);
+
+        var releases = room.BytesFor(DiskUse.Temporary) <= 0 && now >= _releaseAtMs;
+        _releaseAtMs = releases ? now + ReleaseIntervalMs : _releaseAtMs;
+        return releases;
+    }
+
+    private Estimate? EstimateOf(NodeId peer) =>
+        reports.DiskOf(peer) is { } report
+            ? new(report.ToRoom(peer), _samples.LastOrDefault(s => s.Index <= report.Applied, _samples.Peek()).GrowthBytes)
+            : null;
+
+    private void Log(DiskRoom room, long now)
+    {
+        var state =
+            room.IsStalled ? State.Stalled
+            : room.IsFull ? State.Full
+            : State.Roomy;
+        if (state != _logged && now - _loggedWasTrueAtMs < SettledMs)
+        {
+            return;
+        }
+
+        var (free, reserve) = state == _logged ? ("", "") : (DiskRoom.Format(room.FreeBytes), DiskRoom.Format(room.ReserveBytes));
+        switch (state)
+        {
+            case State.Stalled when _logged != state:
+                LogStalled(disk.Folder, free);
+                break;
+            case State.Full when _logged != state:
+                LogFull(disk.Folder, free, reserve);
+                break;
+            case State.Roomy when _logged != state:
+                LogRoomy(disk.Folder, free);
+                break;
+        }
+
+        (_logged, _loggedWasTrueAtMs) = (state, now);
+    }
+
+    [LoggerMessage(
+        EventId = 456,
+        Level = LogLevel.Warning,
+        Message = "The disk of {Folder} is full: it has {Free} free, and {Reserve} are reserved. Writes that add data need a majority of "
+            + "other nodes. Delete rows, drop tables or databases, or add disk space."
+    )]
+    private partial void LogFull(string folder, string free, string reserve);
+
+    [LoggerMessage(
+        EventId = 457,
+        Level = LogLevel.Error,
+        Message = "The disk of {Folder} has {Free} free, which is too little for the next log entry. This node serves reads of its older "
+            + "data, and continues by itself when there is room. Add disk space."
+    )]
+    private partial void LogStalled(string folder, string free);
+
+    [LoggerMessage(EventId = 458, Level = LogLevel.Information, Message = "The disk of {Folder} has room again: {Free} are free.")]
+    private partial void LogRoomy(string folder, string free);
+
+    /// <summary>A follower's room, from a report that is up to a quarter of a second old, and from its lag even older.</summary>
+    /// <param name="Reported">The room in the report.</param>
+    /// <param name="GrowthBytes">This node's <see cref="DiskAccount.GrowthBytes"/> at the last entry that the follower had applied.</param>
+    private sealed record Estimate(DiskRoom Reported, long GrowthBytes)
+    {
+        /// <summary>Its room after it has applied the same entries as this node.</summary>
+        public DiskRoom At(long growthBytes) => Reported with { FreeBytes = Reported.FreeBytes - (growthBytes - GrowthBytes) };
+    }
+}

@@ -1,0 +1,210 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Database.Reads;
+using DistDb.Node.Database.Writes;
+using DistDb.Node.Disk;
+using DistDb.Tests.Support.Sql;
+using static DistDb.Tests.Support.Sql.TestDatabase;
+
+namespace DistDb.Tests.Unit.Database;
+
+/// <summary>A database on a disk of 32 MiB, of which 4 are reserved (ADR 40). The disk's free space is computed from the files.</summary>
+public sealed class DiskRoomTests : IDisposable
+{
+    private const long MiB = 1 << 20;
+    private const string Numbers = "WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n";
+
+    private readonly TestDatabase _database = new();
+    private readonly DiskAccount _disk;
+    private long _otherBytes;
+
+    public DiskRoomTests()
+    {
+        _disk = DiskAccount.Open(Folder, "node 7", TimeProvider.System, () => ((32 * MiB) - UsedBytes - _otherBytes, 32 * MiB));
+        _database.Restart();
+        _database.Do("CREATE TABLE t (b)");
+    }
+
+    private string Folder => Path.GetDirectoryName(_database.Path)!;
+
+    private long UsedBytes => new DirectoryInfo(Folder).EnumerateFiles().Sum(file => file.Length);
+
+    private long WalBytes => new FileInfo(_database.Path + "-wal").Length;
+
+    public void Dispose()
+    {
+        _database.Dispose();
+        _disk.Dispose();
+    }
+
+    /// <summary>With 5 MB, the pages are still in SQLite's cache when the statement ends.</summary>
+    [Theory]
+    [InlineData(20, 0)]
+    [InlineData(5, 20)]
+    public void A_write_must_fit_together_with_its_checkpoint(int megabytes, int otherMiB)
+    {
+        _otherBytes = otherMiB * MiB;
+        var before = _disk.Measure();
+
+        var failure = _database.Fail(Insert(megabytes));
+
+        (failure.Code, failure.SqliteCode).Should().Be((FailureCode.DiskFull, 13));
+        failure.Detail.Should().StartWith($"The disk of node 7 has {DiskRoom.Format(before.FreeBytes)} free.");
+        (_disk.Measure(), _disk.UncommittedBytes).Should().Be((before, 0));
+        _database.Do(Insert(1));
+        _database.Value("SELECT count(*) FROM t").Integer.Should().Be(10);
+    }
+
+    [Fact]
+    public void Pages_count_as_used_until_their_checkpoint()
+    {
+        _database.Rows("SELECT 1");
+        var before = _disk.Measure().FreeBytes;
+        using (_database.Readers.BeginSnapshot(out _))
+        {
+            _database.Do(Insert(5));
+            (before - _disk.Measure().FreeBytes).Should().BeCloseTo(10_000_000, 500_000);
+        }
+
+        _database.Writer.Checkpoint().Should().NotBeNull();
+        _disk.Measure().FreeBytes.Should().Be((32 * MiB) - UsedBytes);
+        _disk.GrowthBytes.Should().BeCloseTo(5_000_000, 250_000);
+    }
+
+    [Fact]
+    public void A_write_must_fit_on_the_follower_too()
+    {
+        _database.Writer.Begin(_database.NextEntry());
+        var rights = new WriteRights(MayChangeSchema: true) { FollowerRoom = new("node 2", 6 * MiB, ReserveBytes: 4 * MiB) };
+
+        var outcome = _database.Writer.Execute(_database.Command(Sql(Insert(1))), 0, rights, Timeout.InfiniteTimeSpan);
+
+        outcome.Should().BeOfType<WriteOutcome.Failed>().Which.Failure.Detail.Should().StartWith("The disk of node 2 has 6 MiB free.");
+    }
+
+    [Fact]
+    public void A_table_can_be_dropped_when_no_row_fits()
+    {
+        using var lane = new DiskScope(DiskUse.Essential);
+        _database.Do(Insert(10));
+        _otherBytes = _disk.Measure().FreeBytes - (3 * MiB);
+        _disk.Measure();
+        _database.Fail("INSERT INTO t VALUES (1)").Code.Should().Be(FailureCode.DiskFull);
+
+        _database.Do("DELETE FROM t WHERE rowid < 50", "DROP TABLE t");
+        while (_database.Writer.Compact()) { }
+
+        UsedBytes.Should().BeLessThan(MiB, "the pages that were not overwritten leave the file");
+    }
+
+    [Fact]
+    public void A_transaction_that_does_not_fit_ends_and_spares_the_entry_below_it()
+    {
+        using var lane = new DiskScope(DiskUse.Essential);
+        var writer = _database.Writer;
+        writer.Begin(_database.NextEntry());
+        writer.Execute(_database.Command(Sql("INSERT INTO t VALUES (1)")), 0, new(true), Timeout.InfiniteTimeSpan);
+        var transaction = new InteractiveTransaction(new(Guid.NewGuid(), StartMs, 5), withoutForeignKeys: false);
+        _otherBytes = 27 * MiB;
+
+        // A statement that is postponed for its time limit is rolled back like one that is refused.
+        var outcome = writer.Step(transaction, Sql("INSERT INTO t VALUES (zeroblob(20000000))"), new(true), Timeout.InfiniteTimeSpan);
+        writer.Commit();
+        outcome = outcome.IsPostponed
+            ? writer.Step(transaction, Sql("INSERT INTO t VALUES (zeroblob(20000000))"), new(true), Timeout.InfiniteTimeSpan)
+            : outcome;
+
+        (outcome.Failure?.Code, outcome.IsOver).Should().Be((FailureCode.DiskFull, true));
+        _database.Value("SELECT sum(b) FROM t").Integer.Should().Be(1);
+        WalBytes.Should().BeLessThan(MiB);
+    }
+
+    [Fact]
+    public void A_committed_write_that_does_not_fit_is_no_divergence_and_can_be_repeated()
+    {
+        var write = new LoggedWrite(_database.Command(Sql(Insert(10))), new(RowsAffected: 100, LastInsertId: 100));
+        _otherBytes = 20 * MiB;
+        using (new DiskScope(DiskUse.Replay))
+        {
+            FluentActions.Invoking(Replay).Should().Throw<StorageFailedException>().Which.IsDiskFull.Should().BeTrue();
+            _database.Writer.Rollback();
+        }
+
+        _otherBytes = 0;
+        using (new DiskScope(DiskUse.Replay))
+        {
+            Replay();
+            _database.Writer.Commit();
+        }
+
+        _database.Value("SELECT count(*) FROM t").Integer.Should().Be(100);
+
+        void Replay()
+        {
+            _database.Writer.Begin(_database.NextEntry());
+            _database.Writer.Replay(write, 0, collectRows: false);
+            _database.Writer.PrepareCommit();
+        }
+    }
+
+    [Fact]
+    public void Temporary_files_are_refused_before_writes()
+    {
+        const string Sorted = $"({Numbers} LIMIT 20000) SELECT count(*) FROM (SELECT DISTINCT printf('%0900d', i) FROM n))";
+        _otherBytes = 25 * MiB;
+        _disk.Measure();
+
+        _database.Query($"SELECT {Sorted}").Should().BeOfType<ReadOutcome.Failed>().Which.Failure.Code.Should().Be(FailureCode.DiskFull);
+        using var lane = new DiskScope(DiskUse.Essential);
+        _database.Do("INSERT INTO t VALUES (1)");
+        _database.Fail($"DELETE FROM t WHERE b = {Sorted}").Code.Should().Be(FailureCode.DiskFull);
+        _database.Value("SELECT count(*) FROM t").Integer.Should().Be(1);
+    }
+
+    [Fact]
+    public void A_full_sequence_is_not_taken_for_a_full_disk()
+    {
+        _database.Fail(Insert(20));
+        _database.Do("CREATE TABLE s (id INTEGER PRIMARY KEY AUTOINCREMENT)", "INSERT INTO s VALUES (1)");
+        _database.Do($"UPDATE sqlite_sequence SET seq = {long.MaxValue}");
+
+        _database.Fail("INSERT INTO s DEFAULT VALUES").Code.Should().Be(FailureCode.SqlError);
+    }
+
+    [Fact]
+    public void Reads_that_hold_up_the_write_ahead_log_are_ended()
+    {
+        _database.Do(Insert(1));
+        using var snapshot = _database.Readers.BeginSnapshot(out _)!;
+        using var cursor = _database.Query("SELECT * FROM t").Should().BeOfType<ReadOutcome.RowsBegun>().Subject.Rest;
+        using var giveBack = cursor.Stopped.Register(cursor.Dispose);
+        while (!_database.Writer.Wal.IsHeldUp)
+        {
+            _database.Do("UPDATE t SET b = randomblob(length(b))");
+        }
+
+        _database.Writer.RestartWal(markReads: null);
+        WalBytes.Should().BeInRange(2 * MiB, 6 * MiB);
+        while (WalBytes > 0)
+        {
+            _database.Writer.RestartWal(_database.Readers.MarkReads);
+        }
+
+        var ended = snapshot.Query(Sql("SELECT 1"), new(Timeout.InfiniteTimeSpan), CancellationToken.None);
+        ended.Should().BeOfType<ReadOutcome.Failed>().Which.Failure.Detail.Should().Be(ReadPool.Outdated.Detail);
+    }
+
+    [Fact]
+    public void Other_files_are_counted_while_they_are_written()
+    {
+        using var file = new CountedFile(Path.Combine(Folder, "copy"));
+
+        file.Write(new byte[20 * MiB].AsSpan());
+
+        file.Invoking(f => f.Write(new byte[5 * MiB].AsSpan())).Should().Throw<DiskFullException>();
+
+        file.Length.Should().Be(20 * MiB);
+    }
+
+    private static string Insert(int megabytes) => $"{Numbers} LIMIT {megabytes * 10}) INSERT INTO t SELECT randomblob(100000) FROM n";
+}
