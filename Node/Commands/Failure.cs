@@ -132,7 +132,7 @@ internal sealed record Failure(FailureCode Code, string Detail, int? SqliteCode 
     /// <summary>The reason for a node's log. Errors about a statement can quote its values, which only its client may see.</summary>
     public string ToLogText() =>
         Code is FailureCode.SqlError or FailureCode.Constraint or FailureCode.UnexpectedKeys or FailureCode.BadRequest
-            ? $"{Code}{(SqliteCode is { } code ? $" with SQLite's code {code}" : "")}; the message is omitted, because it may contain values."
+            ? $"{Code}{(SqliteCode is { } code ? $" with SQLite's code {code}" : "")}; its message may contain values and is omitted."
             : Detail;
 
     private static string Shorten(string text)

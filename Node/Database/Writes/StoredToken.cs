@@ -19,7 +19,7 @@ internal sealed record StoredToken(
     /// <summary>Bytes of the hash that make up the <see cref="Id"/>.</summary>
     public const int IdBytes = 16;
 
-    /// <summary>See <see cref="Caller.TokenId"/>. Each token is generated when it is created, so its hash identifies that creation.</summary>
+    /// <summary>See <see cref="Caller.TokenId"/>. Each creation generates another token, so the hash identifies it.</summary>
     public string Id { get; } = IdOf(Hash.Span);
 
     /// <inheritdoc cref="SharedLimit.ShareOf"/>

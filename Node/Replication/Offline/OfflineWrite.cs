@@ -37,7 +37,7 @@ internal sealed record OfflineWrite(string Id, WriteCommand Command, IReadOnlyLi
 
     public string Database => Command.Database;
 
-    /// <summary>Whether its database is gone. Then it is a conflict that neither blocks nor shows in a later database of that name.</summary>
+    /// <summary>Whether its database is gone. Then it is a conflict that a later database of that name never sees.</summary>
     public bool IsOrphan => DatabaseId.StartsWith(OrphanPrefix, StringComparison.Ordinal);
 
     /// <summary>The name of its queue in the outbox.</summary>

@@ -14,7 +14,7 @@ namespace DistDb.Node.Replication.Offline;
 /// The outbox in a SQLite file, which is created for the first offline write. Not thread safe.
 /// <code>
 /// outbox  id, first number of the last reservation
-/// writes  position, id, command (LogCommandCodec), results (ResultCodec), entry, timeout in ms, start of the token hash, id of the database,
+/// writes  position, id, command (LogCommandCodec), results (ResultCodec), entry, timeout in ms, token id or hash, id of the database,
 ///         and for a conflict: its time in ms, FailureCode, detail, SQLite's code, statement
 /// </code>
 /// </summary>

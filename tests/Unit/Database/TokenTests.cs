@@ -93,8 +93,8 @@ public sealed class TokenTests : IDisposable
         {
             Fail(operation, TokenRole.Schema).Code.Should().Be(FailureCode.Forbidden);
         }
-        Fail(new DeleteQueryOperation("main", "a"), TokenRole.Read).Code.Should().Be(FailureCode.Forbidden);
 
+        Fail(new DeleteQueryOperation("main", "a"), TokenRole.Read).Code.Should().Be(FailureCode.Forbidden);
         Tokens.All.Should().BeEmpty();
     }
 

@@ -157,8 +157,8 @@ public sealed class ReusedNameTests
         var admin = new TokenClient(cluster.Master.Address, GuardedCluster.Admin);
         var tenant = await admin.CreateAsync("tenant", "schema", ""","databases":["main"]""");
         const string Numbers = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n)";
-        const string FailsLate =
-            $$"""{"command":"query","params":["my-secret"],"query":"{{Numbers}} SELECT zeroblob(9000), json_extract('1', iif(i < 99, '$', ?)) FROM n"}""";
+        const string Fails = "SELECT zeroblob(9000), json_extract('1', iif(i < 99, '$', ?)) FROM n";
+        const string FailsLate = $$"""{"command":"query","params":["my-secret"],"query":"{{Numbers}} {{Fails}}"}""";
 
         await tenant.Awaiting(client => client.PostAsync("/query", FailsLate)).Should().ThrowAsync<Exception>();
         await Wait.ForAsync(() => cluster.Master.Log.Should().Contain("Response aborted"));
