@@ -367,6 +367,7 @@ internal sealed class RaftLoop : IDisposable
     private bool TryMakeRoom(int entryCount, long dataBytes)
     {
         _unwrittenBytes += ((long)entryCount * LogRecord.EntryHeaderBytes) + dataBytes;
+        using var writing = _heartbeats.During(dataBytes);
         if (!_core.IsFull && !_storage.TryMakeRoom(_unwrittenBytes))
         {
             _core.IsFull = true;
