@@ -11,6 +11,8 @@ namespace DistDb.Tests.Harness.Fuzz;
 /// </summary>
 internal sealed class TenantFuzzRun
 {
+    private const int PeriodLength = 24;
+    private const int PeriodKindCount = 3;
     private const long MiB = 1 << 20;
     private const long RequestMemory = 32 * MiB;
     private const long StatementMemory = 32 * MiB;
@@ -45,13 +47,17 @@ internal sealed class TenantFuzzRun
             + $"--request-memory {RequestMemory} --statement-memory {StatementMemory} --max-pending-bytes {PendingBytes} "
             + $"--max-database {16 * MiB} --changes-bytes {4 * MiB} --log-tail-bytes {8 * MiB} --verify-every 0";
         List<SmallDisk> disks = [];
-        await using var cluster = ProcessCluster.Create(2, _ => settings.Split(' '), _ => Tenant.Environment);
+        var environments = Enumerable.Range(0, 3).Select(_ => Tenant.Environment.ToDictionary()).ToList();
+        await using var cluster = ProcessCluster.Create(2, _ => settings.Split(' '), id => environments[id]);
         try
         {
             foreach (var node in cluster.Nodes)
             {
                 disks.Add(SmallDisk.Mount(node.Folder, options.DiskMiB << 10));
                 node.Authenticate(GuardedCluster.Admin);
+
+                // So that sorting and temporary tables compete with the databases for the disk.
+                environments[node.Id]["SQLITE_TMPDIR"] = node.Folder;
             }
 
             cluster.StartAll();
@@ -117,7 +123,10 @@ internal sealed class TenantFuzzRun
         {
             var position = Interlocked.Increment(ref _next);
             var random = new Random(unchecked((_options.Seed * 1_000_003) + position));
-            var name = names[random.Next(names.Count)];
+
+            // Each period has only a few kinds. With all at once, slow reads would hold the token's readers, and little else would run.
+            var period = new Random(unchecked(_options.Seed + (position / PeriodLength)));
+            var name = period.GetItems<string>([.. names], PeriodKindCount)[random.Next(PeriodKindCount)];
             await new HostileSession(tenant, http, random, Report).SendAsync(name);
 
             void Report(int status, string code)
