@@ -97,7 +97,7 @@ public sealed class LargeResultTests(ITestOutputHelper output) : IAsyncLifetime
         using var response = await Node.BeginAsync(Query("SELECT iif(n = 500000, abs(-9223372036854775808), n) FROM c LIMIT 1000000"));
         response.IsSuccessStatusCode.Should().BeTrue("the first rows are on their way");
         await FluentActions.Awaiting(() => DrainAsync(response)).Should().ThrowAsync<Exception>("a part must not look like the whole");
-        await _cluster.WaitUntilAsync("the node's log says why", () => Node.Log.Contains("integer overflow", StringComparison.Ordinal));
+        await _cluster.WaitUntilAsync("the node's log says why", () => Node.Log.Contains("SQLite's code 1;", StringComparison.Ordinal));
 
         var small = await Node.PostAsync(Query("SELECT iif(n = 500, abs(-9223372036854775808), n) FROM c LIMIT 1000"));
         (small.Status, small.Code).Should().Be((400, "sql_error"));
