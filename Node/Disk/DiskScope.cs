@@ -16,7 +16,7 @@ internal sealed class DiskScope : IDisposable
     public DiskScope(DiskUse use) => (Use, _current) = (use, this);
 
     /// <summary>The innermost scope of the calling thread; null outside of all.</summary>
-    public static DiskScope? Innermost => _current;
+    public static DiskScope? Innermost => _current is { IsOutermost: false } ? _current : null;
 
     /// <summary>The innermost scope of the calling thread, or the one for its writes outside of all.</summary>
     public static DiskScope Current => _current ?? new(DiskUse.Temporary) { IsOutermost = true };

@@ -255,14 +255,16 @@ internal sealed class ReadPool : IDisposable
 
         return () =>
         {
-            // Not on this thread, which would run the continuations of the cancelled queries.
+            // Not on this thread, which would run the continuations of the cancelled queries, and wait for those in a long function.
             _ = queries.CancelAsync();
-            foreach (var snapshot in snapshots)
-            {
-                snapshot.Close(Outdated with { Code = FailureCode.TransactionLost });
-                Forget(snapshot);
-            }
+            snapshots.ForEach(snapshot => ThreadPool.QueueUserWorkItem(_ => End(snapshot)));
         };
+
+        void End(ReadSnapshot snapshot)
+        {
+            snapshot.Close(Outdated with { Code = FailureCode.TransactionLost });
+            Forget(snapshot);
+        }
     }
 
     /// <summary>Runs an action that drops the database. Running and waiting queries fail with <see cref="Dropped"/>.</summary>

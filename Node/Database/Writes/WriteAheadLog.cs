@@ -26,7 +26,7 @@ internal sealed class WriteAheadLog(Connection connection)
     /// </summary>
     private readonly int _checkpointPages = Random.Shared.Next(3_000, 5_000);
 
-    // The log's size at its first checkpoint since it began, and the excess at the last attempt to restart it.
+    // The log's size at its first checkpoint since it began, and the excess from which the next restart is counted.
     private (long RestartCount, long Bytes)? _due;
     private long _triedAtBytes;
 
@@ -74,7 +74,8 @@ internal sealed class WriteAheadLog(Connection connection)
     /// <exception cref="StorageFailedException">The storage failed.</exception>
     public void Restart(Func<Action>? markReads)
     {
-        _triedAtBytes = ExcessBytes;
+        // Reads that were ended may need longer than the rounds on a busy machine, so the next attempt then comes sooner.
+        _triedAtBytes = ExcessBytes - (markReads is null ? 0 : connection.WalBytesKept * 3 / 4);
         for (var round = 1; round <= (markReads is null ? 1 : RestartRounds); round++)
         {
             var endReads = round < RestartRounds ? markReads?.Invoke() : null;
