@@ -73,8 +73,16 @@ internal static class TransactionEndpoints
             var id = seal.Write(new(node.Id, native.Id, 0));
             context.Response.Headers.Location = $"/transactions/{id}";
             store.Keep(native);
+
+            // A client may close its connection as soon as it has the response, even before this method continues.
+            var hadClient = false;
+            context.Response.OnStarting(() =>
+            {
+                hadClient = !context.RequestAborted.IsCancellationRequested;
+                return Task.CompletedTask;
+            });
             await RunAloneAsync(context, node, schema, native, steps, id, memory).ConfigureAwait(false);
-            isAnswered = !context.RequestAborted.IsCancellationRequested;
+            isAnswered = hadClient || !context.RequestAborted.IsCancellationRequested;
         }
         finally
         {
