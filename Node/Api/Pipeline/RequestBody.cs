@@ -11,7 +11,7 @@ namespace DistDb.Node.Api.Pipeline;
 internal static class RequestBody
 {
     /// <summary>The memory for a parsed value in addition to its text. In JSON, a value can have as few as two bytes.</summary>
-    private const int ValueBytes = 24;
+    private const int ValueBytes = 32;
 
     /// <summary>The values of a shorter body fit into the free bytes of its request.</summary>
     private const int UncountedLengthMax = 1024;
@@ -20,7 +20,7 @@ internal static class RequestBody
 
     /// <summary>Reads a whole body.</summary>
     /// <param name="memory">The request's memory reservation.</param>
-    /// <exception cref="RequestRejectedException">The timeout is reached, or there is not enough memory.</exception>
+    /// <exception cref="RequestRejectedException">The timeout is reached, it has too many values, or there is not enough memory.</exception>
     public static async Task<T> ReadAsync<T>(HttpContext context, TimeSpan limit, MemoryReservation memory, Parser<T> parse)
     {
         // If the length is known, reserve the memory in advance. So of many large bodies some succeed, instead of all failing halfway.
@@ -67,8 +67,7 @@ internal static class RequestBody
                         var body = read.Buffer.IsSingleSegment ? read.Buffer.FirstSpan : read.Buffer.ToArray();
                         if (body.Length > UncountedLengthMax)
                         {
-                            // Less than a token's share, so that each body of a valid size can be accepted.
-                            Count(memory, Math.Min(CountValues(body) * ValueBytes, Math.Max(0, (memory.BytesMax * 3 / 8) - counted)));
+                            ReserveValues(memory, CountValues(body), counted);
                         }
 
                         return parse(body);
@@ -108,6 +107,22 @@ internal static class RequestBody
 
     /// <summary>Parses a body.</summary>
     public delegate T Parser<T>(ReadOnlySpan<byte> body);
+
+    private static void ReserveValues(MemoryReservation memory, long valueCount, long textBytes)
+    {
+        // Less than a token's share, so that each valid body can be accepted.
+        var bytesMax = memory.BytesMax * 3 / 8;
+        if (valueCount * ValueBytes > bytesMax)
+        {
+            throw new RequestRejectedException(
+                FailureCode.TooLarge,
+                $"The request body has about {valueCount} JSON values, and this node accepts {bytesMax / ValueBytes} (--request-memory). "
+                    + "Nothing was done; send fewer in each request, or send a long list as one text in JSON."
+            );
+        }
+
+        Count(memory, Math.Min(valueCount * ValueBytes, Math.Max(0, bytesMax - textBytes)));
+    }
 
     private static void Count(MemoryReservation memory, long bytes)
     {

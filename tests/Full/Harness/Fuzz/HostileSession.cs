@@ -155,6 +155,7 @@ internal sealed class HostileSession(Tenant tenant, IReadOnlyList<HttpClient> ht
             () => RunAsync("SELECT length(?)", Name(BodyBytesMax - 1000)),
             () => RunAsync("INSERT INTO t VALUES (?)", Name(BodyBytesMax - 1000)),
             () => RunAsync("SELECT 1", [.. Enumerable.Repeat<object>(1, Size((BodyBytesMax / 2) - 1000))]),
+            () => PostAsync($"/db/{Database}", new { statements = Enumerable.Repeat("", Size(BodyBytesMax / 4)) }),
             () => PostAsync(tenant.PipelinePath, new { requests = Enumerable.Repeat(new { type = "close" }, Size(BodyBytesMax / 20)) }),
             () => PostAsync(tenant.PipelinePath, Tenant.Pipeline(Enumerable.Repeat($"SELECT {Name(10)}", Size(5000))))
         )();

@@ -1,3 +1,4 @@
+using System.Text.Json;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.System.Api;
@@ -31,6 +32,38 @@ public sealed class ClientMemoryTests(ClientMemoryTests.Fixture fixture) : IClas
         CodesOf(answer).Should().StartWith([null, null]).And.Contain("overloaded");
         (await tenant.BeginAsync(node, mode, Enumerable.Repeat(sql, 20))).Code.Should().Be("overloaded");
         await WaitUntilReleasedAsync();
+    }
+
+    [Theory]
+    [InlineData("/query", """{"command":"query","query":"SELECT 1","params":[*]}""")]
+    [InlineData("/query", """{"command":"search","table":"t","condition":{"a":{"in":[*]}}}""")]
+    [InlineData("/transactions", """{"statements":[{"query":"SELECT 1","params":[*]}]}""")]
+    [InlineData("/db/main", """{"statements":[*]}""")]
+    [InlineData("/db/main/v3/pipeline", """{"requests":[],"unknown":[*]}""")]
+    public async Task Bodies_with_very_many_small_values_are_refused_before_they_are_parsed(string path, string shape)
+    {
+        var tenant = await CreateTenantAsync();
+        var body = shape.Replace("*", string.Join(',', Enumerable.Repeat("\"\"", 500_000)), StringComparison.Ordinal);
+
+        var answer = await tenant.PostAsync(Cluster.Master, path, JsonElement.Parse(body));
+
+        answer.Status.Should().Be(413);
+        answer.Json.GetRawText().Should().Contain("JSON values");
+        await WaitUntilReleasedAsync();
+    }
+
+    [Fact]
+    public async Task Transaction_continues_if_its_client_closes_the_connection_as_soon_as_it_has_the_response()
+    {
+        var (tenant, node) = (await CreateTenantAsync(), Cluster.Master);
+        var body = new { database = tenant.Database, statements = new[] { new { query = "SELECT count(*) FROM t" } } };
+        await Parallel.ForAsync(0, 400, new ParallelOptions { MaxDegreeOfParallelism = ReaderCount }, async (_, _) =>
+        {
+            var request = tenant.Request("/transactions", body);
+            request.Headers.ConnectionClose = true;
+            var begun = await node.SendAsync(request);
+            (await tenant.ContinueAsync(node, begun, new { commit = true })).Status.Should().Be(200);
+        });
     }
 
     [Fact]
@@ -137,9 +170,9 @@ public sealed class ClientMemoryTests(ClientMemoryTests.Fixture fixture) : IClas
         var (tenant, node) = (await CreateTenantAsync(), Cluster.Master);
         var open = await tenant.BeginAsync(node, "read_only", Enumerable.Repeat($"SAVEPOINT {_long}", 3));
 
-        // 600 KB of JSON each, which the token's share would allow.
-        (await tenant.RunAsync(node, "SELECT 1", [.. Enumerable.Repeat<object>(1, 300_000)])).Code.Should().Be("overloaded");
-        (await tenant.RunAsync(node, "SELECT length(?)", string.Concat(Enumerable.Repeat("1,", 300_000)))).IsOk.Should().BeTrue();
+        // 180 KB of JSON each, which the token's share would allow.
+        (await tenant.RunAsync(node, "SELECT 1", [.. Enumerable.Repeat<object>(1, 90_000)])).Code.Should().Be("overloaded");
+        (await tenant.RunAsync(node, "SELECT length(?)", string.Concat(Enumerable.Repeat("1,", 90_000)))).IsOk.Should().BeTrue();
         (await tenant.ContinueAsync(node, open, new { rollback = true })).IsOk.Should().BeTrue();
     }
 
