@@ -54,7 +54,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
             // Files
             Files = new(folder, time, logger);
 
-            // A node must start on a full disk too, or nothing could be deleted.
+            // The ballast lets a node start on a full disk, so that something can be deleted.
             using var scope = new DiskScope(DiskUse.Essential);
             Outbox = new(new OutboxFile(folder.OutboxPath), options.Offline);
             Log = RaftStorage.Open(folder.RaftLogPath, Id, options.Log.Storage with { Instruments = instruments });
@@ -337,6 +337,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
         if (Disks.Sweep(() => Log.LastIndex))
         {
             Writes.Scheduler.Compact(Databases.OpenNames);
+            Raft.Shrink();
         }
 
         Writes.Sweep();

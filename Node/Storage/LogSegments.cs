@@ -107,7 +107,7 @@ internal sealed class LogSegments
     {
         if (bytes - RoomAfter(end) is > 0 and var missing)
         {
-            // The file never shrinks, so it must not grow for an entry that is refused in the end.
+            // The file rarely shrinks, so it must not grow for an entry that is refused in the end.
             _file.Disk.Require(missing, DiskScope.Current.Use);
         }
 

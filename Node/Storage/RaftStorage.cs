@@ -277,6 +277,64 @@ internal sealed class RaftStorage : ILogStore, IDisposable
         }
     }
 
+    /// <summary>
+    /// Writes the file again if most of it is unused, and the disk has room for the rest. The file reuses its space, but by itself never
+    /// returns any, so a few large entries could leave a disk full for ever. Call it on the thread of <see cref="Append"/>.
+    /// </summary>
+    /// <exception cref="RaftStorageException">The disk failed.</exception>
+    public void Shrink()
+    {
+        var usedBytes = EntryBytes + ((LastIndex - BaseIndex) * 2 * LogFile.FrameHeaderBytes);
+        var worthBytes = (2 * usedBytes) + (Disk.Room.ReserveBytes / 4) + (2 * LogSegments.SegmentBytes);
+        if (new FileInfo(_path) is not { Exists: true } file || file.Length < worthBytes || IsFileDeleted)
+        {
+            return;
+        }
+
+        try
+        {
+            if (!TryWriteDraft())
+            {
+                return;
+            }
+
+            using var scope = new DiskScope(DiskUse.Essential) { Waits = true };
+            lock (_fileLock)
+            {
+                // Windows cannot replace an open file. A crash leaves the old or the new one, which have the same content.
+                _file.Dispose();
+                FileRemoval.Replace(DraftPath, _path);
+                SyncFolder();
+                var loaded = Load(State.Node);
+                lock (_lock)
+                {
+                    (_file, _contents) = loaded;
+                }
+            }
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or InvalidDataException)
+        {
+            throw WriteFailed(e);
+        }
+
+        bool TryWriteDraft()
+        {
+            try
+            {
+                using var scope = new DiskScope(DiskUse.Log);
+                Disk.Require(usedBytes, DiskUse.Log);
+                WriteDraft(State, ReadAll());
+                return true;
+            }
+            catch (IOException e) when (e is DiskFullException || HostSystem.Current.IsDiskFull(e))
+            {
+                // The old file is untouched.
+                File.Delete(DraftPath);
+                return false;
+            }
+        }
+    }
+
     public Term TermAt(LogIndex index)
     {
         lock (_lock)
@@ -324,7 +382,7 @@ internal sealed class RaftStorage : ILogStore, IDisposable
         try
         {
             using var scope = new DiskScope(DiskUse.Essential) { Waits = true };
-            LogFile.Create(DraftPath, entries.Select(e => new LogRecord(null, [e])).Prepend(new(state, [])).Select(r => r.Encode()));
+            WriteDraft(state, entries);
             FileRemoval.Replace(DraftPath, _path);
             SyncFolder();
         }
@@ -333,6 +391,9 @@ internal sealed class RaftStorage : ILogStore, IDisposable
             File.Delete(DraftPath);
         }
     }
+
+    private void WriteDraft(LogState state, IEnumerable<Entry> entries) =>
+        LogFile.Create(DraftPath, entries.Select(e => new LogRecord(null, [e])).Prepend(new(state, [])).Select(r => r.Encode()));
 
     private void SyncFolder() => FolderSync.Flush(Path.GetDirectoryName(_path)!);
 

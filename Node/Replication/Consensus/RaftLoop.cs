@@ -200,6 +200,9 @@ internal sealed class RaftLoop : IDisposable
         return done.Task;
     }
 
+    /// <summary>Lets the log return its unused space; see <see cref="RaftStorage.Shrink"/>.</summary>
+    public void Shrink() => Post(new ShrinkInput());
+
     /// <summary>Stores the id of the log's cluster.</summary>
     public void SetClusterId(Guid id) => Post(new ClusterIdInput(id));
 
@@ -440,6 +443,15 @@ internal sealed class RaftLoop : IDisposable
 
                 restored.SetResult();
                 break;
+            case ShrinkInput:
+                // Entries of this pass have their room in the old file.
+                ProcessAllReady();
+                using (_heartbeats.During(_storage.EntryBytes))
+                {
+                    _storage.Shrink();
+                }
+
+                break;
             case AllowVotingInput or ClusterIdInput:
                 break;
             case ReadInput { Waiter: var waiter }:
@@ -635,6 +647,8 @@ internal sealed class RaftLoop : IDisposable
     ) : Input;
 
     private sealed record AllowVotingInput : Input;
+
+    private sealed record ShrinkInput : Input;
 
     private sealed record RestoreFileInput(TaskCompletionSource Done) : Input;
 

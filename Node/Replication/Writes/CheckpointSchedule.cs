@@ -49,10 +49,14 @@ internal sealed class CheckpointSchedule(LogOptions log, int changedMax, DiskAcc
     {
         _logBytesMin = Math.Min(_logBytesMin, logBytes);
         var entryCount = applied - _index;
+        var isIdle = time.GetElapsedTime(_changedAt) >= IdleTime;
+
+        // The last checkpoint may have ended just before a large entry, which would otherwise stay in the log of an idle node.
         var isDue =
             entryCount >= Math.Max(1, Math.Min(log.CheckpointEntries, log.TailEntriesMax)) * Math.Max(1L, _changed.Count / FilesPerInterval)
             || logBytes - _logBytesMin >= disk.Scale(LogOptions.CheckpointBytes)
-            || _changed.Count > Math.Max(IdleChangedMax, time.GetElapsedTime(_changedAt) >= IdleTime ? 0 : changedMax);
+            || (isIdle && logBytes - disk.Scale(LogOptions.CheckpointBytes) >= disk.Scale(log.TailBytesMax))
+            || _changed.Count > Math.Max(IdleChangedMax, isIdle ? 0 : changedMax);
         if (_isRunning || entryCount <= 0 || !isDue)
         {
             return;

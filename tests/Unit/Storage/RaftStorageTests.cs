@@ -2,6 +2,7 @@ using System.Globalization;
 using System.IO.Hashing;
 using System.Text;
 using DistDb.Node.Database;
+using DistDb.Node.Disk;
 using DistDb.Node.Raft;
 using DistDb.Node.Storage;
 using DistDb.Tests.Support;
@@ -482,6 +483,27 @@ public sealed class RaftStorageTests : IDisposable
         (_storage.ClusterId, _storage.LogId, _storage.IsVotingSuspended).Should().Be((id, log, false));
         _storage.HardState.Should().Be(new HardState(new(5), null));
         _storage.LastIndex.Value.Should().Be(3);
+        _storage.ReadConfigurations().Should().ContainSingle();
+    }
+
+    [Fact]
+    public void Shrinking_returns_the_space_of_replaced_entries_and_keeps_the_content()
+    {
+        _storage.Dispose();
+        using var disk = DiskAccount.Open(_folder.FullName, "node 1", TimeProvider.System, () => (60 << 20, 64 << 20));
+        _storage = Open();
+        Fill(count: 8, term: 1, bytes: 2 << 20);
+        _storage.Append(new(new(2), new NodeId(2)), [Entry(1, 2, "a"), Configuration(2, voters: 5) with { Term = new(2) }]);
+        var log = _storage.LogId;
+
+        _storage.Shrink();
+
+        new FileInfo(FilePath).Length.Should().BeLessThan(4 << 20);
+        _storage.Append(null, [Entry(3, 2, "c")]);
+        Read(3, 3).Should().Equal("3@2 Command c");
+        Reopen();
+        (_storage.LogId, _storage.HardState, Bounds()).Should().Be((log, new HardState(new(2), new NodeId(2)), (0, 3)));
+        Read(1, 1).Should().Equal("1@2 Command a");
         _storage.ReadConfigurations().Should().ContainSingle();
     }
 
