@@ -84,7 +84,7 @@ internal sealed class ArchiveReplay : IDisposable
             return;
         }
 
-        var context = new EntryContext(archived.Entry.Index.Value, batch.TimeMs, batch.Seed);
+        var context = new EntryContext(archived.Entry.Index.Value, batch.TimeMs, batch.Seed, RememberedBytesMax: batch.RememberedBytesMax);
         UseSqliteOf(archived);
         ApplyToStaging(archived, batch, context, plan);
         if (_database is not null && Replay(archived, batch, context, _name, _database))
@@ -127,7 +127,12 @@ internal sealed class ArchiveReplay : IDisposable
         if (ArchivePlan.BatchOf(archived.Entry) is { } batch)
         {
             UseSqliteOf(archived);
-            ApplyToStaging(archived, batch, new(archived.Entry.Index.Value, batch.TimeMs, batch.Seed), plan);
+            ApplyToStaging(
+                archived,
+                batch,
+                new(archived.Entry.Index.Value, batch.TimeMs, batch.Seed, RememberedBytesMax: batch.RememberedBytesMax),
+                plan
+            );
         }
     }
 

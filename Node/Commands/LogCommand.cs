@@ -31,6 +31,9 @@ internal sealed record WriteBatch(long TimeMs, ulong Seed, IReadOnlyList<LoggedW
     /// </summary>
     public long ChangesBytesMax { get; init; }
 
+    /// <summary>The bytes of idempotency keys that each database keeps, if the leader's disk is small; null for the usual limit.</summary>
+    public long? RememberedBytesMax { get; init; }
+
     /// <summary>The lanes that it needs. By default, only that of its writes.</summary>
     public EntryScope Scope
     {

@@ -70,6 +70,8 @@ internal static class LogCommandCodec
     private const byte OperationSetSchemaPolicy = 10;
     private const byte OperationSaveQuery = 11;
     private const byte OperationDeleteQuery = 12;
+    private const byte BatchHistory = 1;
+    private const byte BatchRemembered = 2;
     private const byte FormPositional = 0;
     private const byte FormNamed = 1;
     private const byte FormCounters = 2;
@@ -559,7 +561,12 @@ internal static class LogCommandCodec
         writer.WriteSigned(batch.Previous);
         writer.WriteFixed64(batch.Seed);
         writer.WriteSigned(batch.ChangesBytesMax);
-        writer.WriteBool(batch.History is not null);
+        writer.WriteByte((byte)((batch.History is null ? 0 : BatchHistory) | (batch.RememberedBytesMax is null ? 0 : BatchRemembered)));
+        if (batch.RememberedBytesMax is { } rememberedBytesMax)
+        {
+            writer.WriteSigned(rememberedBytesMax);
+        }
+
         if (batch.History is { } history)
         {
             writer.WriteSigned(history.RowsMax);
@@ -617,7 +624,14 @@ internal static class LogCommandCodec
         var previous = reader.ReadSigned();
         var seed = reader.ReadFixed64();
         var changesBytesMax = reader.ReadSigned();
-        var hasHistory = reader.ReadBool();
+        var parts = reader.ReadByte();
+        if (parts > (BatchHistory | BatchRemembered))
+        {
+            throw new InvalidDataException($"a batch has the unknown parts {parts}");
+        }
+
+        long? rememberedBytesMax = (parts & BatchRemembered) != 0 ? reader.ReadSigned() : null;
+        var hasHistory = (parts & BatchHistory) != 0;
         var history = hasHistory ? ReadHistory(ref reader) : null;
         var writes = new LoggedWrite[reader.ReadCount()];
         for (var i = 0; i < writes.Length; i++)
@@ -635,6 +649,7 @@ internal static class LogCommandCodec
             Previous = previous,
             History = history,
             ChangesBytesMax = changesBytesMax,
+            RememberedBytesMax = rememberedBytesMax,
         };
     }
 

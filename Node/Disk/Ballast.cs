@@ -22,10 +22,16 @@ internal sealed class Ballast(string path, long bytesMax)
     private long _bytes = new FileInfo(path) is { Exists: true } file ? file.Length : 0;
 
     /// <summary>Gives some of the ballast's space to the disk. False if there is none left.</summary>
-    public bool TryShed()
+    /// <param name="isEssential">Otherwise half of it stays. Clients can open databases again and again, and would use it up.</param>
+    public bool TryShed(bool isEssential)
     {
         lock (_lock)
         {
+            if (!isEssential && _bytes <= _fullBytes / 2)
+            {
+                return false;
+            }
+
             var (before, after) = (_bytes, Math.Max(0, _bytes - StepBytes));
             try
             {

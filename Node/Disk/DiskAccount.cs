@@ -34,6 +34,7 @@ internal sealed class DiskAccount : IDisposable
     private long _unmeasuredBytes;
     private long _owedBytes;
     private long _uncommittedBytes;
+    private long _spentBytes;
     private long _growthBytes;
     private long? _stalledAt;
     private Ballast? _ballast;
@@ -71,6 +72,9 @@ internal sealed class DiskAccount : IDisposable
 
     /// <summary>The bytes that open write transactions have taken.</summary>
     public long UncommittedBytes => Interlocked.Read(ref _uncommittedBytes);
+
+    /// <summary>The bytes that open write transactions have written, also in space that files already had.</summary>
+    public long SpentBytes => Interlocked.Read(ref _spentBytes);
 
     /// <summary>The bytes by which committed transactions have made databases grow. It never decreases.</summary>
     public long GrowthBytes => Interlocked.Read(ref _growthBytes);
@@ -161,10 +165,11 @@ internal sealed class DiskAccount : IDisposable
         }
     }
 
-    /// <summary>Changes <see cref="UncommittedBytes"/> and <see cref="GrowthBytes"/>.</summary>
-    public void CountTransaction(long uncommittedBytes, long growthBytes)
+    /// <summary>Changes <see cref="UncommittedBytes"/>, <see cref="SpentBytes"/> and <see cref="GrowthBytes"/>.</summary>
+    public void CountTransaction(long uncommittedBytes, long spentBytes, long growthBytes = 0)
     {
         Interlocked.Add(ref _growthBytes, growthBytes);
+        Interlocked.Add(ref _spentBytes, spentBytes);
         Interlocked.Add(ref _uncommittedBytes, uncommittedBytes);
     }
 
@@ -197,7 +202,7 @@ internal sealed class DiskAccount : IDisposable
     }
 
     /// <inheritdoc cref="Ballast.TryShed"/>
-    public bool TryShedBallast() => _ballast?.TryShed() == true;
+    public bool TryShedBallast(bool isEssential) => _ballast?.TryShed(isEssential) == true;
 
     /// <summary>Measures the disk, and restores the ballast if there is room. Called every few dozen milliseconds.</summary>
     public DiskRoom Sweep()

@@ -27,8 +27,14 @@ internal sealed class DiskScope : IDisposable
     /// <summary>Whether a write waits for room instead of failing, until the node stops.</summary>
     public bool Waits { get; init; }
 
-    /// <summary>The room of another node that must be able to write the same; null for none.</summary>
-    public DiskRoom? Follower { get; init; }
+    /// <summary>
+    /// Returns a second room into which all <see cref="SpentBytes"/> must fit, such as that of a follower; or null. It is called for each
+    /// page, because other lanes spend at the same time.
+    /// </summary>
+    public Func<DiskRoom?>? Limit { get; init; }
+
+    /// <summary>Whether the <see cref="Refusal"/> is that of the <see cref="Limit"/>.</summary>
+    public bool IsOverLimit { get; private set; }
 
     /// <summary>The bytes by which this disk's files have grown.</summary>
     public long TakenBytes { get; private set; }
@@ -54,9 +60,9 @@ internal sealed class DiskScope : IDisposable
         return refusal;
     }
 
-    /// <summary>The bytes that may still be written, on this disk and on the <see cref="Follower"/>'s.</summary>
+    /// <summary>The bytes that may still be written, on this disk and within the <see cref="Limit"/>.</summary>
     public long BytesLeft(DiskAccount disk, DiskUse use) =>
-        Math.Min(disk.Room.BytesFor(use, SpentBytes), Follower?.BytesFor(use, SpentBytes) - SpentBytes ?? long.MaxValue);
+        Math.Min(disk.Room.BytesFor(use, SpentBytes), Limit?.Invoke()?.BytesFor(use, SpentBytes) - SpentBytes ?? long.MaxValue);
 
     /// <summary>Counts bytes that are about to be written. If they do not fit, waits for room, or sets <see cref="Refusal"/>.</summary>
     /// <param name="disk">The disk.</param>
@@ -74,9 +80,10 @@ internal sealed class DiskScope : IDisposable
         }
 
         TakenBytes += newBytes;
-        if (bytes > 0 && Follower is { } follower && SpentBytes > follower.BytesFor(Use, SpentBytes))
+        if (bytes > 0 && Limit?.Invoke() is { } limit && SpentBytes > limit.BytesFor(Use, SpentBytes))
         {
-            Refusal ??= follower.Refuse(Use, SpentBytes);
+            IsOverLimit |= Refusal is null;
+            Refusal ??= limit.Refuse(Use, SpentBytes);
             return false;
         }
 
@@ -105,7 +112,7 @@ internal sealed class DiskScope : IDisposable
     /// </summary>
     /// <returns>Whether to repeat it now. Otherwise, <see cref="Refusal"/> is set.</returns>
     public bool TryFindRoom(DiskAccount disk) =>
-        (Use == DiskUse.Essential && disk.TryShedBallast()) || (Waits && disk.TryWait()) || Refuse(disk, newBytes: 0);
+        (Use == DiskUse.Essential && disk.TryShedBallast(isEssential: true)) || (Waits && disk.TryWait()) || Refuse(disk, newBytes: 0);
 
     public void Dispose() => _current = _outer;
 

@@ -1,4 +1,5 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Database;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Disk;
@@ -27,8 +28,8 @@ internal sealed partial class DiskMonitor(
     /// <summary>A large write fills the disk only until it is refused. A state that lasts this long is worth a log message.</summary>
     private const long SettledMs = 1000;
 
-    /// <summary>How often the unused space of all open databases is released while the disk is nearly full.</summary>
-    private const long ReleaseIntervalMs = 10_000;
+    /// <summary>How often the unused space of the log and the open databases is released while the disk is nearly full.</summary>
+    private const long ReleaseIntervalMs = 5000;
 
     // How much this node's databases had grown when its log ended at an entry, oldest first.
     private readonly Queue<(LogIndex Index, long GrowthBytes)> _samples = [];
@@ -56,6 +57,9 @@ internal sealed partial class DiskMonitor(
     /// <summary>The rows of the query history that fit into an eighth of the disk. No client could delete them to make room.</summary>
     public int HistoryRowsMax => (int)Math.Clamp(disk.CapacityBytes / 8 / QueryHistory.QueryLengthMax, 1, int.MaxValue);
 
+    /// <summary>A sixteenth of a small disk, for each database's idempotency keys, which no client can delete either; or null.</summary>
+    public long? RememberedBytesMax => disk.CapacityBytes / 16 is var bytes and < DatabaseOptions.RememberedTotalBytesMax ? bytes : null;
+
     /// <inheritdoc cref="DiskAccount.Scale"/>
     public long Scale(long bytes) => disk.Scale(bytes);
 
@@ -78,9 +82,13 @@ internal sealed partial class DiskMonitor(
     public Failure? RefusalOf(WriteCommand write) =>
         write.IsPlain && disk.Room is { IsStalled: true } room ? SqliteErrors.DiskFull(room.Refuse(DiskUse.Replay, 0)) : null;
 
+    /// <summary>Why the leader has no room for any write, not even a <c>DELETE</c>; or null.</summary>
+    public Failure? RefusalOfAll() =>
+        Room is var room && room.BytesFor(DiskUse.Cleanup) <= 0 ? SqliteErrors.DiskFull(room.Refuse(DiskUse.Replay, 0)) : null;
+
     /// <summary>Called every few dozen milliseconds.</summary>
     /// <param name="lastIndex">Returns the last entry of the log.</param>
-    /// <returns>Whether the databases should release their unused space now.</returns>
+    /// <returns>Whether the databases and the log should release their unused space now.</returns>
     public bool Sweep(Func<LogIndex> lastIndex)
     {
         var (room, now) = (disk.Sweep(), time.GetTickMs());

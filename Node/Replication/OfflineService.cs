@@ -57,7 +57,7 @@ internal sealed class OfflineService : IOfflineHost, IDisposable
         _isUpToDate = isUpToDate;
         Writer.Sweep();
         _submitter.Sweep();
-        Copies.Sweep(Writer.IsCutOff, _replica.Health.Current.CanServe);
+        Copies.Sweep(Writer.IsCutOff, _replica.Health.Current.CanServe && !_replica.Disks.Room.IsStalled);
     }
 
     public void Dispose() => Copies.Dispose();

@@ -188,8 +188,10 @@ internal sealed class ImportedFile
     /// <exception cref="DiskFullException">It does not fit.</exception>
     public static void RequireRoom(string folder, long byteCount, long arrivedCount)
     {
-        // It exists twice at any time: first with its rewritten copy, then as a staging database and a draft.
-        DiskAccount.Of(folder).Require((2 * Math.Min(byteCount, long.MaxValue / 4)) - arrivedCount);
+        // It exists twice at any time: first with its rewritten copy, then as a staging database and a draft. Its latest pieces are also
+        // in the log.
+        var disk = DiskAccount.Of(folder);
+        disk.Require((2 * Math.Min(byteCount, long.MaxValue / 4)) + Math.Min(byteCount, 2 * disk.Room.ReserveBytes) - arrivedCount);
     }
 
     /// <summary>Rewrites the file, and syncs the copy while it grows. One sync of gigabytes would delay those of the log.</summary>

@@ -158,9 +158,9 @@ internal static unsafe class CountedVfs
         return name;
     }
 
-    /// <summary>Even a read needs a little space if its database is closed, so every use gets the ballast for this.</summary>
+    /// <summary>Even a read needs a little space if its database is closed, so every use gets some ballast for this.</summary>
     private static bool TryFindRoomToOpen(DiskAccount disk) =>
-        disk.Measure().FreeBytes < OpenBytesMax && (disk.TryShedBallast() || DiskScope.Current.TryFindRoom(disk));
+        disk.Measure().FreeBytes < OpenBytesMax && (disk.TryShedBallast(isEssential: false) || DiskScope.Current.TryFindRoom(disk));
 
     [UnmanagedCallersOnly]
     private static int MapShared(FileState** file, int region, int regionBytes, int extends, void** memory)

@@ -56,7 +56,7 @@ internal sealed class WalMeter(DiskAccount disk)
         var unused = !_hasCommitted && _begin?.WalBytes < WalBytes ? _begin?.WalBytes : null;
         if (_writtenEnd > 0)
         {
-            disk.CountTransaction(-_takenBytes, Math.Max(0, CommittedBytes - _begin?.CommittedBytes ?? 0));
+            disk.CountTransaction(-_takenBytes, -TransactionBytes, Math.Max(0, CommittedBytes - _begin?.CommittedBytes ?? 0));
             SetContent(_committedBytes);
         }
 
@@ -94,11 +94,11 @@ internal sealed class WalMeter(DiskAccount disk)
             return false;
         }
 
-        TransactionBytes += spent;
-        if (_begin is not null && newBytes + growth > 0)
+        if (_begin is not null)
         {
+            TransactionBytes += spent;
             _takenBytes += newBytes + growth;
-            disk.CountTransaction(newBytes + growth, 0);
+            disk.CountTransaction(newBytes + growth, spent);
         }
 
         if (pageCount > 0)
@@ -124,8 +124,8 @@ internal sealed class WalMeter(DiskAccount disk)
     /// <summary>Notes that the log's file, or the database's, was closed.</summary>
     public void Close()
     {
-        disk.CountTransaction(-_takenBytes, 0);
-        (_takenBytes, _committedBytes) = (0, 0);
+        disk.CountTransaction(-_takenBytes, -TransactionBytes);
+        (_takenBytes, TransactionBytes, _committedBytes) = (0, 0, 0);
         SetContent(0);
     }
 

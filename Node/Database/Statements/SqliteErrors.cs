@@ -76,8 +76,8 @@ internal static class SqliteErrors
         new(
             FailureCode.Timeout,
             "The statement exceeded its time limit and was stopped. To raise the limit, set \"timeout_ms\" in the request, CommandTimeout "
-                + "in .NET, or --timeout of the shell. More than the node's --timeout requires the role schema or admin. An index may "
-                + "also help.",
+                + "in .NET, or --timeout of the shell. More than the node's --timeout requires the role admin, or schema for all "
+                + "databases. An index may also help.",
             Interrupt
         );
 
@@ -97,7 +97,7 @@ internal static class SqliteErrors
             $"{refusal.Message} Nothing was changed; "
                 + refusal.Use switch
                 {
-                    DiskUse.Temporary => "use another node, or make room: delete rows, drop tables or databases, or add disk space.",
+                    DiskUse.Temporary => "sort or copy less, or make room: delete rows, drop tables or databases, or add disk space.",
                     DiskUse.Write => "write less, or make room: delete rows, drop tables or databases, or add disk space.",
                     DiskUse.Cleanup => "delete fewer rows at a time, drop a table or database, or add disk space.",
                     _ => "use another node, or add disk space.",

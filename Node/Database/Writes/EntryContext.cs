@@ -6,4 +6,11 @@ namespace DistDb.Node.Database.Writes;
 /// <param name="Seed">The seed for <c>random()</c> and <c>randomblob()</c>.</param>
 /// <param name="ChangesBytesMax">Maximum bytes of changes that each database keeps, 0 for none; null if the entry's changes are not kept
 /// and the limit does not change.</param>
-internal readonly record struct EntryContext(long Index, long TimeMs, ulong Seed, long? ChangesBytesMax = null);
+/// <param name="RememberedBytesMax">A lower limit for the bytes of each database's idempotency keys; null for the usual one.</param>
+internal readonly record struct EntryContext(
+    long Index,
+    long TimeMs,
+    ulong Seed,
+    long? ChangesBytesMax = null,
+    long? RememberedBytesMax = null
+);

@@ -93,7 +93,7 @@ internal sealed class IdempotencyStore(
             var (oldest, timeMs) = (_findOldest.Text(0), _findOldest.Integer(1));
             _findOldest.Reset();
             var isPastItsTime = timeMs < OldestKept(entry) && forgotten < ForgottenAtOnce;
-            if (!isPastItsTime && count < countMax && bytes + bytesAdded <= bytesMax)
+            if (!isPastItsTime && count < countMax && bytes + bytesAdded <= (entry.RememberedBytesMax ?? bytesMax))
             {
                 break;
             }

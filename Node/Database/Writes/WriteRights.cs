@@ -19,8 +19,8 @@ internal readonly record struct WriteRights(bool MayChangeSchema, TokenRole Role
     /// <summary>Whether the results of all its inserts get their <see cref="StatementResult.Keys"/>.</summary>
     public bool FindsKeys { get; init; }
 
-    /// <summary>The room of the fullest follower that must be able to apply it; null for none.</summary>
-    public DiskRoom? FollowerRoom { get; init; }
+    /// <summary>Returns the current room of the fullest follower that must be able to apply it, or null.</summary>
+    public Func<DiskRoom?>? FollowerRoom { get; init; }
 
     /// <summary>Ends its time limit early.</summary>
     public CancellationToken Interruption { get; init; }

@@ -16,6 +16,12 @@ internal sealed class WriteRoom(Connection connection, WriterTransaction transac
     /// </summary>
     private const long AmpleBytes = 64 << 20;
 
+    /// <summary>A longer <c>DELETE</c> adds data itself, to the log. It could take the reserve without deleting a row.</summary>
+    private const long CleanupBytesMax = 32 << 10;
+
+    /// <summary>An offline write is stored in the outbox and its write-ahead log, and later needs room in the log beside both.</summary>
+    private const int OfflineFactor = 3;
+
     /// <summary>Executes a new write, or statements of an interactive transaction.</summary>
     /// <param name="rights">Has the room of the majority.</param>
     /// <param name="run">Executes it. Returns the bytes that it adds to the log; null if it will not be committed now.</param>
@@ -24,12 +30,30 @@ internal sealed class WriteRoom(Connection connection, WriterTransaction transac
     public Failure? Run(WriteRights rights, Func<long?> run)
     {
         var meter = connection.Meter;
-        using var scope = new DiskScope(DiskUse.Write) { Follower = rights.FollowerRoom, SpentBytes = meter.TransactionBytes };
+
+        // An outbox must leave room to be submitted, or its node would wait for ever.
+        using var scope = new DiskScope(rights.IsTentative ? DiskUse.Temporary : DiskUse.Write)
+        {
+            // The follower needs room for the open transactions of other databases too.
+            Limit = () =>
+                rights.FollowerRoom?.Invoke() is { } room
+                    ? room with
+                    {
+                        FreeBytes = room.FreeBytes - (connection.Disk.SpentBytes - meter.TransactionBytes),
+                    }
+                    : null,
+            SpentBytes = meter.TransactionBytes,
+        };
         try
         {
-            if (run() is { } logBytes && !connection.WasRefused && scope.TrySpend(connection.Disk, logBytes, logBytes))
+            if (run() is { } logBytes && !connection.WasRefused)
             {
-                Flush();
+                scope.Use = scope.Use == DiskUse.Cleanup && logBytes > CleanupBytesMax ? DiskUse.Write : scope.Use;
+                logBytes *= rights.IsTentative ? OfflineFactor : 1;
+                if (scope.TrySpend(connection.Disk, logBytes, logBytes))
+                {
+                    Flush();
+                }
             }
         }
         catch (StorageFailedException e) when (connection.WasRefused && (e.IsDiskFull || e.SqliteCode == SqliteErrors.Full))

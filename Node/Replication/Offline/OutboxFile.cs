@@ -165,7 +165,9 @@ internal sealed class OutboxFile(string path) : IOutboxStore
 
     private void Initialize(SqliteConnection connection)
     {
-        Run(connection, "PRAGMA auto_vacuum = FULL; PRAGMA journal_mode = WAL; PRAGMA journal_size_limit = 8388608");
+        var disk = DiskAccount.Of(path);
+        Run(connection, "PRAGMA auto_vacuum = FULL; PRAGMA journal_mode = WAL");
+        Run(connection, $"PRAGMA journal_size_limit = {disk.Scale(8 << 20)}; PRAGMA wal_autocheckpoint = {disk.Scale(1000)}");
         Run(connection, "PRAGMA synchronous = FULL; PRAGMA fullfsync = ON; PRAGMA secure_delete = ON");
         var version = PlainSqlite.Read(connection, "PRAGMA user_version", row => row.GetInt32(0)).Single();
         if (version == 0)

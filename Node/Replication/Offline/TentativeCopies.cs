@@ -110,8 +110,8 @@ internal sealed class TentativeCopies(
 
     /// <summary>Deletes the copies that are no longer needed. Called every few dozen milliseconds.</summary>
     /// <param name="isCutOff">Whether more offline writes are likely.</param>
-    /// <param name="canServe">Whether the replica, from which they were made, is still considered good.</param>
-    public void Sweep(bool isCutOff, bool canServe)
+    /// <param name="keepsAny">False if the replica, from which they were made, is in doubt, or needs their space.</param>
+    public void Sweep(bool isCutOff, bool keepsAny)
     {
         var isEmpty = outbox.Totals.WaitingCount == 0;
         List<TentativeDatabase> unused = [];
@@ -119,7 +119,7 @@ internal sealed class TentativeCopies(
         {
             foreach (var (database, slot) in _slots.Where(s => s.Value.UserCount == 0).OrderBy(s => s.Value.UsedAt).ToList())
             {
-                if (_slots.Count > CopiesMax || !canServe || slot.Copy?.Revision != slot.Revision || (isEmpty && !isCutOff))
+                if (_slots.Count > CopiesMax || !keepsAny || slot.Copy?.Revision != slot.Revision || (isEmpty && !isCutOff))
                 {
                     _slots.Remove(database);
                     unused.AddRange(slot.Copy is { } copy ? [copy.Database] : []);

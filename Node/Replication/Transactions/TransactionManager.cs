@@ -525,7 +525,7 @@ internal sealed class TransactionManager(
         )
         {
             KeepsDamaged = KeepsDamaged,
-            FollowerRoom = FollowerRoom(),
+            FollowerRoom = FollowerRoom,
             Interruption = interruption,
         };
         var (left, limit) = (transaction.End.Remaining, transaction.RequestDeadline.Remaining);

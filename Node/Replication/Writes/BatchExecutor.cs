@@ -57,6 +57,7 @@ internal sealed class BatchExecutor(
 
     private readonly TimeProvider _time = options.TimeProvider;
     private readonly EntrySeeds _seeds = new();
+    private readonly Func<DiskRoom?> _followerRoom = () => disks.FollowerRoom;
 
     /// <summary>Proposes a configuration.</summary>
     /// <param name="worker">Has the cluster's lane.</param>
@@ -113,7 +114,8 @@ internal sealed class BatchExecutor(
             raft.CommitIndex.Next.Value,
             clock.Next(databases.LastTimeMs),
             _seeds.Next(),
-            disks.Scale(options.Writes.ChangesBytesMax)
+            disks.Scale(options.Writes.ChangesBytesMax),
+            disks.RememberedBytesMax
         );
         var run = new Run(batch, applied.Rules, running);
         try
@@ -241,6 +243,7 @@ internal sealed class BatchExecutor(
             Previous = transaction.Previous,
             History = HistorySettingsOf(batch),
             ChangesBytesMax = changesBytesMax,
+            RememberedBytesMax = transaction.Context.RememberedBytesMax,
         };
         foreach (var (write, _) in batch.Succeeded.Where(s => s.Write.Command.Interactive is not null))
         {
@@ -286,12 +289,14 @@ internal sealed class BatchExecutor(
     private void ExecuteInOrder(List<QueuedWrite> candidates, Run run, EntryContext context)
     {
         var (batch, lane) = (run.Batch, run.Batch.Scope.Lane);
-        var isWritable = candidates[0].Command.Operation is not null || databases.RefusalToWrite(lane) is null;
+
+        // Before the database is opened, which on a full disk takes ballast.
+        batch.Refusal = candidates[0].Command.Operation is null ? databases.RefusalToWrite(lane) ?? disks.RefusalOfAll() : null;
         var urgent = candidates.Select(write => write.Deadline).Aggregate((one, other) => one.Earlier(other));
         while (true)
         {
             var started = _time.GetTimestamp();
-            batch.Transaction = !isWritable
+            batch.Transaction = batch.Refusal is not null
                 ? null
                 : databases.Begin(lane, context)
                     ?? throw new DatabaseTamperedException(
@@ -390,7 +395,7 @@ internal sealed class BatchExecutor(
         )
         {
             KeepsDamaged = damage.KeepsDamaged,
-            FollowerRoom = disks.FollowerRoom,
+            FollowerRoom = _followerRoom,
             DiscardsRows = write.IsQueued,
             Interruption = run.Interruption,
         };
@@ -441,7 +446,7 @@ internal sealed class BatchExecutor(
     private WriteOutcome ExecuteWrite(WriteCommand write, ExecutedBatch batch, WriteRights rights, TimeSpan limit) =>
         batch.Transaction is { } entry
             ? databases.Execute(entry, write, batch.Succeeded.Count, rights, limit)
-            : new WriteOutcome.Failed(databases.RefusalToWrite(write.Database)!);
+            : new WriteOutcome.Failed(batch.Refusal!);
 
     /// <summary>Executes the statements of an interactive transaction, if they still have the results that its client saw.</summary>
     /// <param name="write">The commit from the client's node. It receives the statements.</param>

@@ -11,7 +11,7 @@ namespace DistDb.Node.Replication.Writes;
 
 /// <summary>
 /// Applies entries of the log to their lane, on every node: with the effect that was recorded, or that a majority sees. Consecutive entries
-/// of a database share a SQLite commit if they can. It has no state, so all workers use it at once.
+/// of a database share a SQLite commit if they can. All workers use it at once.
 /// </summary>
 internal sealed class EntryApplier(
     DatabaseSet databases,
@@ -30,6 +30,11 @@ internal sealed class EntryApplier(
 {
     /// <summary>No further entry joins a commit after this time, because readers see none of its entries before it.</summary>
     private static readonly TimeSpan _sharedTimeMax = TimeSpan.FromMilliseconds(10);
+
+    /// <summary>An entry that waits for earlier ones gives up its worker after this time, because they may need it.</summary>
+    private static readonly TimeSpan _turnWaitMax = TimeSpan.FromSeconds(1);
+
+    private readonly ReplayOrder _order = new(log.Disk, position);
 
     /// <summary>Opens an entry that may not be committed yet, so that its clients can be answered sooner.</summary>
     public void Prepare(Worker worker, Entry entry)
@@ -66,7 +71,8 @@ internal sealed class EntryApplier(
         var (run, started) = (new Run(entries[0].Scope, worker.Interruption), time.GetTimestamp());
 
         // Operations write little, and may be the ones that make room.
-        using var scope = run.Scope.Lane == DatabaseName.Cluster ? null : new DiskScope(DiskUse.Replay);
+        using var scope =
+            run.Scope.Lane == DatabaseName.Cluster ? null : new DiskScope(DiskUse.Replay) { Limit = () => _order.RoomOf(entries[0].Index) };
         try
         {
             Entry entry;
@@ -96,9 +102,16 @@ internal sealed class EntryApplier(
         }
         catch (StorageFailedException e) when (e.IsDiskFull && scope is not null)
         {
-            // The rollback gives the space back, which other lanes can use in the meantime.
+            // The rollback gives the space back, which earlier entries may need.
             run.Transaction?.Rollback();
-            AwaitRoom(worker, scope.Refusal!.NeededBytes);
+            if (scope.IsOverLimit)
+            {
+                AwaitTurn(worker, entries[0].Index);
+            }
+            else
+            {
+                AwaitRoom(worker, scope.Refusal!.NeededBytes);
+            }
         }
     }
 
@@ -110,7 +123,9 @@ internal sealed class EntryApplier(
         options.DelayApplying(entry.IsFromLog ? TimeSpan.MaxValue : TimeSpan.Zero);
         if (entry.Transaction is { } transaction)
         {
+            var growthBytes = log.Disk.GrowthBytes;
             Commit(transaction);
+            _order.Committed(entry.Index, log.Disk.GrowthBytes - growthBytes);
         }
 
         foreach (var (i, (writeCount, duration)) in entry.Replayed.Index())
@@ -183,13 +198,23 @@ internal sealed class EntryApplier(
     }
 
     private static EntryContext ContextOf(LogIndex index, WriteBatch batch) =>
-        new(index.Value, batch.TimeMs, batch.Seed, batch.ChangesBytesMax);
+        new(index.Value, batch.TimeMs, batch.Seed, batch.ChangesBytesMax, batch.RememberedBytesMax);
 
     /// <summary>Waits until the disk has more room than an attempt had, so that a large entry is not executed again and again.</summary>
     private void AwaitRoom(Worker worker, long bytes)
     {
         while (log.Disk.TryWait() && !worker.Interruption.IsCancellationRequested && log.Disk.Room.BytesFor(DiskUse.Replay) <= bytes * 1.1)
         { }
+    }
+
+    private void AwaitTurn(Worker worker, LogIndex index)
+    {
+        using var end = time.DeadlineAfter(_turnWaitMax).CancelAfter(worker.Interruption);
+        position
+            .WaitForAsync(null, index.Previous, end.Token)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing)
+            .GetAwaiter()
+            .GetResult();
     }
 
     private Entry Read(LogIndex index) => log.Read(index, index, bytesMax: 0)[0];

@@ -32,6 +32,9 @@ internal sealed class ExecutedBatch(EntryScope scope, Term term, long begunAt)
     /// <summary>Their effects; null if the database cannot be written, or once they were rolled back.</summary>
     public EntryTransaction? Transaction { get; set; }
 
+    /// <summary>Why the database cannot be written at all, or null.</summary>
+    public Failure? Refusal { get; set; }
+
     /// <inheritdoc cref="OpenEntry.AllowsStatements"/>
     public bool AllowsStatements { get; set; }
 

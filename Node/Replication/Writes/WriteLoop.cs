@@ -26,6 +26,7 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
     private readonly RaftStorage _log;
     private readonly RaftLoop _raft;
     private readonly LogRetention _retention;
+    private readonly DiskMonitor _disks;
     private readonly IWriteEvents _events;
     private readonly WriteQueue _queue;
     private readonly WriteResponder _responder;
@@ -70,6 +71,7 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
             applied,
             replayed
         );
+        _disks = disks;
         var time = options.TimeProvider;
         Authority = new(applied, databases, time);
         _queue = new(options.Writes, time, pending.Dropped);
@@ -191,9 +193,11 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
     {
         var mayAuthorize = Scheduler.MayAuthorize;
         var ended = mayAuthorize ? _queue.RefuseEnded(Authority.Check) : [];
-        foreach (var (id, term, failure) in ended.Concat(Scheduler.Sweep(_log.EntryBytes, _log.Disk.Room.IsStalled)))
+        var isStalled = _disks.Room.IsStalled;
+        foreach (var (id, term, failure) in ended.Concat(Scheduler.Sweep(_log.EntryBytes, isStalled)))
         {
-            _responder.Refuse(id, term, failure);
+            // A write that has timed out behind a lane without room should name that cause.
+            _responder.Refuse(id, term, (isStalled && failure.Code == FailureCode.Timeout ? _disks.RefusalOfAll() : null) ?? failure);
         }
 
         _transactions.Sweep(mayAuthorize);

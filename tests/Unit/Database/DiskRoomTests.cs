@@ -75,7 +75,7 @@ public sealed class DiskRoomTests : IDisposable
     public void A_write_must_fit_on_the_follower_too()
     {
         _database.Writer.Begin(_database.NextEntry());
-        var rights = new WriteRights(MayChangeSchema: true) { FollowerRoom = new("node 2", 6 * MiB, ReserveBytes: 4 * MiB) };
+        var rights = new WriteRights(MayChangeSchema: true) { FollowerRoom = () => new("node 2", 6 * MiB, ReserveBytes: 4 * MiB) };
 
         var outcome = _database.Writer.Execute(_database.Command(Sql(Insert(1))), 0, rights, Timeout.InfiniteTimeSpan);
 

@@ -50,10 +50,15 @@ public sealed class FullDiskTests : IAsyncDisposable
         await StartAsync([48, 48, 48]);
         await DoAsync("CREATE DATABASE other");
         await DoAsync("CREATE TABLE small AS WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n LIMIT 9999) SELECT i FROM n");
-        await FillAsync();
-        (await _cluster.Master.ExecAsync("CREATE DATABASE third")).Code.Should().Be("disk_full");
+
+        // Full nodes release their unused space, so there can be room again for a while.
+        await _cluster.WaitUntilAsync("the disks stay full", async () =>
+        {
+            await FillAsync();
+            return (await _cluster.Master.GetAsync("/cluster")).Text.Contains("no room for writes that add data", StringComparison.Ordinal)
+                && (await _cluster.Master.ExecAsync($"CREATE DATABASE d{Guid.NewGuid():N}")).Code == "disk_full";
+        });
         (await _cluster.Master.GetAsync("/backup/main")).Code.Should().Be("disk_full");
-        (await _cluster.Master.GetAsync("/cluster")).Text.Should().Contain("no room for writes that add data");
         foreach (var node in _cluster.Nodes)
         {
             node.Kill();
@@ -71,6 +76,96 @@ public sealed class FullDiskTests : IAsyncDisposable
         await DoAsync("DROP TABLE t");
         await _cluster.WaitUntilAsync("the files shrink", () => _cluster.Nodes.All(node => FreeBytesOf(node) > 36 * MiB));
         await _cluster.ConvergeAsync();
+    }
+
+    [Fact]
+    public async Task Large_statements_that_store_nothing_do_not_leave_the_disk_full()
+    {
+        await StartAsync([40]);
+        var log = Path.Combine(_cluster.Master.Folder, "raft.db");
+        var text = new string('x', 14 * MiB);
+        Answer answer;
+        var count = 0;
+        while ((answer = await _cluster.Master.ExecAsync("DELETE FROM t WHERE b = ?", text)).IsOk && ++count < 4) { }
+
+        answer.Status.Should().BeOneOf(200, 507);
+        FreeBytesOf(_cluster.Master).Should().BeGreaterThan(5 * MiB, "the reserve is only for short deletes");
+        _disks[0].Resize((int)((40 * MiB) - FreeBytesOf(_cluster.Master) + (2 * MiB)) >> 10);
+        await _cluster.WaitUntilAsync("the log shrinks", () => new FileInfo(log).Length < 4 * MiB);
+        await UntilDoneAsync(_cluster.Master, Insert(1));
+        _cluster.Master.Kill();
+        await _cluster.RestartAsync(_cluster.Master);
+        (await _cluster.Master.QueryAsync("SELECT count(*) FROM t")).Rows.Should().Be("[[10]]");
+    }
+
+    [Fact]
+    public async Task An_outbox_that_has_filled_its_share_of_the_disk_can_still_be_submitted()
+    {
+        await StartAsync([48, 48, 48], "--timeout", "5s");
+        await _cluster.ConvergeAsync();
+        _cluster[0].Kill();
+        _cluster[2].Kill();
+        var body = JsonSerializer.Serialize(
+            new
+            {
+                command = "exec",
+                query = "DELETE FROM t WHERE b = ?",
+                @params = new[] { new string('x', 2 * MiB) },
+                offline = true,
+            }
+        );
+        await _cluster.WaitUntilAsync("the outbox is full", async () => (await _cluster[1].PostAsync(body)).Code == "disk_full");
+
+        _cluster[0].Start();
+        _cluster[2].Start();
+        await _cluster.WaitUntilAsync("the disk has room again", () => FreeBytesOf(_cluster[1]) > 28 * MiB);
+        await UntilDoneAsync(_cluster[1], Insert(1));
+    }
+
+    [Fact]
+    public async Task Concurrent_writes_share_the_room_of_the_followers()
+    {
+        await StartAsync([48, 48, 48]);
+        _disks[(await _cluster.FindLeaderAsync()).Id].Resize(300 << 10);
+        string[] databases = ["a", "b", "c", "d", "e"];
+        await CreateAsync(databases);
+
+        var answers = await Task.WhenAll(databases.Select(database => ExecInAsync(database, Insert(15))));
+
+        answers.Count(answer => answer.IsOk).Should().BeLessThanOrEqualTo(1);
+        await UntilDoneAsync(_cluster[1], "INSERT INTO t VALUES (1)");
+        await _cluster.ConvergeAsync();
+    }
+
+    [Fact]
+    public async Task Later_entries_do_not_take_the_room_of_earlier_ones()
+    {
+        await StartAsync([64, 64, 64]);
+        await CreateAsync("a", "b");
+        await _cluster.ConvergeAsync();
+        _cluster[2].Kill();
+        await _cluster.WaitUntilAsync("a is filled", async () => (await ExecInAsync("a", Insert(23))).IsOk);
+        await DoAsync("DROP DATABASE a");
+        for (var i = 0; i < 5; i++)
+        {
+            await _cluster.WaitUntilAsync("b grows", async () => (await ExecInAsync("b", Insert(6))).IsOk);
+        }
+
+        await _cluster.RestartAsync(_cluster[2]);
+        await _cluster.ConvergeAsync();
+    }
+
+    [Fact]
+    public async Task Results_of_idempotent_writes_cannot_fill_the_disk()
+    {
+        await StartAsync([40]);
+        for (var i = 0; i < 60; i++)
+        {
+            await DoAsync("INSERT INTO t VALUES (1)");
+            (await _cluster.Master.ExecOnceAsync($"key{i}", "DELETE FROM t RETURNING randomblob(900000)")).Status.Should().Be(200);
+        }
+
+        await DoAsync(Insert(5));
     }
 
     [Fact]
@@ -286,6 +381,28 @@ public sealed class FullDiskTests : IAsyncDisposable
             answer.Code.Should().Be("disk_full", $"{answer.Text} {_cluster.Logs}");
         }
     }
+
+    /// <summary>Creates databases with the table <c>t</c>.</summary>
+    private async Task CreateAsync(params string[] databases)
+    {
+        foreach (var database in databases)
+        {
+            await DoAsync($"CREATE DATABASE {database}");
+            (await ExecInAsync(database, "CREATE TABLE t (b BLOB)")).Status.Should().Be(200);
+        }
+    }
+
+    private Task<Answer> ExecInAsync(string database, string query) =>
+        _cluster.Master.PostAsync(
+            JsonSerializer.Serialize(
+                new
+                {
+                    command = "exec",
+                    database,
+                    query,
+                }
+            )
+        );
 
     private async Task DoAsync(string sql)
     {

@@ -1,0 +1,55 @@
+using DistDb.Node.Disk;
+using DistDb.Node.Raft;
+
+namespace DistDb.Node.Replication.Writes;
+
+/// <summary>
+/// Limits the disk space that entries take while an earlier one of another lane is not applied (ADR 40). The leader has only checked that
+/// they fit in the order of the log. Otherwise, a later entry could take the room of an earlier one, which would then wait for ever, and
+/// with it the drop that follows it. Thread safe.
+/// </summary>
+internal sealed class ReplayOrder(DiskAccount disk, ReplicaPosition position)
+{
+    // By how much the entries that are applied ahead of earlier ones have made databases grow. Also the lock for itself and the sum.
+    private readonly PriorityQueue<long, long> _growthByIndex = new();
+    private long _aheadBytes;
+
+    /// <summary>The room for an entry that overtakes others; null if it does not.</summary>
+    public DiskRoom? RoomOf(LogIndex index)
+    {
+        if (index <= position.Applied.Next)
+        {
+            return null;
+        }
+
+        // Half a reserve is sure to be spare. On a large disk, an eighth keeps a long write from delaying other databases.
+        var room = disk.Room;
+        return new(room.Owner, Math.Max(room.ReserveBytes / 2, room.FreeBytes / 8) - AheadBytes(), ReserveBytes: 0);
+    }
+
+    /// <summary>Notes that an entry was committed, and by how much the databases have grown.</summary>
+    public void Committed(LogIndex index, long growthBytes)
+    {
+        if (growthBytes > 0)
+        {
+            lock (_growthByIndex)
+            {
+                _growthByIndex.Enqueue(growthBytes, index.Value);
+                _aheadBytes = AheadBytes() + growthBytes;
+            }
+        }
+    }
+
+    private long AheadBytes()
+    {
+        lock (_growthByIndex)
+        {
+            while (_growthByIndex.TryPeek(out _, out var index) && index <= position.Applied.Value)
+            {
+                _aheadBytes -= _growthByIndex.Dequeue();
+            }
+
+            return _aheadBytes;
+        }
+    }
+}
