@@ -107,7 +107,8 @@ public sealed class ClusterDiagnosisTests
         node.For(AccessTo("main")).Should().Match<NodeStatus>(n => n.Backups == null && n.Archive == null && n.BlockedWrites == null);
     }
 
-    private static ClientAccess AccessTo(string database) => new(new StoredToken("tenant", TokenRole.Read, [database], 0, null, default));
+    private static ClientAccess AccessTo(string database) =>
+        new(new StoredToken("tenant", TokenRole.Read, [database], 0, null, new byte[StoredToken.IdBytes]));
 
     private static void ShouldReport(MachineStatus machine, string check, string detail, Func<NodeStatus, NodeStatus>? change = null)
     {
