@@ -46,7 +46,7 @@ internal sealed class EntryApplier(
             return;
         }
 
-        using var scope = new DiskScope(DiskUse.Replay);
+        using var scope = new DiskScope(DiskUse.Replay) { Limit = () => _order.RoomOf(entry.Index) };
         try
         {
             Execute(run, entry, batch);
@@ -70,16 +70,20 @@ internal sealed class EntryApplier(
         options.DelayApplying(time.GetElapsedTime(entries[0].DispatchedAt));
         var (run, started) = (new Run(entries[0].Scope, worker.Interruption), time.GetTimestamp());
 
+        // The entry that begins the last series of consecutive ones. If it overtakes those of other lanes, the whole commit does.
+        var (count, lastSeries) = (0, entries[0].Index);
+
         // Operations write little, and may be the ones that make room.
         using var scope =
-            run.Scope.Lane == DatabaseName.Cluster ? null : new DiskScope(DiskUse.Replay) { Limit = () => _order.RoomOf(entries[0].Index) };
+            run.Scope.Lane == DatabaseName.Cluster ? null : new DiskScope(DiskUse.Replay) { Limit = () => _order.RoomOf(lastSeries) };
         try
         {
             Entry entry;
-            var count = 0;
             do
             {
-                entry = Read(entries[count++].Index);
+                entry = Read(entries[count].Index);
+                lastSeries = count > 0 && entries[count - 1].Index.Next != entry.Index ? entry.Index : lastSeries;
+                count++;
                 Execute(run, entry, entry.ReadCommand());
             } while (
                 count < entries.Count
@@ -104,7 +108,12 @@ internal sealed class EntryApplier(
         {
             // The rollback gives the space back, which earlier entries may need.
             run.Transaction?.Rollback();
-            if (scope.IsOverLimit)
+            if (count > 1)
+            {
+                // The first entries may fit alone, and others may wait for them.
+                Replay(worker, [.. entries.Take(count / 2)]);
+            }
+            else if (scope.IsOverLimit)
             {
                 AwaitTurn(worker, entries[0].Index);
             }
