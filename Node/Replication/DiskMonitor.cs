@@ -111,7 +111,7 @@ internal sealed partial class DiskMonitor(
             .OrderByDescending(estimate => estimate.At(growth).BytesFor(DiskUse.Cleanup))
             .ElementAtOrDefault(needed - 1);
 
-        var releases = room.BytesFor(DiskUse.Temporary) <= 0 && now >= _releaseAtMs;
+        var releases = room.FreeBytes <= 4 * room.ReserveBytes && now >= _releaseAtMs;
         _releaseAtMs = releases ? now + ReleaseIntervalMs : _releaseAtMs;
         return releases;
     }

@@ -97,7 +97,7 @@ internal static class SqliteErrors
             $"{refusal.Message} Nothing was changed; "
                 + refusal.Use switch
                 {
-                    DiskUse.Temporary => "sort or copy less, or make room: delete rows, drop tables or databases, or add disk space.",
+                    DiskUse.Temporary => "make room: delete rows, drop tables or databases, or add disk space.",
                     DiskUse.Write => "write less, or make room: delete rows, drop tables or databases, or add disk space.",
                     DiskUse.Cleanup => "delete fewer rows at a time, drop a table or database, or add disk space.",
                     _ => "use another node, or add disk space.",

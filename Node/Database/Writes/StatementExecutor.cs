@@ -145,8 +145,9 @@ internal sealed class StatementExecutor(
         var disk = DiskScope.Current;
         disk.Use = disk.Use is DiskUse.Write or DiskUse.Cleanup ? (OnlyDeletes ? DiskUse.Cleanup : DiskUse.Write) : disk.Use;
 
-        // Overwriting the freed pages needs as much space in the write-ahead log, so a full disk could not drop a large table.
-        var sparesDisk = freesSpace && disk.BytesLeft(connection.Disk, DiskUse.Temporary) < connection.Meter.CommittedBytes;
+        // Overwriting the freed pages needs as much space in the write-ahead log, and again in the statement journal. So a full disk
+        // could not drop a large table.
+        var sparesDisk = freesSpace && disk.BytesLeft(connection.Disk, DiskUse.Temporary) < 2 * connection.Meter.CommittedBytes;
         try
         {
             if (sparesDisk)

@@ -290,8 +290,11 @@ internal sealed class BatchExecutor(
     {
         var (batch, lane) = (run.Batch, run.Batch.Scope.Lane);
 
-        // Before the database is opened, which on a full disk takes ballast.
-        batch.Refusal = candidates[0].Command.Operation is null ? databases.RefusalToWrite(lane) ?? disks.RefusalOfAll() : null;
+        // Before the database is opened, which on a full disk takes ballast. But a repeated write or a commit may need no room.
+        batch.Refusal = candidates[0].Command.Operation is null
+            ? databases.RefusalToWrite(lane)
+                ?? (candidates.Exists(w => w.Command is not { IsPlain: true, IdempotencyKey: null }) ? null : disks.RefusalOfAll())
+            : null;
         var urgent = candidates.Select(write => write.Deadline).Aggregate((one, other) => one.Earlier(other));
         while (true)
         {

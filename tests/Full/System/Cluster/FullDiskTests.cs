@@ -137,20 +137,24 @@ public sealed class FullDiskTests : IAsyncDisposable
         await _cluster.ConvergeAsync();
     }
 
-    [Fact]
-    public async Task Later_entries_do_not_take_the_room_of_earlier_ones()
+    /// <param name="smallCount">The number of earlier writes, whose commit the later entries may share.</param>
+    [Theory]
+    [InlineData(0)]
+    [InlineData(30)]
+    public async Task Later_entries_do_not_take_the_room_of_earlier_ones(int smallCount)
     {
         await StartAsync([64, 64, 64]);
         await CreateAsync("a", "b");
         await _cluster.ConvergeAsync();
         _cluster[2].Kill();
-        await _cluster.WaitUntilAsync("a is filled", async () => (await ExecInAsync("a", Insert(23))).IsOk);
-        await DoAsync("DROP DATABASE a");
-        for (var i = 0; i < 5; i++)
+        for (var i = 0; i < smallCount; i++)
         {
-            await _cluster.WaitUntilAsync("b grows", async () => (await ExecInAsync("b", Insert(6))).IsOk);
+            await _cluster.WaitUntilAsync("b has a row", async () => (await ExecInAsync("b", "INSERT INTO t VALUES (1)")).IsOk);
         }
 
+        await _cluster.WaitUntilAsync("a is filled", async () => (await ExecInAsync("a", Insert(23))).IsOk);
+        await DoAsync("DROP DATABASE a");
+        await _cluster.WaitUntilAsync("b is filled", async () => (await ExecInAsync("b", Insert(20))).IsOk);
         await _cluster.RestartAsync(_cluster[2]);
         await _cluster.ConvergeAsync();
     }
@@ -166,6 +170,19 @@ public sealed class FullDiskTests : IAsyncDisposable
         }
 
         await DoAsync(Insert(5));
+        _disks[0].Resize((int)((40 * MiB) - FreeBytesOf(_cluster.Master) + (2 * MiB)) >> 10);
+        await _cluster.WaitUntilAsync("a committed write can be repeated", async () =>
+            (await _cluster.Master.ExecOnceAsync("key59", "DELETE FROM t RETURNING randomblob(900000)")).IsOk
+        );
+    }
+
+    [Fact]
+    public async Task A_table_that_has_a_third_of_the_disk_can_be_dropped()
+    {
+        await StartAsync([64]);
+        await DoAsync(Insert(21));
+        await _cluster.WaitUntilAsync("the write-ahead log is truncated", () => FreeBytesOf(_cluster.Master) > 38 * MiB);
+        await DoAsync("DROP TABLE t");
     }
 
     [Fact]
