@@ -170,7 +170,10 @@ public sealed class FullDiskTests : IAsyncDisposable
         }
 
         await DoAsync(Insert(5));
-        _disks[0].Resize((int)((40 * MiB) - FreeBytesOf(_cluster.Master) + (2 * MiB)) >> 10);
+
+        // Without the bytes that the checkpoint still needs. The rest is too little for any write.
+        var free = (await _cluster.Master.StatusAsync())!.Value.GetProperty("machine").GetProperty("disk_free_bytes").GetInt64();
+        _disks[0].Resize((int)((40 * MiB) - free + (2 * MiB)) >> 10);
         await _cluster.WaitUntilAsync("a committed write can be repeated", async () =>
             (await _cluster.Master.ExecOnceAsync("key59", "DELETE FROM t RETURNING randomblob(900000)")).IsOk
         );
