@@ -24,9 +24,9 @@ public sealed class LongStatementTests
         node.TimeoutOf(_hour, Token(TokenRole.Schema)).Should().Be(_hour);
         node.TimeoutOf(100 * _hour, Token(TokenRole.Admin)).Should().Be(6 * _hour);
         node.TimeoutOf(_hour, token: null).Should().Be(_hour);
-        node.TimeoutOf(_hour, Token(TokenRole.Schema, "tenant")).Should().Be(_hour);
+        node.TimeoutOf(_hour, Token(TokenRole.Schema, "tenant")).Should().Be(node.RequestTimeout);
 
-        static StoredToken Token(TokenRole role, params string[] databases) => new("token", role, databases, 0, null, default);
+        static StoredToken Token(TokenRole role, params string[] databases) => new("token", role, databases, 0, null, new byte[32]);
     }
 
     [Fact]
