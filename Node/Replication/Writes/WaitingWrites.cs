@@ -6,14 +6,14 @@ namespace DistDb.Node.Replication.Writes;
 /// Limits the number and the size of waiting writes, with a share for each token (<see cref="SharedLimit"/>). Operations are not counted:
 /// they are small, and all writes may depend on one of them. Not thread safe.
 /// </summary>
-/// <param name="bytesMax">Maximum bytes. A single write may be larger.</param>
+/// <param name="bytesMax">Maximum bytes. A single write may be larger. That of a token counts as at most half.</param>
 internal sealed class WaitingWrites(long countMax, long bytesMax)
 {
     private readonly Dictionary<string, (long Count, long Bytes)> _shares = [];
     private (long Count, long Bytes) _all;
 
     /// <summary>Approximate size in bytes.</summary>
-    public long Bytes => _all.Bytes;
+    public long Bytes { get; private set; }
 
     /// <summary>Whether another write may wait.</summary>
     public bool Allows(WriteCommand write, long bytes)
@@ -26,12 +26,12 @@ internal sealed class WaitingWrites(long countMax, long bytesMax)
 
     public void Add(WriteCommand write, long bytes) => Change(write, 1, bytes);
 
-    public void Remove(WriteCommand write, long bytes) => Change(write, -1, -bytes);
+    public void Remove(WriteCommand write, long bytes) => Change(write, -1, bytes);
 
     public void Clear()
     {
         _shares.Clear();
-        _all = default;
+        (_all, Bytes) = (default, 0);
     }
 
     private void Change(WriteCommand write, int count, long bytes)
@@ -41,7 +41,12 @@ internal sealed class WaitingWrites(long countMax, long bytesMax)
             return;
         }
 
-        _all = (_all.Count + count, _all.Bytes + bytes);
+        Bytes += count * bytes;
+
+        // A token's first write may take the whole limit, or more. If it all counted, the writes of all other tokens would be refused
+        // for as long as that one write waits.
+        var counted = count * (write.Share is null ? bytes : Math.Min(bytes, bytesMax / 2));
+        _all = (_all.Count + count, _all.Bytes + counted);
         if (write.Share is { } share && _shares.GetValueOrDefault(share) is var own)
         {
             if (own.Count + count == 0)
@@ -50,7 +55,7 @@ internal sealed class WaitingWrites(long countMax, long bytesMax)
             }
             else
             {
-                _shares[share] = (own.Count + count, own.Bytes + bytes);
+                _shares[share] = (own.Count + count, own.Bytes + counted);
             }
         }
     }
