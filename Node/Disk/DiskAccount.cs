@@ -79,6 +79,9 @@ internal sealed class DiskAccount : IDisposable
     /// <summary>The bytes by which committed transactions have made databases grow. It never decreases.</summary>
     public long GrowthBytes => Interlocked.Read(ref _growthBytes);
 
+    /// <summary>Whether writes can wait for room: not while the node starts or stops.</summary>
+    public bool AllowsWaits => !_stopping.IsCancellationRequested;
+
     /// <summary>Opens the account for the files in a folder and its subfolders, until it is disposed.</summary>
     /// <param name="folder">The folder. It need not exist yet.</param>
     /// <param name="owner">See <see cref="DiskRoom.Owner"/>.</param>
@@ -192,7 +195,7 @@ internal sealed class DiskAccount : IDisposable
     /// <summary>Notes a stall, and blocks the calling thread for a moment. False if the node stops.</summary>
     public bool TryWait()
     {
-        if (_stopping.IsCancellationRequested)
+        if (!AllowsWaits)
         {
             return false;
         }

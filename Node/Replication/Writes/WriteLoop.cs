@@ -273,9 +273,10 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
         }
         catch (Exception e)
         {
-            // It keeps its lanes, so no other worker uses their files. A wait for room fails only because the node stops, which is no
-            // failure: the log has the entries.
-            Interlocked.CompareExchange(ref _failure, DiskFullException.Find(e) is null ? e : null, null);
+            // It keeps its lanes, so no other worker uses their files. If the node's stop has ended a wait for room, that is no failure,
+            // because the log has the entries. Any other refusal is one, or the node would exit without a word.
+            var wasWaiting = !_log.Disk.AllowsWaits && DiskFullException.Find(e) is not null;
+            Interlocked.CompareExchange(ref _failure, wasWaiting ? null : e, null);
             Stop();
         }
 
