@@ -84,7 +84,7 @@ internal sealed class ArchiveReplay : IDisposable
             return;
         }
 
-        var context = new EntryContext(archived.Entry.Index.Value, batch.TimeMs, batch.Seed, RememberedBytesMax: batch.RememberedBytesMax);
+        var context = ContextOf(archived, batch);
         UseSqliteOf(archived);
         ApplyToStaging(archived, batch, context, plan);
         if (_database is not null && Replay(archived, batch, context, _name, _database))
@@ -127,12 +127,7 @@ internal sealed class ArchiveReplay : IDisposable
         if (ArchivePlan.BatchOf(archived.Entry) is { } batch)
         {
             UseSqliteOf(archived);
-            ApplyToStaging(
-                archived,
-                batch,
-                new(archived.Entry.Index.Value, batch.TimeMs, batch.Seed, RememberedBytesMax: batch.RememberedBytesMax),
-                plan
-            );
+            ApplyToStaging(archived, batch, ContextOf(archived, batch), plan);
         }
     }
 
@@ -165,6 +160,13 @@ internal sealed class ArchiveReplay : IDisposable
 
         _staging.Clear();
     }
+
+    /// <summary>The replay keeps no changes for the feed.</summary>
+    private static EntryContext ContextOf(ArchivedEntry archived, WriteBatch batch) =>
+        EntryContext.Of(archived.Entry.Index.Value, batch) with
+        {
+            ChangesBytesMax = null,
+        };
 
     private void ApplyToStaging(ArchivedEntry archived, WriteBatch batch, EntryContext context, ArchivePlan plan)
     {

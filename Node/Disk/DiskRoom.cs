@@ -13,6 +13,9 @@ internal readonly record struct DiskRoom(string Owner, long FreeBytes, long Rese
     /// <summary>The free bytes of a disk that cannot be measured: far more than any disk has, and far from an overflow.</summary>
     public const long UnknownBytes = 1L << 60;
 
+    /// <summary>A disk with this many reserves free, usually 1 GiB, or with less, is nearly full.</summary>
+    public const int NearlyFullReserves = 4;
+
     /// <summary>Whether the operating system reports the free space.</summary>
     public bool IsKnown => FreeBytes < UnknownBytes / 2;
 
@@ -39,19 +42,16 @@ internal readonly record struct DiskRoom(string Owner, long FreeBytes, long Rese
     /// <summary>The error for something that does not fit.</summary>
     /// <param name="use">Its use.</param>
     /// <param name="neededBytes">The bytes that it needs at least.</param>
-    public DiskFullException Refuse(DiskUse use, long neededBytes) =>
-        new(
-            !IsKnown
-                ? $"The disk of {Owner} is full."
-                : $"The disk of {Owner} has {Format(FreeBytes)} free"
-                    + (
-                        neededBytes <= BytesFor(use, neededBytes) || IsStalled
-                            ? ", and has no room for this."
-                            : $". This needs at least {Format(neededBytes)}, and must leave {Format(FreeBytes - BytesFor(use, neededBytes))}."
-                    ),
-            use,
-            neededBytes
-        );
+    public DiskFullException Refuse(DiskUse use, long neededBytes)
+    {
+        var allowedBytes = BytesFor(use, neededBytes);
+        var free = $"The disk of {Owner} has {Format(FreeBytes)} free";
+        var message =
+            !IsKnown ? $"The disk of {Owner} is full."
+            : neededBytes <= allowedBytes || IsStalled ? $"{free}, and has no room for this."
+            : $"{free}. This needs at least {Format(neededBytes)}, and must leave {Format(FreeBytes - allowedBytes)}.";
+        return new(message, use, neededBytes);
+    }
 
     /// <summary>A size for messages, such as <c>1.5 MiB</c>.</summary>
     public static string Format(long bytes) =>

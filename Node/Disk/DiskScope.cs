@@ -42,12 +42,12 @@ internal sealed class DiskScope : IDisposable
     /// <summary>The bytes that were written, including those in space that files already had. Another node may lack that space.</summary>
     public long SpentBytes { get; set; }
 
-    /// <summary>Why a write has failed for lack of room; null if none has. SQLite reports only a code, and extensions may hide it.</summary>
+    /// <summary>Why a write has found no room, or null. SQLite reports only a code, and extensions may hide it.</summary>
     public DiskFullException? Refusal { get; private set; }
 
     private bool IsOutermost { get; init; }
 
-    /// <summary>Returns the <see cref="Refusal"/> that belongs to an error which has just occurred on the calling thread, or null.</summary>
+    /// <summary>Returns the <see cref="Refusal"/> of an error that has just occurred on the calling thread, or null.</summary>
     public static DiskFullException? TakeRefusal()
     {
         var refusal = _current?.Refusal;

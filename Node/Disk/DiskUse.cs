@@ -21,6 +21,6 @@ internal enum DiskUse
     /// <summary>New entries in the log, and checkpoints.</summary>
     Log,
 
-    /// <summary>What a node cannot refuse or undo, such as a vote, or the commit of an acknowledged write. It may use the ballast.</summary>
+    /// <summary>What a node cannot refuse or undo, such as a vote or an acknowledged commit. It may use the ballast.</summary>
     Essential,
 }

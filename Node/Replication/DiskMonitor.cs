@@ -32,7 +32,7 @@ internal sealed partial class DiskMonitor(
     private const long ReleaseIntervalMs = 5000;
 
     // How much this node's databases had grown when its log ended at an entry, oldest first.
-    private readonly Queue<(LogIndex Index, long GrowthBytes)> _samples = [];
+    private readonly List<(LogIndex Index, long GrowthBytes)> _samples = [];
     private volatile Estimate? _follower;
     private State _logged;
     private long _loggedWasTrueAtMs = time.GetTickMs();
@@ -96,10 +96,10 @@ internal sealed partial class DiskMonitor(
 
         // In this order, so that the growth is not from a later entry.
         var (growth, index) = (disk.GrowthBytes, lastIndex());
-        if (_samples.Count == 0 || _samples.Last().GrowthBytes != growth)
+        if (_samples.Count == 0 || _samples[^1].GrowthBytes != growth)
         {
-            _samples.Enqueue((index, growth));
-            _ = _samples.Count > SamplesMax && _samples.TryDequeue(out _);
+            _samples.Add((index, growth));
+            _samples.RemoveRange(0, Math.Max(0, _samples.Count - SamplesMax));
         }
 
         NodeId[] voters = [.. directory.Membership.Voters];
@@ -111,14 +111,14 @@ internal sealed partial class DiskMonitor(
             .OrderByDescending(estimate => estimate.At(growth).BytesFor(DiskUse.Cleanup))
             .ElementAtOrDefault(needed - 1);
 
-        var releases = room.FreeBytes <= 4 * room.ReserveBytes && now >= _releaseAtMs;
+        var releases = room.FreeBytes <= DiskRoom.NearlyFullReserves * room.ReserveBytes && now >= _releaseAtMs;
         _releaseAtMs = releases ? now + ReleaseIntervalMs : _releaseAtMs;
         return releases;
     }
 
     private Estimate? EstimateOf(NodeId peer) =>
         reports.DiskOf(peer) is { } report
-            ? new(report.ToRoom(peer), _samples.LastOrDefault(s => s.Index <= report.Applied, _samples.Peek()).GrowthBytes)
+            ? new(report.ToRoom(peer), _samples[Math.Max(0, _samples.FindLastIndex(s => s.Index <= report.Applied))].GrowthBytes)
             : null;
 
     private void Log(DiskRoom room, long now)
@@ -127,26 +127,30 @@ internal sealed partial class DiskMonitor(
             room.IsStalled ? State.Stalled
             : room.IsFull ? State.Full
             : State.Roomy;
-        if (state != _logged && now - _loggedWasTrueAtMs < SettledMs)
+        if (state == _logged)
+        {
+            _loggedWasTrueAtMs = now;
+        }
+
+        if (now - _loggedWasTrueAtMs < SettledMs)
         {
             return;
         }
 
-        var (free, reserve) = state == _logged ? ("", "") : (DiskRoom.Format(room.FreeBytes), DiskRoom.Format(room.ReserveBytes));
+        (_logged, _loggedWasTrueAtMs) = (state, now);
+        var (free, reserve) = (DiskRoom.Format(room.FreeBytes), DiskRoom.Format(room.ReserveBytes));
         switch (state)
         {
-            case State.Stalled when _logged != state:
+            case State.Stalled:
                 LogStalled(disk.Folder, free);
                 break;
-            case State.Full when _logged != state:
+            case State.Full:
                 LogFull(disk.Folder, free, reserve);
                 break;
-            case State.Roomy when _logged != state:
+            default:
                 LogRoomy(disk.Folder, free);
                 break;
         }
-
-        (_logged, _loggedWasTrueAtMs) = (state, now);
     }
 
     [LoggerMessage(

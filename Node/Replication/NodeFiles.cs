@@ -6,7 +6,7 @@ using DistDb.Node.Storage;
 
 namespace DistDb.Node.Replication;
 
-/// <summary>Locks this node's folder, opens the account of its disk, and repairs the folder if files are deleted while the node runs.</summary>
+/// <summary>Locks this node's folder, opens the account of its disk, and repairs the folder if files are deleted.</summary>
 internal sealed partial class NodeFiles : IDisposable
 {
     private readonly NodeFolder _folder;

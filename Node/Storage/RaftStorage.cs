@@ -16,7 +16,7 @@ internal sealed class RaftStorage : ILogStore, IDisposable
     /// <summary>Entries must leave this much of the file, for votes and truncations, which cannot be refused.</summary>
     private const int StateBytes = 16 << 10;
 
-    /// <summary>The file grows this far ahead, so that a <c>DROP DATABASE</c> still fits after another program has filled the disk.</summary>
+    /// <summary>The file grows this far ahead, so that a <c>DROP DATABASE</c> fits even if another program fills the disk.</summary>
     private const int SpareBytes = 128 << 10;
 
     // Guards the contents and the cache. The writing thread can read them without it.

@@ -274,9 +274,10 @@ internal static class BackupEndpoints
             // The error concerns the copy, not the database. Its message is logged but not returned, because it contains paths of this
             // node.
             node.Transfers.ReportFailure(e);
-            if (DiskFullException.Find(e) is { } refusal)
+            if (DiskFullException.Find(e) is not null)
             {
-                return Problem.ToResult(SqliteErrors.DiskFull(refusal));
+                // RequestErrors answers it.
+                throw;
             }
 
             return Problem.ToResult(

@@ -20,7 +20,7 @@ internal static class RequestBody
 
     /// <summary>Reads a whole body.</summary>
     /// <param name="memory">The request's memory reservation.</param>
-    /// <exception cref="RequestRejectedException">The timeout is reached, it has too many values, or there is not enough memory.</exception>
+    /// <exception cref="RequestRejectedException">The time is over, it has too many values, or memory is short.</exception>
     public static async Task<T> ReadAsync<T>(HttpContext context, TimeSpan limit, MemoryReservation memory, Parser<T> parse)
     {
         // If the length is known, reserve the memory in advance. So of many large bodies some succeed, instead of all failing halfway.

@@ -25,9 +25,6 @@ internal static class ClusterDiagnosis
     /// <summary>More databases would make the text unreadable.</summary>
     private const int NamedDatabasesMax = 5;
 
-    /// <summary>The warning comes at this many times a node's reserve, usually 1 GiB, plus the room for a copy of the databases.</summary>
-    private const int ReservesMin = 4;
-
     /// <summary>Several times the size at which a node restarts a write-ahead log.</summary>
     private const long WalBytesMax = 256 << 20;
 
@@ -144,15 +141,15 @@ internal static class ClusterDiagnosis
         ];
     }
 
-    /// <summary>Null if the disk has enough room.</summary>
+    /// <summary>Null if the disk has enough room. The warning comes while a copy of the databases still fits.</summary>
     private static string? DescribeDisk(MachineStatus? machine, long databaseBytes) =>
         machine switch
         {
-            { IsDiskStalled: true, DiskFreeBytes: var free } => $"waits for room on its disk, which has {(free ?? 0) >> 20} MiB free",
+            { IsDiskStalled: true, DiskFreeBytes: var free } => $"waits for room on its disk, which has {DiskRoom.Format(free ?? 0)} free",
             { DiskFreeBytes: { } free } when free <= machine.DiskReserveBytes =>
-                $"has only {free >> 20} MiB free, and no room for writes that add data",
-            { DiskFreeBytes: { } free } when free < (ReservesMin * machine.DiskReserveBytes) + databaseBytes =>
-                $"has only {free >> 20} MiB free",
+                $"has only {DiskRoom.Format(free)} free, and no room for writes that add data",
+            { DiskFreeBytes: { } free } when free < (DiskRoom.NearlyFullReserves * machine.DiskReserveBytes) + databaseBytes =>
+                $"has only {DiskRoom.Format(free)} free",
             _ => null,
         };
 

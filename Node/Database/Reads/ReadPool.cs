@@ -243,7 +243,7 @@ internal sealed class ReadPool : IDisposable
         }
     }
 
-    /// <summary>Returns an action that ends the queries and read transactions which have begun by now, with <see cref="Outdated"/>.</summary>
+    /// <summary>Returns an action that ends the reads which have begun by now, with <see cref="Outdated"/>.</summary>
     internal Action MarkReads()
     {
         var queries = Interlocked.Exchange(ref _outdated, new());

@@ -1,3 +1,5 @@
+using DistDb.Node.Commands;
+
 namespace DistDb.Node.Database.Writes;
 
 /// <summary>What statements executed for a log entry use from it.</summary>
@@ -13,4 +15,9 @@ internal readonly record struct EntryContext(
     ulong Seed,
     long? ChangesBytesMax = null,
     long? RememberedBytesMax = null
-);
+)
+{
+    /// <summary>The context in which the leader has executed a batch, which is now in the log at an index.</summary>
+    public static EntryContext Of(long index, WriteBatch batch) =>
+        new(index, batch.TimeMs, batch.Seed, batch.ChangesBytesMax, batch.RememberedBytesMax);
+}

@@ -366,12 +366,17 @@ internal sealed class RaftLoop : IDisposable
         }
     }
 
-    /// <summary>Makes room in the log for entries that the core gets next. If there is none, the core takes no entries for a while.</summary>
+    /// <summary>Makes room in the log for the core's next entries. If there is none, the core takes no entries for a while.</summary>
     private bool TryMakeRoom(int entryCount, long dataBytes)
     {
+        if (_core.IsFull)
+        {
+            return false;
+        }
+
         _unwrittenBytes += ((long)entryCount * LogRecord.EntryHeaderBytes) + dataBytes;
         using var writing = _heartbeats.During(dataBytes);
-        if (!_core.IsFull && !_storage.TryMakeRoom(_unwrittenBytes))
+        if (!_storage.TryMakeRoom(_unwrittenBytes))
         {
             _core.IsFull = true;
             Interlocked.Exchange(ref _fullUntilMs, _time.GetTickMs() + FullMs);

@@ -130,7 +130,6 @@ internal sealed class ReadService(
         if (refusal is not null || outcome is null || !health.Current.CanServe)
         {
             // The token or the database has ended in the meantime, or the content was found to be bad.
-
             (outcome as ReadOutcome.RowsBegun)?.Rest.Dispose();
             lease?.Dispose();
             return new QueryResult.NotDone(refusal ?? availability.Unavailable());

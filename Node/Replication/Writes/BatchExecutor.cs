@@ -168,7 +168,7 @@ internal sealed class BatchExecutor(
                 transactions.DatabaseGone(gone);
             }
 
-            Propose(worker, batch, context.ChangesBytesMax!.Value);
+            Propose(worker, batch, context);
         }
     }
 
@@ -229,7 +229,7 @@ internal sealed class BatchExecutor(
         AnswerOnceStillLeader(batch);
     }
 
-    private void Propose(Worker worker, ExecutedBatch batch, long changesBytesMax)
+    private void Propose(Worker worker, ExecutedBatch batch, EntryContext context)
     {
         var transaction = batch.Transaction!;
         instruments.BatchExecuted(batch.Succeeded.Count, _time.GetElapsedTime(batch.BegunAt));
@@ -242,8 +242,8 @@ internal sealed class BatchExecutor(
             Scope = batch.Scope,
             Previous = transaction.Previous,
             History = HistorySettingsOf(batch),
-            ChangesBytesMax = changesBytesMax,
-            RememberedBytesMax = transaction.Context.RememberedBytesMax,
+            ChangesBytesMax = context.ChangesBytesMax!.Value,
+            RememberedBytesMax = context.RememberedBytesMax,
         };
         foreach (var (write, _) in batch.Succeeded.Where(s => s.Write.Command.Interactive is not null))
         {

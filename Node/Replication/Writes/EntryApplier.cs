@@ -185,7 +185,7 @@ internal sealed class EntryApplier(
         var batch = (WriteBatch)Read(next.Index).ReadCommand()!;
         databases.RecordOverruled(next.Index.Value, divergence.Effect);
         List<(WriteId, IReadOnlyList<StatementResult>)> own = [];
-        foreach (var (id, outcome) in Apply(ContextOf(next.Index, batch), batch))
+        foreach (var (id, outcome) in Apply(EntryContext.Of(next.Index.Value, batch), batch))
         {
             if (outcome is WriteOutcome.Succeeded { Results: var results })
             {
@@ -205,9 +205,6 @@ internal sealed class EntryApplier(
         UpdateHealth();
         events.Overruled(divergence);
     }
-
-    private static EntryContext ContextOf(LogIndex index, WriteBatch batch) =>
-        new(index.Value, batch.TimeMs, batch.Seed, batch.ChangesBytesMax, batch.RememberedBytesMax);
 
     /// <summary>Waits until the disk has more room than an attempt had, so that a large entry is not executed again and again.</summary>
     private void AwaitRoom(Worker worker, long bytes)
@@ -272,7 +269,7 @@ internal sealed class EntryApplier(
         var started = time.GetTimestamp();
         var batch = command as WriteBatch;
         // An entry without writes has no time, so it keeps that of its file.
-        var context = batch is null ? new(entry.Index.Value, databases.ClusterTimeMs, 0) : ContextOf(entry.Index, batch);
+        var context = batch is null ? new(entry.Index.Value, databases.ClusterTimeMs, 0) : EntryContext.Of(entry.Index.Value, batch);
         run.Transaction?.BeginNext(context);
         if ((run.Transaction ??= databases.Begin(run.Scope.Lane, context)) is not { } transaction)
         {

@@ -348,7 +348,8 @@ public sealed partial class LayeringTests
     private static partial Regex OtherClocks();
 
     [GeneratedRegex(
-        @"FileMode\.(Create|OpenOrCreate|Append)(?<!CountedFile\(.*)|\bFile\.(Create|Copy|OpenWrite|Write|Append)|RandomAccess\.Write|new SqliteConnection\(|[sS]qlite\.Open\((?=.*out )"
+        @"FileMode\.(Create|OpenOrCreate|Append)(?<!CountedFile\(.*)|\bFile\.(Create|Copy|OpenWrite|Write|Append)"
+            + @"|RandomAccess\.Write|new SqliteConnection\(|[sS]qlite\.Open\((?=.*out )"
     )]
     private static partial Regex FileWrites();
 
