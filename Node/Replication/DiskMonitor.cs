@@ -111,7 +111,8 @@ internal sealed partial class DiskMonitor(
             .OrderByDescending(estimate => estimate.At(growth).BytesFor(DiskUse.Cleanup))
             .ElementAtOrDefault(needed - 1);
 
-        var releases = room.FreeBytes <= DiskRoom.NearlyFullReserves * room.ReserveBytes && now >= _releaseAtMs;
+        // A large entry can stall a disk that is far from full, and may fit once the write-ahead logs are truncated.
+        var releases = (room.IsStalled || room.FreeBytes <= DiskRoom.NearlyFullReserves * room.ReserveBytes) && now >= _releaseAtMs;
         _releaseAtMs = releases ? now + ReleaseIntervalMs : _releaseAtMs;
         return releases;
     }

@@ -290,11 +290,13 @@ internal sealed class BatchExecutor(
     {
         var (batch, lane) = (run.Batch, run.Batch.Scope.Lane);
 
-        // Before the database is opened, which on a full disk takes ballast. But a repeated write or a commit may need no room.
+        // A repeated write or a commit may need no room. But no write may open a database on a full disk: that takes ballast, and a node
+        // without ballast cannot restart.
         batch.Refusal = candidates[0].Command.Operation is null
-            ? databases.RefusalToWrite(lane)
-                ?? (candidates.Exists(w => w.Command is not { IsPlain: true, IdempotencyKey: null }) ? null : disks.RefusalOfAll())
+            ? databases.RefusalToWrite(lane) ?? (disks.RefusalOfAll() is { } full && !MayNeedNoRoom() ? full : null)
             : null;
+        bool MayNeedNoRoom() =>
+            candidates.Exists(w => w.Command is not { IsPlain: true, IdempotencyKey: null }) && databases.OpenNames.Contains(lane);
         var urgent = candidates.Select(write => write.Deadline).Aggregate((one, other) => one.Earlier(other));
         while (true)
         {

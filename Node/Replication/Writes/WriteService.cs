@@ -120,6 +120,13 @@ internal sealed class WriteService(
             await barrier.CatchUpAsync(DatabaseName.Cluster, deadline, cancellationToken).ConfigureAwait(false);
         }
 
+        if (write.IdempotencyKey is not null && result is WriteResult.NotDone { Failure: { Code: FailureCode.DiskFull } full })
+        {
+            // The node may have had no room to look the id up. A client that then chose a new one would write twice.
+            const string Advice = "If this id was sent before, that attempt may have been executed; keep the id when you try again.";
+            result = new WriteResult.NotDone(full with { Detail = $"{full.Detail} {Advice}" });
+        }
+
         if (result is WriteResult.Done)
         {
             meter.CountWrite(started);

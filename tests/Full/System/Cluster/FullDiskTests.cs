@@ -326,6 +326,26 @@ public sealed class FullDiskTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task Writes_with_ids_open_no_database_on_a_full_disk()
+    {
+        await StartAsync([64], "--open-databases", "2");
+        string[] databases = ["a", "b", "c", "d"];
+        await CreateAsync(databases);
+        var ballast = new FileInfo(Path.Combine(_cluster.Master.Folder, "ballast")).Length;
+        FillByOtherProgram(_cluster.Master);
+        await _cluster.WaitUntilAsync("writes are refused", async () => (await ExecInAsync("d", "INSERT INTO t VALUES (1)")).Status == 507);
+
+        for (var i = 0; i < 40; i++)
+        {
+            FillByOtherProgram(_cluster.Master);
+            var body = $$"""{"command":"exec","database":"{{databases[i % 4]}}","id":"key{{i}}","query":"INSERT INTO t VALUES (1)"}""";
+            (await _cluster.Master.PostAsync(body)).Detail.Should().EndWith("keep the id when you try again.");
+        }
+
+        new FileInfo(Path.Combine(_cluster.Master.Folder, "ballast")).Length.Should().BeGreaterThan(ballast * 3 / 4);
+    }
+
+    [Fact]
     public async Task Overlapping_read_transactions_do_not_make_the_write_ahead_log_grow()
     {
         // On a disk of this size, the log restarts after 16 MiB instead of 64.
