@@ -31,9 +31,6 @@ internal sealed class EntryApplier(
     /// <summary>No further entry joins a commit after this time, because readers see none of its entries before it.</summary>
     private static readonly TimeSpan _sharedTimeMax = TimeSpan.FromMilliseconds(10);
 
-    /// <summary>An entry that waits for earlier ones gives up its worker after this time, because they may need it.</summary>
-    private static readonly TimeSpan _turnWaitMax = TimeSpan.FromSeconds(1);
-
     private readonly ReplayOrder _order = new(log.Disk, position);
 
     /// <summary>Opens an entry that may not be committed yet, so that its clients can be answered sooner.</summary>
@@ -115,7 +112,7 @@ internal sealed class EntryApplier(
             }
             else if (scope.IsOverLimit)
             {
-                AwaitTurn(worker, entries[0].Index);
+                scheduler.Postpone(worker);
             }
             else
             {
@@ -211,16 +208,6 @@ internal sealed class EntryApplier(
     {
         while (log.Disk.TryWait() && !worker.Interruption.IsCancellationRequested && log.Disk.Room.BytesFor(DiskUse.Replay) <= bytes * 1.1)
         { }
-    }
-
-    private void AwaitTurn(Worker worker, LogIndex index)
-    {
-        using var end = time.DeadlineAfter(_turnWaitMax).CancelAfter(worker.Interruption);
-        position
-            .WaitForAsync(null, index.Previous, end.Token)
-            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing)
-            .GetAwaiter()
-            .GetResult();
     }
 
     private Entry Read(LogIndex index) => log.Read(index, index, bytesMax: 0)[0];

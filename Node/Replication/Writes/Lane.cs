@@ -46,6 +46,9 @@ internal sealed class Lane(string name, TimeProvider time)
     /// <summary>Whether the voters have confirmed that effect.</summary>
     public bool MayOverrule { get; set; }
 
+    /// <summary>When its next entry has last found no room ahead of the earlier entries of other lanes, as a timestamp; or null.</summary>
+    public long? PostponedAt { get; set; }
+
     /// <summary>Entries up to this one share no commit, because it has an unexpected effect.</summary>
     public LogIndex AloneUpTo { get; set; }
 

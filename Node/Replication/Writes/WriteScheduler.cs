@@ -34,6 +34,9 @@ internal sealed class WriteScheduler
     /// <summary>An entry that takes this long to replay could use up the time for which clients wait after their limit.</summary>
     private static readonly TimeSpan _slowReplay = TimeSpan.FromMilliseconds(500);
 
+    /// <summary>A postponed entry is tried again after this time, because the disk may have more room by then.</summary>
+    private static readonly TimeSpan _postponementMax = TimeSpan.FromSeconds(1);
+
     private readonly WriteQueue _queue;
     private readonly PendingWrites _pending;
     private readonly ReplicaPosition _position;
@@ -480,6 +483,16 @@ internal sealed class WriteScheduler
         _lanes.Recorded = index;
     }
 
+    /// <summary>
+    /// A lane's next entry has no room ahead of earlier ones (<see cref="ReplayOrder"/>). It waits for them without its worker. Otherwise
+    /// many such lanes would hold all workers, and the earlier entries would get none.
+    /// </summary>
+    public void Postpone(Worker worker)
+    {
+        using var turn = Enter();
+        Held(worker, worker.Step!.Scope!.Lane).PostponedAt = _time.GetTimestamp();
+    }
+
     /// <summary>A step of a compaction has ended.</summary>
     /// <param name="worker">Its worker.</param>
     /// <param name="isBusy">Whether it found something to do.</param>
@@ -668,6 +681,11 @@ internal sealed class WriteScheduler
 
         if (lane.Backlog.TryPeek(out var next))
         {
+            if (lane.PostponedAt is { } at && _time.GetElapsedTime(at) < _postponementMax && _position.Applied.Next < next.Index)
+            {
+                return null;
+            }
+
             isWaiting = lane.MayOverrule;
             return next.Scope.Lane != lane.Name || !IsNext(next) ? null
                 : !lane.HasDiverged ? new WriteStep.Replay(lane.NextEntries())
@@ -753,7 +771,8 @@ internal sealed class WriteScheduler
                 lane.CompactAt ??= _time.DeadlineAfter(CompactionDelay);
                 break;
             case WriteStep.Prepare or WriteStep.Replay:
-                lane!.Received = step is WriteStep.Replay && lane.Received?.Index > _lanes.Dispatched ? lane.Received : null;
+                lane!.PostponedAt = null;
+                lane.Received = step is WriteStep.Replay && lane.Received?.Index > _lanes.Dispatched ? lane.Received : null;
                 break;
             case WriteStep.Configure:
                 _membership = null;
@@ -892,7 +911,10 @@ internal sealed class WriteScheduler
         return first is { } index && _hasContent && !lane.HasDiverged ? new(index, lane.Last, IsSlow(lane) && !_leadership.IsLeader) : null;
     }
 
-    private bool IsSlow(Lane lane) => lane.Worker is { } worker && _workers.DurationOf(worker) >= _slowReplay;
+    private bool IsSlow(Lane lane) =>
+        lane.Worker is { } worker
+            ? _workers.DurationOf(worker) >= _slowReplay
+            : lane.PostponedAt is { } at && _time.GetElapsedTime(at) >= _slowReplay;
 
     /// <summary>Whether a snapshot has anything that this node cannot get from its log.</summary>
     private bool IsNeeded(ReceivedSnapshot snapshot) =>

@@ -82,6 +82,41 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
     }
 
     [Fact]
+    public void A_postponed_entry_waits_for_earlier_ones_without_a_worker()
+    {
+        Append(new("a"));
+        _scheduler.Committed(Append(new("b")).Index);
+        var earlier = Next().Should().BeOfType<WriteStep.Replay>().Subject;
+        Pass(TimeSpan.FromSeconds(1));
+        PostponeAll().Should().Be(1);
+        PostponeAll().Should().Be(0);
+        Pass(TimeSpan.FromSeconds(1));
+        PostponeAll().Should().Be(1, "the disk may have more room now");
+
+        Apply(earlier);
+        Next().Scope!.Lane.Should().Be("b");
+
+        int PostponeAll()
+        {
+            var count = 0;
+            while (Next(_second) is var step and not WriteStep.Sleep)
+            {
+                if (step is WriteStep.Record(_, var last))
+                {
+                    _scheduler.Recorded(_second, last);
+                }
+                else
+                {
+                    _scheduler.Postpone(_second);
+                    (++count).Should().Be(1);
+                }
+            }
+
+            return count;
+        }
+    }
+
+    [Fact]
     public void Clients_wait_if_the_commit_to_the_files_can_fail()
     {
         var (write, entry) = Propose(mayRejectCommit: true);
