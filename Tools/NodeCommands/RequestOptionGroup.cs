@@ -134,11 +134,11 @@ internal sealed class RequestOptionGroup
             );
         }
 
-        if (http.RequestMemoryBytes < http.BodyBytesMax)
+        if (http.RequestMemoryBytes / 2 < http.BodyBytesMax)
         {
             throw new SettingsException(
-                $"--request-memory is {http.RequestMemoryBytes}; it must be at least --max-body, which is {http.BodyBytesMax}, "
-                    + "or the largest requests would always be rejected."
+                $"--request-memory is {http.RequestMemoryBytes}; it must be at least twice --max-body, which is {http.BodyBytesMax}, "
+                    + "or one large request would displace those of all other clients."
             );
         }
 

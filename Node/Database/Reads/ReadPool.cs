@@ -31,8 +31,8 @@ internal sealed class ReadPool : IDisposable
     private volatile bool _disposed;
     private volatile bool _isReplaced;
 
-    // Also used as the lock.
-    private readonly HashSet<ReadSnapshot> _snapshots = [];
+    // Each with the share of its client. Also used as the lock.
+    private readonly Dictionary<ReadSnapshot, string?> _snapshots = [];
     private bool _isClosed;
 
     /// <param name="path">A file that a <see cref="Writes.DatabaseWriter"/> has opened before.</param>
@@ -157,21 +157,23 @@ internal sealed class ReadPool : IDisposable
     }
 
     /// <summary>Begins a read transaction on its own connection.</summary>
+    /// <param name="share">The client's share; see <see cref="SharedLimit.ShareOf"/>.</param>
     /// <returns>Null and the reason if there are too many.</returns>
     /// <exception cref="ObjectDisposedException">The pool is closed.</exception>
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
-    public ReadSnapshot? BeginSnapshot(out Failure? failure)
+    public ReadSnapshot? BeginSnapshot(out Failure? failure, string? share = null)
     {
         lock (_snapshots)
         {
             ObjectDisposedException.ThrowIf(_disposed, this);
+            var ownCount = share is null ? 0 : _snapshots.Values.Count(other => other == share);
             failure =
                 _isClosed ? ClosingFailure()
-                : _snapshots.Count >= DatabaseOptions.SnapshotsMax
+                : !SharedLimit.Allows(DatabaseOptions.SnapshotsMax, _snapshots.Count, ownCount, 1)
                     ? new(
                         FailureCode.Overloaded,
                         $"This node has reached its limit of {DatabaseOptions.SnapshotsMax} open read transactions "
-                            + "for this database. Nothing was done; try again in a moment, or use another node."
+                            + $"for this database, {SharedLimit.OrShare}. Nothing was done; try again in a moment, or use another node."
                     )
                 : null;
             if (failure is not null)
@@ -189,7 +191,7 @@ internal sealed class ReadPool : IDisposable
                 return null;
             }
 
-            _snapshots.Add(snapshot);
+            _snapshots.Add(snapshot, share);
             return snapshot;
         }
     }
@@ -250,7 +252,7 @@ internal sealed class ReadPool : IDisposable
         List<ReadSnapshot> snapshots;
         lock (_snapshots)
         {
-            snapshots = [.. _snapshots];
+            snapshots = [.. _snapshots.Keys];
         }
 
         return () =>
@@ -367,7 +369,7 @@ internal sealed class ReadPool : IDisposable
         lock (_snapshots)
         {
             _isClosed = isForNow;
-            open = [.. _snapshots];
+            open = [.. _snapshots.Keys];
             _snapshots.Clear();
         }
 

@@ -279,7 +279,7 @@ internal sealed class ReadService(
                 return (null, null, lease.Readers.Busy);
             }
 
-            if (lease.Readers.BeginSnapshot(out var failure) is { } snapshot)
+            if (lease.Readers.BeginSnapshot(out var failure, share) is { } snapshot)
             {
                 var kept = lease;
                 lease = null;

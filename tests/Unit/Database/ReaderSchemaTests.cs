@@ -1,4 +1,5 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Database;
 using DistDb.Node.Database.Reads;
 using DistDb.Tests.Support.Sql;
 using static DistDb.Tests.Support.Sql.TestDatabase;
@@ -40,6 +41,17 @@ public sealed class ReaderSchemaTests : IDisposable
         var expected = snapshot.Query(Sql(sql), new(Timeout.InfiniteTimeSpan), CancellationToken.None);
         expected.Should().NotBeOfType<ReadOutcome.Failed>();
         Describe(_db.Query(sql)).Should().Be(Describe(expected)).And.NotBe(before);
+    }
+
+    [Fact]
+    public void A_token_gets_half_of_the_read_transactions()
+    {
+        var greedy = Enumerable.Range(0, DatabaseOptions.SnapshotsMax).Select(_ => _db.Readers.BeginSnapshot(out var _, "greedy")).ToList();
+        using var other = _db.Readers.BeginSnapshot(out _, "other");
+
+        greedy.Count(snapshot => snapshot is not null).Should().Be(DatabaseOptions.SnapshotsMax / 2);
+        other.Should().NotBeNull();
+        greedy.ForEach(snapshot => snapshot?.Dispose());
     }
 
     [Theory]
