@@ -201,7 +201,16 @@ internal sealed class DatabaseWriter : IDisposable
         (_previousIndex, _entry, _committedVersion) = (AppliedIndex, entry, _version);
         (_begun, _session.HasRolledBackAll) = (true, false);
         _changeLog.HasChanges = false;
-        BeginChanges();
+        try
+        {
+            BeginChanges();
+        }
+        catch (StorageFailedException)
+        {
+            // The caller has no entry to roll back, and a file with an open one could not be closed.
+            Rollback();
+            throw;
+        }
     }
 
     /// <summary>

@@ -1,6 +1,8 @@
+using System.Globalization;
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
+using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Reads;
 using DistDb.Node.Database.Writes;
 using DistDb.Tests.Support;
@@ -372,16 +374,7 @@ public sealed class DatabaseWriterTests : IDisposable
         _database.Do("CREATE TABLE t(a)");
         _database.Execute("INSERT INTO t VALUES (?)", SqlValue.From(new string('x', 100_000)));
         _database.Do("CREATE TABLE u(a)", "INSERT INTO u VALUES (1)");
-        _database.Writer.Checkpoint().Should().NotBeNull();
-        var path = _database.Path;
-        var rootPage = _database.Value("SELECT rootpage FROM sqlite_master WHERE name = 'u'").Integer;
-        var damaged = path + ".damaged";
-        File.Copy(path, damaged);
-        using (var file = File.OpenWrite(damaged))
-        {
-            file.Position = (rootPage - 1) * 4096;
-            file.Write(Enumerable.Repeat((byte)0x5a, 4096).ToArray());
-        }
+        var damaged = CopyWithDamaged("u");
 
         using var writer = DatabaseWriter.Open(damaged, new());
         writer.Begin(_database.NextEntry());
@@ -395,6 +388,36 @@ public sealed class DatabaseWriterTests : IDisposable
             .Awaiting(r => r.QueryAsync(Sql("SELECT * FROM u"), new(Timeout.InfiniteTimeSpan), CancellationToken.None))
             .Should()
             .ThrowAsync<StorageFailedException>();
+    }
+
+    [Fact]
+    public void An_entry_that_finds_damage_at_its_beginning_is_not_open()
+    {
+        _database.Do("CREATE TABLE t(a)");
+        using var writer = DatabaseWriter.Open(CopyWithDamaged("_distdb_changes"), new());
+
+        writer.Invoking(w => w.Begin(_database.NextEntry())).Should().Throw<StorageFailedException>();
+
+        writer.Checkpoint().Should().NotBeNull("the file is closed like any other if too many are open");
+    }
+
+    /// <summary>Copies the file, and overwrites the root page of a table in the copy.</summary>
+    private string CopyWithDamaged(string table)
+    {
+        _database.Writer.Checkpoint().Should().NotBeNull();
+        var copy = _database.Path + ".damaged";
+        File.Copy(_database.Path, copy);
+        long rootPage;
+        using (var connection = PlainSqlite.Open(copy))
+        {
+            var found = PlainSqlite.Texts(connection, $"SELECT CAST(rootpage AS TEXT) FROM sqlite_master WHERE name = '{table}'");
+            rootPage = long.Parse(found.Single(), CultureInfo.InvariantCulture);
+        }
+
+        using var file = File.OpenWrite(copy);
+        file.Position = (rootPage - 1) * 4096;
+        file.Write(Enumerable.Repeat((byte)0x5a, 4096).ToArray());
+        return copy;
     }
 
     private WriteOutcome Run(string sql, int ordinal) =>
