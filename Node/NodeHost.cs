@@ -505,7 +505,7 @@ internal static partial class NodeHost
         services.AddSingleton<SchemaGate>();
         services.AddSingleton(_ => new Gates(settings.Http.RequestsMax));
         services.AddSingleton(_ => new MemoryBudget(settings.Http.RequestMemoryBytes, MemoryBudget.NodeFreeBytes));
-        services.AddSingleton(new QueuedWrites(settings.Replication.TimeProvider));
+        services.AddSingleton(new QueuedWrites(settings.Replication.Runtime.Time));
         services.AddSingleton<RowStreamWriter>();
         services.AddSingleton<QueryEndpoint>();
         services.AddSingleton(provider => new StreamTokenSigner(SecretsOf(provider)));
@@ -517,7 +517,7 @@ internal static partial class NodeHost
             provider.GetRequiredService<ClusterNode>(),
             () => provider.GetRequiredService<TlsStore>().Current.Certificate?.NotAfter.ToUniversalTime(),
             provider.GetRequiredService<MetricStore>().Instruments,
-            settings.Replication.TimeProvider
+            settings.Replication.Runtime.Time
         ));
         services.AddSingleton<StatusBuilder>();
         services.AddSingleton<ClusterFeed>();

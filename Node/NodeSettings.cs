@@ -178,7 +178,7 @@ internal sealed record NodeSettings
             yield return $"joining     {string.Join(", ", Join)}";
         }
 
-        if (Replication.TimeProvider is OffsetTimeProvider clock)
+        if (Replication.Runtime.Time is OffsetTimeProvider clock)
         {
             yield return $"clock       offset from {Path.GetFullPath(clock.OffsetFile)}, for tests";
         }

@@ -1,4 +1,5 @@
 using DistDb.Data;
+using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 
 namespace DistDb.Hosting;

@@ -33,6 +33,13 @@ internal sealed class LocalNode(DistDbNode owner) : ILocalNode
             return null;
         }
 
+        if (SynchronizationContext.Current is not null || TaskScheduler.Current != TaskScheduler.Default)
+        {
+            // The node continues in its caller's context. If that is the thread of a user interface, and the application blocks it
+            // with a synchronous query, the query would never end, and would keep one of the database's readers.
+            await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+        }
+
         var time = node.TimeoutOf(timeout == Timeout.InfiniteTimeSpan ? TimeSpan.MaxValue : timeout, token: null);
         var query = new Statement(statement.Sql, StatementParameters.FromPositional(statement.Values)) { Counters = counters };
         var limits = new ReadLimits(time) { Caller = new(ClientAddress.Application, Token: null), IsTrial = true };

@@ -48,7 +48,7 @@ internal sealed class BackupFolder(string path, BackupKeys? keys = null) : IBack
         long bytes;
 
         // The folder may be on the node's disk.
-        using var disk = DiskAccount.Open(Name, "the backups", TimeProvider.System);
+        using var disk = DiskAccount.Open(Name, "the backups", NodeRuntime.Machine);
         try
         {
             disk.Require(archive.Bytes);

@@ -1,4 +1,5 @@
 using System.Formats.Tar;
+using System.Security.Cryptography;
 using System.Text;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
@@ -62,13 +63,19 @@ internal sealed class BackupWriter
         var sums = new StringBuilder();
         foreach (var backup in backups)
         {
-            var hash = await DatabaseTransfers
-                .HashAsync(DatabaseFile.PathIn(folder, backup.Database), cancellationToken)
-                .ConfigureAwait(false);
+            var hash = await HashAsync(DatabaseFile.PathIn(folder, backup.Database), cancellationToken).ConfigureAwait(false);
             sums.Append(Convert.ToHexStringLower(hash)).Append("  ").Append(backup.Database).Append(".db\n");
         }
 
         return new(backups, folder, sums.ToString());
+    }
+
+    /// <summary>The SHA-256 of a file.</summary>
+    public static async Task<byte[]> HashAsync(string path, CancellationToken cancellationToken)
+    {
+        var file = new FileStream(path, new FileStreamOptions { Options = FileOptions.Asynchronous | FileOptions.SequentialScan });
+        await using var _ = file.ConfigureAwait(false);
+        return await SHA256.HashDataAsync(file, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Writes the archive.</summary>

@@ -7,6 +7,7 @@ using DistDb.Node.Database.Native;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Disk;
+using DistDb.Node.Platform;
 
 namespace DistDb.Node.Database;
 
@@ -58,7 +59,7 @@ internal sealed unsafe class Connection : IDisposable
         Disk = DiskAccount.Of(Path);
         Authorizer = new(forWrites, extensions) { Bypass = true };
         Counters = new(this);
-        Limit = new(share: forWrites ? null : Path);
+        Limit = new(share: forWrites ? null : Path, Runtime.Time);
         _self = GCHandle.Alloc(this);
         Interlocked.Add(ref _fileHandleCount, HandleCountMax);
         try
@@ -164,6 +165,9 @@ internal sealed unsafe class Connection : IDisposable
 
     /// <summary>The account of the file's disk.</summary>
     public DiskAccount Disk { get; }
+
+    /// <summary>The runtime of the file's node.</summary>
+    public NodeRuntime Runtime => Disk.Runtime;
 
     /// <summary>On a writer: what it has written.</summary>
     public WalMeter Meter { get; } = new(DiskAccount.None);

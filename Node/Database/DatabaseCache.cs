@@ -3,6 +3,7 @@ using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 
 namespace DistDb.Node.Database;
@@ -16,6 +17,8 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
 {
     /// <summary>The most databases to close at once, because a request or a lane waits for it.</summary>
     private const int ClosedAtOnce = 8;
+
+    private readonly NodeRuntime _runtime = DiskAccount.RuntimeOf(folder);
 
     // Guards the following fields, and the leases of the databases.
     private readonly Lock _lock = new();
@@ -64,7 +67,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     {
         get
         {
-            lock (_lock)
+            using (_runtime.Enter(_lock))
             {
                 return [.. _byUse];
             }
@@ -79,7 +82,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
             return known;
         }
 
-        lock (_lock)
+        using (_runtime.Enter(_lock))
         {
             var bytes = Math.Max(0, FileStamp.Of(PathOf(name)).ByteCount);
             if (IsOpen && !_open.ContainsKey(name) && !_changing.ContainsKey(name) && list.Names.Contains(name))
@@ -108,7 +111,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     /// <summary>Keeps a database open for its lane, if it is open and was written since; otherwise returns null.</summary>
     public DatabaseLease? LeaseIfWritten(string name)
     {
-        lock (_lock)
+        using (_runtime.Enter(_lock))
         {
             return Find(name) is { } database && (database.IsUsedByWriter || database == _cluster) ? Lease(database, Purpose.Write) : null;
         }
@@ -117,7 +120,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     /// <summary>A database if it is open, or null.</summary>
     public ReplicaDatabase? Find(string name)
     {
-        lock (_lock)
+        using (_runtime.Enter(_lock))
         {
             return name == DatabaseName.Cluster ? _cluster : _open.GetValueOrDefault(name)?.Value;
         }
@@ -129,7 +132,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         DatabaseLease? lease;
         while (TryLease(name, Purpose.Query, out lease) is { } change)
         {
-            await change.WaitAsync(cancellationToken).ConfigureAwait(false);
+            await change.WaitAsync(cancellationToken);
         }
 
         return lease;
@@ -169,7 +172,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         }
 
         database.IsUsedByWriter = true;
-        lock (_lock)
+        using (_runtime.Enter(_lock))
         {
             _open[name] = _byUse.AddLast(database);
         }
@@ -232,7 +235,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         try
         {
             old?.CloseForReplacement();
-            lock (RenameLock)
+            using (_runtime.Enter(RenameLock))
             {
                 FileReplacement.Complete(PathOf(name));
             }
@@ -263,8 +266,8 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     /// </summary>
     public void RunWithoutReaders(Action action)
     {
-        var reopened = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        lock (_lock)
+        var reopened = _runtime.NewCompletion();
+        using (_runtime.Enter(_lock))
         {
             _reopened = reopened;
         }
@@ -276,7 +279,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         }
         finally
         {
-            lock (_lock)
+            using (_runtime.Enter(_lock))
             {
                 _reopened = null;
             }
@@ -289,13 +292,13 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     public void Close()
     {
         ReplicaDatabase? cluster;
-        lock (_lock)
+        using (_runtime.Enter(_lock))
         {
             (cluster, _cluster) = (_cluster, null);
         }
 
         WaitForChanges();
-        lock (_lock)
+        using (_runtime.Enter(_lock))
         {
             foreach (var database in _byUse)
             {
@@ -328,7 +331,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         DatabaseLease? lease;
         while (TryLease(name, purpose, out lease) is { } change)
         {
-            change.Wait();
+            _runtime.Wait(change);
         }
 
         return lease!;
@@ -340,7 +343,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     {
         lease = null;
         FileStamp? stamp;
-        lock (_lock)
+        using (_runtime.Enter(_lock))
         {
             if ((_changing.GetValueOrDefault(name) ?? (purpose == Purpose.Query ? _reopened : null)) is { } change)
             {
@@ -386,7 +389,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     {
         database.LeaseCount++;
         database.IsUsedByWriter |= purpose == Purpose.Write;
-        lock (_lock)
+        using (_runtime.Enter(_lock))
         {
             if (_open.TryGetValue(database.Name, out var node))
             {
@@ -419,7 +422,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
 
     private void EndLease(ReplicaDatabase database, Purpose purpose, bool closes)
     {
-        lock (_lock)
+        using (_runtime.Enter(_lock))
         {
             database.LeaseCount--;
             closes =
@@ -448,7 +451,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     /// <summary>The next database that the caller must <see cref="Close(ReplicaDatabase)"/>, or null.</summary>
     private ReplicaDatabase? TakeExcess(bool mayBeWritten)
     {
-        lock (_lock)
+        using (_runtime.Enter(_lock))
         {
             var isTooMuch =
                 _open.Count > Options.OpenDatabasesMax
@@ -488,7 +491,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         while (true)
         {
             Task change;
-            lock (_lock)
+            using (_runtime.Enter(_lock))
             {
                 if (!_changing.TryGetValue(name, out var other))
                 {
@@ -498,14 +501,14 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
                 change = other.Task;
             }
 
-            change.Wait();
+            _runtime.Wait(change);
         }
     }
 
     /// <summary>As <see cref="BeginChange"/>, if the caller holds the lock and no other thread has the file.</summary>
     private ReplicaDatabase? Detach(string name)
     {
-        _changing.Add(name, new(TaskCreationOptions.RunContinuationsAsynchronously));
+        _changing.Add(name, _runtime.NewCompletion());
         _closed.Remove(name);
         _closedBytes.TryRemove(name, out _);
         if (_open.Remove(name, out var node))
@@ -522,7 +525,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     private void EndChange(string name, ReplicaDatabase? open, FileStamp? closed)
     {
         TaskCompletionSource? change;
-        lock (_lock)
+        using (_runtime.Enter(_lock))
         {
             _changing.Remove(name, out change);
             if (open is not null)
@@ -542,11 +545,11 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     private void WaitForChanges()
     {
         Task[] changes;
-        lock (_lock)
+        using (_runtime.Enter(_lock))
         {
             changes = [.. _changing.Values.Select(change => change.Task)];
         }
 
-        Task.WaitAll(changes);
+        _runtime.Wait(Task.WhenAll(changes));
     }
 }

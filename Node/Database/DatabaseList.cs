@@ -41,7 +41,8 @@ internal sealed class DatabaseList
     public void SetSynced(string name, long index) => _synced[name] = index;
 
     /// <summary>The entries that the files have on disk, as far as they are known.</summary>
-    public Dictionary<string, long> ListSynced() => _synced.Where(file => HasFile(file.Key)).ToDictionary();
+    public Dictionary<string, long> ListSynced() =>
+        _synced.Where(file => HasFile(file.Key)).OrderBy(file => file.Key, StringComparer.Ordinal).ToDictionary();
 
     /// <summary>Replaces the list with the stored one. No position is known then.</summary>
     public void Reset(IReadOnlyList<RegisteredDatabase> databases)

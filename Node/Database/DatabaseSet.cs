@@ -39,6 +39,7 @@ internal sealed class DatabaseSet : IDisposable
         _drafts = new(_databases);
         _loader = new(_databases, _list, _drafts);
         _sqlite = new(_databases, _list);
+        ChangeNotifier = new(DiskAccount.RuntimeOf(folder));
     }
 
     /// <summary>Raised after a change of the library, with the problems that it caused.</summary>
@@ -63,7 +64,7 @@ internal sealed class DatabaseSet : IDisposable
     public SqliteExtensions Extensions => _databases.Options.Extensions;
 
     /// <summary>Notifies clients that follow changes.</summary>
-    internal ChangeNotifier ChangeNotifier { get; } = new();
+    internal ChangeNotifier ChangeNotifier { get; }
 
     /// <summary>Whether the databases are open.</summary>
     public bool IsOpen => _databases.IsOpen;

@@ -1,8 +1,8 @@
-using System.Diagnostics;
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 
 namespace DistDb.Node.Database;
@@ -20,9 +20,11 @@ internal sealed class IndexAdvisor
 
     private readonly DatabaseWriter _copy;
     private readonly Statement _explain;
-    private readonly long _started = Stopwatch.GetTimestamp();
+    private readonly TimeProvider _time;
+    private readonly long _started;
 
-    private IndexAdvisor(DatabaseWriter copy, string sql) => (_copy, _explain) = (copy, Explain(sql));
+    private IndexAdvisor(DatabaseWriter copy, string sql, TimeProvider time) =>
+        (_copy, _explain, _time, _started) = (copy, Explain(sql), time, time.GetTimestamp());
 
     /// <summary>The query for the plan of a statement whose parameters are all <c>?</c>.</summary>
     public static Statement Explain(string sql) =>
@@ -54,11 +56,16 @@ internal sealed class IndexAdvisor
             names.UnionWith([.. schema.Where(o => o.Type == "view" && names.Contains(o.Name)).SelectMany(view => NamesIn(view.Sql))]);
         }
 
-        var scratch = Directory.CreateDirectory(Path.Combine(folder, $"advice-{Guid.NewGuid():n}")).FullName;
+        var runtime = DiskAccount.RuntimeOf(folder);
+        var scratch = Directory.CreateDirectory(Path.Combine(folder, $"advice-{runtime.NewGuid():n}")).FullName;
         try
         {
             using var copy = DatabaseWriter.Open(Path.Combine(scratch, "copy.db"), options, foreignKeys: false);
-            return new IndexAdvisor(copy, sql).Find([.. schema.Where(o => o.Type != "trigger" && names.Contains(o.Table))], names, schema);
+            return new IndexAdvisor(copy, sql, runtime.Time).Find(
+                [.. schema.Where(o => o.Type != "trigger" && names.Contains(o.Table))],
+                names,
+                schema
+            );
         }
         finally
         {
@@ -139,7 +146,7 @@ internal sealed class IndexAdvisor
     /// <summary>Returns the last result; null if a statement fails or the time is over.</summary>
     private StatementResult? Run(Statement[] statements, bool isKept)
     {
-        var left = _timeMax - Stopwatch.GetElapsedTime(_started);
+        var left = _timeMax - _time.GetElapsedTime(_started);
         if (left <= TimeSpan.Zero)
         {
             return null;

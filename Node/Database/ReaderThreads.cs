@@ -1,4 +1,5 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Platform;
 
 namespace DistDb.Node.Database;
 
@@ -25,9 +26,10 @@ internal sealed class ReaderThreads(int countMax, int ownMax)
     /// <summary>Waits until the caller may read on its thread.</summary>
     /// <param name="share">The token, or for clients without a share the database.</param>
     /// <param name="limit">Maximum time to wait, or <see cref="Timeout.InfiniteTimeSpan"/>.</param>
+    /// <param name="runtime">The runtime of the caller's node.</param>
     /// <returns>Null if the time is over.</returns>
     /// <exception cref="OperationCanceledException">Cancelled while it waits.</exception>
-    public ValueTask<Slot?> EnterAsync(string share, TimeSpan limit, CancellationToken cancellationToken)
+    public ValueTask<Slot?> EnterAsync(string share, TimeSpan limit, NodeRuntime runtime, CancellationToken cancellationToken)
     {
         LinkedListNode<TaskCompletionSource> waiter;
         lock (_lock)
@@ -42,20 +44,21 @@ internal sealed class ReaderThreads(int countMax, int ownMax)
                 _lines.Add(share, line = _turns.AddLast(new Line(share, [])));
             }
 
-            waiter = line.Value.Waiters.AddLast(new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously));
+            waiter = line.Value.Waiters.AddLast(runtime.NewCompletion());
         }
 
-        return WaitAsync(share, waiter, limit, cancellationToken);
+        return WaitAsync(share, waiter, limit, runtime.Time, cancellationToken);
     }
 
     private async ValueTask<Slot?> WaitAsync(
         string share,
         LinkedListNode<TaskCompletionSource> waiter,
         TimeSpan limit,
+        TimeProvider time,
         CancellationToken cancellationToken
     )
     {
-        await waiter.Value.Task.WaitAsync(limit, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await waiter.Value.Task.WaitAsync(limit, time, cancellationToken).SuppressThrowing();
         lock (_lock)
         {
             // The thread may have been granted just after the wait ended. The caller must get it then, or it would never be returned.

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Runtime.CompilerServices;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Statements;
@@ -13,7 +12,8 @@ namespace DistDb.Node.Database;
 /// </summary>
 /// <param name="share">For queries: the share of <see cref="DatabaseOptions.QueryMemory"/>. Null for the writer, of which there is one, and
 /// which queries must not make fail.</param>
-internal sealed unsafe class StatementLimits(string? share)
+/// <param name="time">The clock.</param>
+internal sealed unsafe class StatementLimits(string? share, TimeProvider time)
 {
     /// <summary>
     /// The stack that a statement may have used when it allocates. It fits SQLite's own limits of depth. Threads have eight times as much
@@ -31,7 +31,7 @@ internal sealed unsafe class StatementLimits(string? share)
     private const long LargeBytes = 32 << 20;
 
     /// <summary>An interrupt is gentler than a failed allocation, so SQLite gets this long to notice the time limit by itself.</summary>
-    private static readonly long _graceTicks = Stopwatch.Frequency / 10;
+    private static readonly TimeSpan _grace = TimeSpan.FromMilliseconds(100);
 
     [ThreadStatic]
     private static StatementLimits? _current;
@@ -76,7 +76,10 @@ internal sealed unsafe class StatementLimits(string? share)
     public bool GrantsAll { get; set; }
 
     /// <summary>The remaining time, or null if there is no limit.</summary>
-    public TimeSpan? TimeLeft => _deadline == long.MaxValue ? null : Stopwatch.GetElapsedTime(Stopwatch.GetTimestamp(), _deadline);
+    public TimeSpan? TimeLeft => _deadline == long.MaxValue ? null : time.GetElapsedTime(time.GetTimestamp(), _deadline);
+
+    /// <summary>Whether a statement of a client or of the log is running.</summary>
+    public bool IsArmed => _isArmed;
 
     /// <summary>Whether the running statement must stop.</summary>
     public bool IsReached => _isArmed && (_exhausted != Resource.None || HasPassed);
@@ -85,7 +88,7 @@ internal sealed unsafe class StatementLimits(string? share)
     public bool IsCancelled => _cancellation.IsCancellationRequested;
 
     /// <summary>Whether the time is over, whatever is running.</summary>
-    public bool HasPassed => IsCancelled || Stopwatch.GetTimestamp() >= _deadline;
+    public bool HasPassed => IsCancelled || time.GetTimestamp() >= _deadline;
 
     /// <summary>
     /// The error if an allocation of the statement was refused, or null. The statement has then failed even if SQLite reports success,
@@ -119,7 +122,7 @@ internal sealed unsafe class StatementLimits(string? share)
         _deadline =
             limit == Timeout.InfiniteTimeSpan
                 ? long.MaxValue
-                : Stopwatch.GetTimestamp() + (long)(Math.Max(0, limit.TotalSeconds) * Stopwatch.Frequency);
+                : time.GetTimestamp() + (long)(Math.Max(0, limit.TotalSeconds) * time.TimestampFrequency);
     }
 
     /// <summary>Removes the limits, and releases the token. Call it when the statements are reset.</summary>
@@ -208,8 +211,8 @@ internal sealed unsafe class StatementLimits(string? share)
             return false;
         }
 
-        var now = Stopwatch.GetTimestamp();
+        var now = time.GetTimestamp();
         _passedAt = _passedAt == 0 ? Math.Min(now, _deadline) : _passedAt;
-        return now - _passedAt > _graceTicks;
+        return time.GetElapsedTime(_passedAt, now) > _grace;
     }
 }

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using DistDb.Node.Platform;
 
 namespace DistDb.Node.Disk;
 
@@ -27,8 +28,6 @@ internal sealed class DiskAccount : IDisposable
 
     private readonly Lock _lock = new();
     private readonly string _owner;
-    private readonly TimeProvider _time;
-    private readonly Func<(long Free, long Capacity)> _measure;
     private long _freeBytes = DiskRoom.UnknownBytes;
     private long _capacityBytes = DiskRoom.UnknownBytes;
     private long _unmeasuredBytes;
@@ -40,15 +39,16 @@ internal sealed class DiskAccount : IDisposable
     private Ballast? _ballast;
     private CancellationToken _stopping = new(canceled: true);
 
-    private DiskAccount(string folder, string owner, TimeProvider time, Func<(long Free, long Capacity)> measure) =>
-        (Folder, _owner, _time, _measure) = (folder, owner, time, measure);
+    private DiskAccount(string folder, string owner, NodeRuntime runtime) => (Folder, _owner, Runtime) = (folder, owner, runtime);
 
     /// <summary>The account of files that belong to no node, such as those of the tools. Only the operating system limits them.</summary>
-    public static DiskAccount None { get; } =
-        new("", "this machine", TimeProvider.System, () => (DiskRoom.UnknownBytes, DiskRoom.UnknownBytes));
+    public static DiskAccount None { get; } = new("", "this machine", NodeRuntime.Machine);
 
     /// <summary>The full path of the folder, with a trailing separator; empty for <see cref="None"/>.</summary>
     public string Folder { get; }
+
+    /// <summary>The runtime of the folder's node.</summary>
+    public NodeRuntime Runtime { get; }
 
     /// <summary>The room as of the last measurement, without what was taken since.</summary>
     public DiskRoom Room
@@ -61,7 +61,7 @@ internal sealed class DiskAccount : IDisposable
                     _owner,
                     _freeBytes - _unmeasuredBytes - _owedBytes,
                     Math.Min(ReserveBytesMax, _capacityBytes / 8),
-                    IsStalled: _stalledAt is { } at && _time.GetElapsedTime(at) < _stallDuration
+                    IsStalled: _stalledAt is { } at && Runtime.Time.GetElapsedTime(at) < _stallDuration
                 );
             }
         }
@@ -85,12 +85,11 @@ internal sealed class DiskAccount : IDisposable
     /// <summary>Opens the account for the files in a folder and its subfolders, until it is disposed.</summary>
     /// <param name="folder">The folder. It need not exist yet.</param>
     /// <param name="owner">See <see cref="DiskRoom.Owner"/>.</param>
-    /// <param name="time">The clock.</param>
-    /// <param name="measure">Returns the free and the total bytes of the disk; null to ask the operating system.</param>
-    public static DiskAccount Open(string folder, string owner, TimeProvider time, Func<(long Free, long Capacity)>? measure = null)
+    /// <param name="runtime">Measures and syncs the disk.</param>
+    public static DiskAccount Open(string folder, string owner, NodeRuntime runtime)
     {
         folder = Path.TrimEndingDirectorySeparator(Path.GetFullPath(folder)) + Path.DirectorySeparatorChar;
-        var account = new DiskAccount(folder, owner, time, measure ?? (() => MeasureDisk(folder)));
+        var account = new DiskAccount(folder, owner, runtime);
         account.Measure();
         ImmutableInterlocked.Update(ref _open, open => open.Add(account));
         return account;
@@ -103,6 +102,9 @@ internal sealed class DiskAccount : IDisposable
         return _open.Where(account => path.StartsWith(account.Folder, StringComparison.Ordinal)).MaxBy(account => account.Folder.Length)
             ?? None;
     }
+
+    /// <summary>The runtime of the node that has a file or folder; the machine's if none has it.</summary>
+    public static NodeRuntime RuntimeOf(string path) => Of(path).Runtime;
 
     /// <summary>
     /// Reduces the size of a log or buffer in proportion if the disk has less than 1 GiB. Otherwise, those alone could fill it.
@@ -118,7 +120,10 @@ internal sealed class DiskAccount : IDisposable
             try
             {
                 // Some virtual and network file systems report no size at all.
-                (_freeBytes, _capacityBytes) = _measure() is (_, > 0) measured ? measured : (DiskRoom.UnknownBytes, DiskRoom.UnknownBytes);
+                (_freeBytes, _capacityBytes) =
+                    this != None && Runtime.MeasureDisk(Folder) is (_, > 0) measured
+                        ? measured
+                        : (DiskRoom.UnknownBytes, DiskRoom.UnknownBytes);
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
             {
@@ -188,7 +193,7 @@ internal sealed class DiskAccount : IDisposable
     {
         lock (_lock)
         {
-            _stalledAt = _time.GetTimestamp();
+            _stalledAt = Runtime.Time.GetTimestamp();
         }
     }
 
@@ -201,7 +206,8 @@ internal sealed class DiskAccount : IDisposable
         }
 
         NoteStall();
-        return !_stopping.WaitHandle.WaitOne(_waitInterval);
+        Runtime.Sleep(_waitInterval, _stopping);
+        return AllowsWaits;
     }
 
     /// <inheritdoc cref="Ballast.TryShed"/>
@@ -221,10 +227,4 @@ internal sealed class DiskAccount : IDisposable
 
     /// <summary>Closes the account. The ballast stays, so that the node can start on a full disk.</summary>
     public void Dispose() => ImmutableInterlocked.Update(ref _open, open => open.Remove(this));
-
-    private static (long Free, long Capacity) MeasureDisk(string folder)
-    {
-        var drive = new DriveInfo(folder);
-        return (drive.AvailableFreeSpace, drive.TotalSize);
-    }
 }

@@ -1,5 +1,6 @@
 using System.Globalization;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Storage;

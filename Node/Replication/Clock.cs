@@ -1,8 +1,6 @@
 namespace DistDb.Node.Replication;
 
-/// <summary>
-/// Readings of the node's clock (<see cref="ReplicationOptions.TimeProvider"/>). Replication uses no other, so a simulator can replace it.
-/// </summary>
+/// <summary>Readings of the node's clock (<see cref="Platform.NodeRuntime.Time"/>).</summary>
 internal static class Clock
 {
     /// <summary>Monotonic milliseconds since an arbitrary time.</summary>

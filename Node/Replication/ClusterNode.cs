@@ -3,6 +3,7 @@ using DistDb.Node.Database;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Disk;
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Monitoring;
@@ -19,7 +20,7 @@ namespace DistDb.Node.Replication;
 /// One node of the cluster, as its clients and operators use it: replicated writes, reads with a chosen consistency, transactions, and
 /// changes of the cluster. <see cref="Replica"/> does the replication.
 /// </summary>
-internal sealed class ClusterNode : BackgroundService
+internal sealed class ClusterNode : IHostedService, IDisposable
 {
     private readonly ReplicationOptions _options;
     private readonly IPeerTransport _transport;
@@ -36,6 +37,9 @@ internal sealed class ClusterNode : BackgroundService
     private readonly TableStatistics _statistics;
     private readonly ReadRecorder? _recorder;
     private readonly RunningReads _runningReads;
+
+    // Never disposed: it has no timer, and the host may stop the node after it has disposed it.
+    private readonly CancellationTokenSource _stop = new();
 
     /// <summary>Opens this node's files. Nothing runs until the service starts.</summary>
     /// <exception cref="NodeLockedException">Another process uses the folder.</exception>
@@ -58,16 +62,16 @@ internal sealed class ClusterNode : BackgroundService
             options,
             transport,
             cluster.IsReadReplica,
-            new(instruments, options.TimeProvider)
+            new(instruments, options.Runtime.Time)
         );
         var replica = _replica = new(folder, cluster, options, databaseOptions, transport, instruments, logger);
-        _loops = new(replica, options.TransferTimeout, Time, lifetime, logger);
+        _loops = new(replica, options.TransferTimeout, Runtime, lifetime, logger);
         var (databases, health, availability) = (replica.Databases, replica.Health, replica.Availability);
         var (raft, writes, position, barrier) = (replica.Raft, replica.Writes, replica.Position, replica.Barrier);
         var resultBytesMax = databaseOptions.ResultBytesMax;
 
         var statements = new StatementStatistics(Time, logger);
-        _runningReads = new(Id, statements, Time);
+        _runningReads = new(Id, statements, Runtime);
         Writes = new(
             Id,
             RequestTimeout,
@@ -97,7 +101,7 @@ internal sealed class ClusterNode : BackgroundService
             replica.Damage,
             Offline.Copies,
             availability,
-            Time,
+            Runtime,
             _meter,
             _runningReads,
             Authority
@@ -114,7 +118,7 @@ internal sealed class ClusterNode : BackgroundService
             Authority,
             availability,
             statements,
-            Time
+            Runtime
         );
         Activity = new(_runningReads, replica.Pending, _transactions, writes, statements);
         _recorder = options.Writes.RecordsReads ? new(Writes, Time, logger) : null;
@@ -144,7 +148,7 @@ internal sealed class ClusterNode : BackgroundService
             health,
             replica.Directory,
             transport,
-            Time,
+            Runtime,
             logger
         );
         databases.LibraryChanged += _sqlite.Changed;
@@ -162,7 +166,7 @@ internal sealed class ClusterNode : BackgroundService
             Writes,
             _sqlite,
             availability,
-            Time,
+            Runtime,
             logger
         );
     }
@@ -191,8 +195,14 @@ internal sealed class ClusterNode : BackgroundService
     public string? SuggestIndex(string sql, IReadOnlyList<SchemaObject> schema) =>
         IndexAdvisor.Suggest(sql, schema, _folder.TransferPath, _replica.Databases.Options with { Library = _replica.Databases.Library });
 
+    /// <summary>Completes when the node has stopped, for any reason; null before its start.</summary>
+    public Task? Execution { get; private set; }
+
+    /// <inheritdoc cref="ReplicationOptions.Runtime"/>
+    public NodeRuntime Runtime => _options.Runtime;
+
     /// <summary>The node's clock.</summary>
-    public TimeProvider Time => _options.TimeProvider;
+    public TimeProvider Time => Runtime.Time;
 
     /// <summary>The time limit of a request, unless its client asks for another one.</summary>
     public TimeSpan RequestTimeout => _options.RequestTimeout;
@@ -423,7 +433,7 @@ internal sealed class ClusterNode : BackgroundService
         try
         {
             return _replica.Health.Current.CanServe
-                ? await _replica.Verifier.VerifyAsync(repairs, caller, cancellationToken).ConfigureAwait(false)
+                ? await _replica.Verifier.VerifyAsync(repairs, caller, cancellationToken)
                 : new VerifyAnswer.NotDone(_replica.Availability.Unavailable());
         }
         catch (OperationCanceledException) when (_replica.Availability.IsStopping)
@@ -463,27 +473,35 @@ internal sealed class ClusterNode : BackgroundService
     public bool HasFailed => _replica.State.HasFailed;
 
     /// <summary>Prepares an orderly stop: transfers leadership and gives requests in progress a moment to finish.</summary>
-    public Task DrainAsync() => ExecuteTask is { IsCompleted: false } ? _loops.DrainAsync() : Task.CompletedTask;
+    public Task DrainAsync() => Execution is { IsCompleted: false } ? _loops.DrainAsync() : Task.CompletedTask;
 
     /// <inheritdoc cref="NodeState.Stop"/>
     public void StopRequests() => _replica.State.Stop();
 
+    /// <summary>Starts the loops. Call it once.</summary>
+    public Task StartAsync(CancellationToken cancellationToken)
+    {
+        Execution = Runtime.Run(() => _loops.RunAsync(Sweep, _stop.Token), CancellationToken.None);
+        return Task.CompletedTask;
+    }
+
+    /// <summary>Stops the loops, and waits for them until the token is cancelled.</summary>
+    public async Task StopAsync(CancellationToken cancellationToken)
+    {
+        _stop.Cancel();
+        await (Execution ?? Task.CompletedTask).WaitAsync(cancellationToken).SuppressThrowing();
+    }
+
     /// <summary>Stops the loops if they still run, waits for them, and closes the files.</summary>
-    public override void Dispose()
+    public void Dispose()
     {
         // If the host fails to start or reaches its shutdown timeout, the loops may still run. SQLite crashes if a file is closed while
         // another thread uses it.
-        base.Dispose();
-        if (ExecuteTask is { } execution)
-        {
-            Task.WaitAny(execution);
-        }
-
+        _stop.Cancel();
+        _ = Runtime.TryWait(Execution ?? Task.CompletedTask);
         Offline.Dispose();
         _replica.Dispose();
     }
-
-    protected override Task ExecuteAsync(CancellationToken stoppingToken) => _loops.RunAsync(Sweep, stoppingToken);
 
     /// <summary>Called every few dozen milliseconds.</summary>
     private void Sweep()

@@ -1,6 +1,7 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Comparison;
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Writes;
 
@@ -34,7 +35,7 @@ internal sealed class ContentPinner(
 
         // While a snapshot waits for a slow lane, it keeps all files open that the other lanes change. So the first wait is without one.
         var (started, deadline) = (time.GetTimestamp(), time.DeadlineAfter(waitMax));
-        while (await ReachAsync(lanes, position.Dispatched, deadline, cancellationToken).ConfigureAwait(false))
+        while (await ReachAsync(lanes, position.Dispatched, deadline, cancellationToken))
         {
             if (scheduler.AtDispatched(index => databases.Pin(index.Value, Includes)) is not { } content)
             {
@@ -45,7 +46,7 @@ internal sealed class ContentPinner(
             try
             {
                 var limit = time.DeadlineAfter(_pinnedWaitMin + time.GetElapsedTime(started));
-                isReached = await ReachAsync(lanes, new(content.Index), limit, cancellationToken).ConfigureAwait(false);
+                isReached = await ReachAsync(lanes, new(content.Index), limit, cancellationToken);
             }
             finally
             {
@@ -65,7 +66,7 @@ internal sealed class ContentPinner(
     {
         using var timeout = deadline.CancelAfter(cancellationToken);
         var reached = Task.WhenAll(lanes.Select(lane => position.WaitForAsync(lane, index, timeout.Token)));
-        await reached.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await reached.SuppressThrowing();
         cancellationToken.ThrowIfCancellationRequested();
         return reached.IsCompletedSuccessfully;
     }

@@ -1,7 +1,7 @@
-using System.Security.Cryptography;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Platform;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Storage;
@@ -22,7 +22,7 @@ internal sealed partial class DatabaseTransfers(
     WriteService writer,
     SqliteUpgrade sqlite,
     NodeAvailability availability,
-    TimeProvider time,
+    NodeRuntime runtime,
     ILogger logger
 )
 {
@@ -67,30 +67,26 @@ internal sealed partial class DatabaseTransfers(
             return ([], refusal);
         }
 
-        if (
-            await barrier.WaitAsync(name, new(isStrong), time.DeadlineAfter(requestTimeout), cancellationToken).ConfigureAwait(false) is
-            { } behind
-        )
+        if (await barrier.WaitAsync(name, new(isStrong), runtime.Time.DeadlineAfter(requestTimeout), cancellationToken) is { } behind)
         {
             return ([], behind with { Detail = $"No backup was made, because it could lack acknowledged writes. {behind.Detail}" });
         }
 
-        return await Task.Run(
-                async () =>
+        return await runtime.Run(
+            async () =>
+            {
+                try
                 {
-                    try
-                    {
-                        return await BackUpAsync(name, folder, cancellationToken).ConfigureAwait(false);
-                    }
-                    catch (DatabaseTamperedException)
-                    {
-                        // The next write finds the damage too, and starts the repair.
-                        return ([], availability.Unavailable());
-                    }
-                },
-                cancellationToken
-            )
-            .ConfigureAwait(false);
+                    return await BackUpAsync(name, folder, cancellationToken);
+                }
+                catch (DatabaseTamperedException)
+                {
+                    // The next write finds the damage too, and starts the repair.
+                    return ([], availability.Unavailable());
+                }
+            },
+            cancellationToken
+        );
     }
 
     /// <summary>
@@ -119,8 +115,7 @@ internal sealed partial class DatabaseTransfers(
             return new WriteResult.NotDone(refusal);
         }
 
-        return await LoadAsync(path, name, replaces, foreignKeys, new() { Caller = caller, AsOf = asOf }, cancellationToken)
-            .ConfigureAwait(false);
+        return await LoadAsync(path, name, replaces, foreignKeys, new() { Caller = caller, AsOf = asOf }, cancellationToken);
     }
 
     /// <summary>
@@ -141,7 +136,7 @@ internal sealed partial class DatabaseTransfers(
         // An earlier attempt may have used another backup.
         foreach (var name in databases.Names.Where(n => DatabaseName.TryParse(n, out var parsed) && parsed.RefusalToDrop() is null))
         {
-            if (await DropAsync(name).ConfigureAwait(false) is { } failure)
+            if (await DropAsync(name) is { } failure)
             {
                 return failure;
             }
@@ -150,15 +145,14 @@ internal sealed partial class DatabaseTransfers(
         foreach (var backup in backups)
         {
             var path = DatabaseFile.PathIn(folder, backup.Database);
-            var result = await LoadAsync(path, backup.Database, replaces: true, backup.ForeignKeys, step, cancellationToken)
-                .ConfigureAwait(false);
+            var result = await LoadAsync(path, backup.Database, replaces: true, backup.ForeignKeys, step, cancellationToken);
             if (result is WriteResult.NotDone { Failure: var failure })
             {
                 return failure;
             }
         }
 
-        return await DropAsync(DatabaseName.RestoreMarker).ConfigureAwait(false);
+        return await DropAsync(DatabaseName.RestoreMarker);
 
         Task<Failure?> DropAsync(string name) =>
             PersistAsync(step with { Operation = new DropDatabaseOperation(name, IfExists: true) }, cancellationToken);
@@ -174,7 +168,7 @@ internal sealed partial class DatabaseTransfers(
         CancellationToken cancellationToken
     )
     {
-        var staging = DatabaseName.StagingOf(Guid.NewGuid());
+        var staging = DatabaseName.StagingOf(runtime.NewGuid());
         lock (_staging)
         {
             _staging.Add(staging);
@@ -185,19 +179,15 @@ internal sealed partial class DatabaseTransfers(
         {
             var length = new FileInfo(path).Length;
             // The cluster cannot change its SQLite version while a file is staged, but may have done so since the file was prepared.
-            if (
-                (await StageAsync(path, staging, command.Caller, cancellationToken).ConfigureAwait(false) ?? sqlite.RefusalToRestore()) is
-                { } failure
-            )
+            if ((await StageAsync(path, staging, command.Caller, cancellationToken) ?? sqlite.RefusalToRestore()) is { } failure)
             {
                 return new WriteResult.NotDone(failure);
             }
 
             var load = new LoadDatabaseOperation(name, staging, length, replaces, foreignKeys);
             var result = await pending
-                .SubmitAsync(command with { Operation = load }, time.DeadlineAfter(_loadLimit), abandoned: CancellationToken.None)
-                .WaitAsync(cancellationToken)
-                .ConfigureAwait(false);
+                .SubmitAsync(command with { Operation = load }, runtime.Time.DeadlineAfter(_loadLimit), abandoned: CancellationToken.None)
+                .WaitAsync(cancellationToken);
             isLoaded = result is WriteResult.Done;
             return result;
         }
@@ -219,7 +209,7 @@ internal sealed partial class DatabaseTransfers(
     /// <summary>On the master, drops staging databases of cancelled transfers and of earlier masters.</summary>
     public void Sweep(bool isMaster)
     {
-        var now = time.GetTickMs();
+        var now = runtime.Time.GetTickMs();
         if (!isMaster || !_stagingSweep.IsCompleted || now - Interlocked.Read(ref _stagingSweptAtMs) < StagingSweepMs)
         {
             return;
@@ -245,14 +235,6 @@ internal sealed partial class DatabaseTransfers(
     /// <summary>Logs that a file in transfer could not be read or written.</summary>
     public void ReportFailure(Exception exception) => LogCopyFailed(exception.Message);
 
-    /// <summary>The SHA-256 of a file.</summary>
-    public static async Task<byte[]> HashAsync(string path, CancellationToken cancellationToken)
-    {
-        var file = new FileStream(path, new FileStreamOptions { Options = FileOptions.Asynchronous | FileOptions.SequentialScan });
-        await using var _ = file.ConfigureAwait(false);
-        return await SHA256.HashDataAsync(file, cancellationToken).ConfigureAwait(false);
-    }
-
     private async Task<(IReadOnlyList<BackupDescription> Databases, Failure? Failure)> BackUpAsync(
         string? name,
         string folder,
@@ -263,7 +245,7 @@ internal sealed partial class DatabaseTransfers(
         databases.RequireRoomToCopy(name, isRewritten: true);
 
         // The snapshot selects the databases, because an earlier list could lack one that exists at its entry.
-        using (var content = await pinner.PinAsync(name, hasInternals: false, cancellationToken).ConfigureAwait(false))
+        using (var content = await pinner.PinAsync(name, hasInternals: false, cancellationToken))
         {
             if (content is null)
             {
@@ -304,33 +286,28 @@ internal sealed partial class DatabaseTransfers(
     /// </summary>
     private async Task<Failure?> StageAsync(string path, string staging, Caller caller, CancellationToken cancellationToken)
     {
-        if (
-            (
-                await PersistAsync(
-                        new() { Caller = caller, Operation = new CreateDatabaseOperation(staging, IfNotExists: true) },
-                        cancellationToken
-                    )
-                    .ConfigureAwait(false)
-                ?? await PersistAsync(
-                        new()
-                        {
-                            Caller = caller,
-                            Database = staging,
-                            Statements = [StagedFile.Create],
-                        },
-                        cancellationToken
-                    )
-                    .ConfigureAwait(false)
-            ) is
-            { } refusal
-        )
+        var command = new WriteCommand { Caller = caller };
+        var refusal = await PersistAsync(
+            command with
+            {
+                Operation = new CreateDatabaseOperation(staging, IfNotExists: true),
+            },
+            cancellationToken
+        ) ?? await ExecuteAsync(StagedFile.Create);
+        if (refusal is not null)
         {
             return refusal;
         }
 
         // The file is deleted on every path, so that its remainder cannot be sent as a whole file.
-        var file = new FileStream(path, FileMode.Open, FileAccess.ReadWrite, FileShare.None, bufferSize: 0, FileOptions.DeleteOnClose);
-        await using var _ = file.ConfigureAwait(false);
+        using var file = new FileStream(
+            path,
+            FileMode.Open,
+            FileAccess.ReadWrite,
+            FileShare.None,
+            bufferSize: 0,
+            FileOptions.DeleteOnClose
+        );
         Queue<Task<Failure?>> underWay = [];
         try
         {
@@ -340,21 +317,11 @@ internal sealed partial class DatabaseTransfers(
                 {
                     var position = file.Position = (file.Length - 1) / StagedFile.PieceBytes * StagedFile.PieceBytes;
                     var piece = new byte[file.Length - position];
-                    await file.ReadExactlyAsync(piece, cancellationToken).ConfigureAwait(false);
+                    await runtime.Run(() => file.ReadExactly(piece), cancellationToken);
                     file.SetLength(position);
-                    underWay.Enqueue(
-                        PersistAsync(
-                            new()
-                            {
-                                Caller = caller,
-                                Database = staging,
-                                Statements = [StagedFile.Insert(position, piece)],
-                            },
-                            cancellationToken
-                        )
-                    );
+                    underWay.Enqueue(ExecuteAsync(StagedFile.Insert(position, piece)));
                 }
-                else if (await underWay.Dequeue().ConfigureAwait(false) is { } failure)
+                else if (await underWay.Dequeue() is { } failure)
                 {
                     return failure;
                 }
@@ -364,20 +331,20 @@ internal sealed partial class DatabaseTransfers(
         }
         finally
         {
-            await ((Task)Task.WhenAll(underWay)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.WhenAll(underWay).SuppressThrowing();
         }
+
+        Task<Failure?> ExecuteAsync(Statement statement) =>
+            PersistAsync(command with { Database = staging, Statements = [statement] }, cancellationToken);
     }
 
     /// <summary>Retries an idempotent write until it succeeds. Returns null when it has.</summary>
     private async Task<Failure?> PersistAsync(WriteCommand command, CancellationToken cancellationToken)
     {
-        var deadline = time.DeadlineAfter(_pieceLimit);
+        var deadline = runtime.Time.DeadlineAfter(_pieceLimit);
         while (true)
         {
-            var result = await pending
-                .SubmitAsync(command, deadline, abandoned: CancellationToken.None)
-                .WaitAsync(cancellationToken)
-                .ConfigureAwait(false);
+            var result = await pending.SubmitAsync(command, deadline, abandoned: CancellationToken.None).WaitAsync(cancellationToken);
             switch (result)
             {
                 case WriteResult.Done:
@@ -386,7 +353,7 @@ internal sealed partial class DatabaseTransfers(
                 {
                     Failure.Code: FailureCode.Overloaded or FailureCode.NoQuorum or FailureCode.OutcomeUnknown or FailureCode.Timeout
                 } when !deadline.HasPassed:
-                    await Task.Delay(resendInterval, time, cancellationToken).ConfigureAwait(false);
+                    await Task.Delay(resendInterval, runtime.Time, cancellationToken);
                     break;
                 case WriteResult.NotDone { Failure: { Code: FailureCode.NoSuchDatabase or FailureCode.NotMaster } }:
                     return new(

@@ -1,6 +1,7 @@
 using DistDb.Node.Archive;
 using DistDb.Node.Database;
 using DistDb.Node.Disk;
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
@@ -33,14 +34,15 @@ internal sealed partial class LogArchiving : IDisposable
         DatabaseSet databases,
         ReplicaPosition position,
         LocalReplayResults replayed,
-        TimeProvider time,
+        NodeRuntime runtime,
         ILogger logger
     )
     {
+        var time = runtime.Time;
         (_storage, _time, _logger, _options) = (storage, time, logger, options);
 
         // The archive may be on the node's disk.
-        _disk = DiskAccount.Open(options.Folder, "the archive", time);
+        _disk = DiskAccount.Open(options.Folder, "the archive", runtime);
         _archiver = new(
             options,
             self,
@@ -108,9 +110,9 @@ internal sealed partial class LogArchiving : IDisposable
         using var timer = new PeriodicTimer(_interval, _time);
         try
         {
-            while (await timer.WaitForNextTickAsync(cancellationToken).ConfigureAwait(false))
+            while (await timer.WaitForNextTickAsync(cancellationToken))
             {
-                await ConfirmEndAsync(raft, cancellationToken).ConfigureAwait(false);
+                await ConfirmEndAsync(raft, cancellationToken);
                 Sweep(isLast: false);
                 if (uploading.IsFaulted)
                 {
@@ -124,7 +126,7 @@ internal sealed partial class LogArchiving : IDisposable
             // The node stops.
         }
 
-        await uploading.ConfigureAwait(false);
+        await uploading;
     }
 
     /// <summary>Asks a majority where the log ends now, for at most a second. Thread safe.</summary>
@@ -134,7 +136,7 @@ internal sealed partial class LogArchiving : IDisposable
         var nowMs = _time.GetUtcNow().ToUnixTimeMilliseconds();
         try
         {
-            var index = await raft.ReadIndexAsync(timeout.Token).ConfigureAwait(false);
+            var index = await raft.ReadIndexAsync(timeout.Token);
             _archiver.ConfirmedEnd = _storage.ClusterId is { } id ? new(id, index.Value, nowMs) : null;
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
@@ -150,7 +152,7 @@ internal sealed partial class LogArchiving : IDisposable
         if (_uploader is not null)
         {
             using var timeout = new CancellationTokenSource(_lastUploadTimeout, _time);
-            await _uploader.FinishAsync(timeout.Token).ConfigureAwait(false);
+            await _uploader.FinishAsync(timeout.Token);
         }
     }
 

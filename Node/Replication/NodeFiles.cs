@@ -16,7 +16,7 @@ internal sealed partial class NodeFiles : IDisposable
 
     /// <summary>Locks the folder, and deletes leftover snapshots and transfers.</summary>
     /// <exception cref="NodeLockedException">Another process uses the folder.</exception>
-    public NodeFiles(NodeFolder folder, TimeProvider time, ILogger logger)
+    public NodeFiles(NodeFolder folder, NodeRuntime runtime, ILogger logger)
     {
         _folder = folder;
         _logger = logger;
@@ -26,7 +26,7 @@ internal sealed partial class NodeFiles : IDisposable
             FileRemoval.DeleteFolder(folder.TransferPath);
         }
 
-        Disk = DiskAccount.Open(folder.Path, $"node {folder.Node}", time);
+        Disk = DiskAccount.Open(folder.Path, $"node {folder.Node}", runtime);
         Disk.KeepBallast();
     }
 

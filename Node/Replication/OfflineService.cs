@@ -14,17 +14,27 @@ internal sealed class OfflineService : IOfflineHost, IDisposable
 
     private readonly TimeProvider _time;
     private readonly OutboxSubmitter _submitter;
-    private readonly EntrySeeds _seeds = new();
+    private readonly EntrySeeds _seeds;
     private volatile bool _isUpToDate;
 
     /// <param name="copyFolder">The folder for tentative copies.</param>
     public OfflineService(Replica replica, WriteService writes, string copyFolder, ReplicationOptions options, ILogger logger)
     {
-        (_replica, _writes, _time, Options) = (replica, writes, options.TimeProvider, options.Offline);
-        Copies = new(copyFolder, Outbox, replica.Databases, replica.Pinner, replica.Position, _time, logger, replica.State.Stopping);
+        (_replica, _writes, _time, Options) = (replica, writes, options.Runtime.Time, options.Offline);
+        _seeds = new(options.Runtime);
+        Copies = new(
+            copyFolder,
+            Outbox,
+            replica.Databases,
+            replica.Pinner,
+            replica.Position,
+            options.Runtime,
+            logger,
+            replica.State.Stopping
+        );
         Outbox.Rearranged += Copies.Invalidate;
-        Writer = new(Outbox, this, Options, _time);
-        _submitter = new(Outbox, this, Options, options.RequestTimeout, _time, logger);
+        Writer = new(Outbox, this, Options, options.Runtime);
+        _submitter = new(Outbox, this, Options, options.RequestTimeout, options.Runtime, logger);
         Outbox.Orphaned += _submitter.ReportOrphan;
         Outbox.FindLoss = FindLoss;
     }
@@ -80,14 +90,14 @@ internal sealed class OfflineService : IOfflineHost, IDisposable
     )
     {
         var (deadline, authority) = (_time.DeadlineAfter(timeout), _replica.Writes.Authority);
-        var refusal = await _replica.Barrier.WaitAsync(write.Database, default, deadline, CancellationToken.None).ConfigureAwait(false);
+        var refusal = await _replica.Barrier.WaitAsync(write.Database, default, deadline, CancellationToken.None);
         var asOf = authority.CreationOf(write.Database);
         if ((refusal ?? Refuse()?.Failure) is { } failure)
         {
             return new WriteResult.NotDone(failure);
         }
 
-        var result = await Copies.ExecuteAsync(write, deadline, tentative => Refuse() ?? keep(tentative)).ConfigureAwait(false);
+        var result = await Copies.ExecuteAsync(write, deadline, tentative => Refuse() ?? keep(tentative));
         return result is WriteResult.Tentative { Id: not null } or WriteResult.NotDone { Failure.Code: FailureCode.OutcomeUnknown }
             ? result
             : Refuse() ?? result;

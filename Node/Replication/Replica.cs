@@ -1,4 +1,3 @@
-using System.Security.Cryptography;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Comparison;
@@ -47,12 +46,13 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
     {
         (Id, _options, _transport, _logger) = (folder.Node, options, transport, logger);
         _leadershipReporter = new(instruments, logger);
-        var time = options.TimeProvider;
+        var (runtime, time) = (options.Runtime, options.Runtime.Time);
+        Position = new(runtime);
         Staleness = new(Position, time);
         try
         {
             // Files
-            Files = new(folder, time, logger);
+            Files = new(folder, runtime, logger);
 
             // The ballast lets a node start on a full disk, so that something can be deleted.
             using var scope = new DiskScope(DiskUse.Essential);
@@ -62,7 +62,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
             SnapshotInstallation.Recover(folder, Log);
             Databases = new(folder.DatabasesPath, databaseOptions with { Library = options.SqliteLibraries[0] });
             var replacement = new DatabaseStartup(folder, Databases, Log, Directory, time, logger).Open();
-            Health = new(new());
+            Health = new(new(), runtime);
             if (replacement is not null)
             {
                 Health.Update(h => h.MustBeReplaced(replacement.Reason, replacement.Since));
@@ -84,15 +84,15 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
             );
 
             // Requests to the leader
-            var incarnation = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8));
-            Pending = new(Id, incarnation, options.Writes, time)
+            var incarnation = runtime.NextRandom();
+            Pending = new(Id, incarnation, options.Writes, runtime)
             {
                 Forward = Forward,
                 DescribeQuorum = Availability.DescribeQuorum,
                 RefusalOf = write => write.Operation is { } operation ? Directory.RefusalOf(operation) : Disks.RefusalOf(write),
                 LeaderlessMax = options.RequestTimeout,
             };
-            LeaderCalls = new(options.Writes.ResendInterval, State, time, Forward);
+            LeaderCalls = new(options.Writes.ResendInterval, State, runtime, Forward);
 
             // Content
             Verifier = new(
@@ -106,13 +106,13 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
                     Pending.SubmitAsync(new() { Operation = operation, Caller = caller }, time.DeadlineAfter(options.RequestTimeout)),
                 transport,
                 LogVerifyProblem,
-                time,
+                runtime,
                 logger
             );
             Damage = new(Id, Databases, Verifier, Directory, transport, Reports, time);
             var replayed = new LocalReplayResults(Position);
             var resolver = new DivergenceResolver(Id, replayed, () => Directory.Membership, () => Directory.Peers, transport.Send, Health);
-            Archiver = options.Log.Archive is { } archive ? new(Id, archive, Log, Databases, Position, replayed, time, logger) : null;
+            Archiver = options.Log.Archive is { } archive ? new(Id, archive, Log, Databases, Position, replayed, runtime, logger) : null;
             _sender = new(
                 folder.SnapshotPath,
                 Databases,
@@ -123,7 +123,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
                 transport.Send,
                 LogSnapshotProblem,
                 LogOptions.KeptTails * Files.Disk.Scale(options.Log.TailBytesMax),
-                time,
+                runtime,
                 instruments
             );
             _sender.Clear();
@@ -173,7 +173,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
                 peer => transport.PartsOf(peer).Snapshots,
                 Writes.Scheduler.Install,
                 LogSnapshotProblem,
-                time,
+                runtime,
                 instruments
             );
             Repair = new(
@@ -193,7 +193,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
                 preference,
                 Log,
                 instruments,
-                time,
+                runtime,
                 logger
             );
             if (replacement is not null)
@@ -213,7 +213,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
                 () => Writes.Scheduler.MayAuthorize,
                 caller => Writes.Authority.Check(caller),
                 options.Maintenance.RemoveDeadAfter,
-                time,
+                runtime,
                 logger
             );
             Members = new(
@@ -228,7 +228,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
                 Raft,
                 transport,
                 Availability,
-                time,
+                runtime,
                 logger
             );
             var router = new PeerMessageRouter(
@@ -302,7 +302,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
 
     public NodeAvailability Availability { get; }
 
-    public ReplicaPosition Position { get; } = new();
+    public ReplicaPosition Position { get; }
 
     public StalenessTracker Staleness { get; }
 
@@ -429,7 +429,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
             Log,
             LogIndex.Max(committed, Log.BaseIndex),
             _options.Raft,
-            new Random(RandomNumberGenerator.GetInt32(int.MaxValue))
+            new Random((int)_options.Runtime.NextRandom(int.MaxValue))
         )
         {
             Upstream = cluster.Upstream,

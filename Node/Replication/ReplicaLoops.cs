@@ -1,5 +1,5 @@
 using DistDb.Node.Database;
-using DistDb.Node.Replication.Consensus;
+using DistDb.Node.Platform;
 using DistDb.Node.Storage;
 
 namespace DistDb.Node.Replication;
@@ -11,7 +11,7 @@ namespace DistDb.Node.Replication;
 internal sealed partial class ReplicaLoops(
     Replica replica,
     TimeSpan transferTimeout,
-    TimeProvider time,
+    NodeRuntime runtime,
     IHostApplicationLifetime lifetime,
     ILogger logger
 )
@@ -22,7 +22,7 @@ internal sealed partial class ReplicaLoops(
     /// <param name="sweep">The periodic work, called every few dozen milliseconds.</param>
     public async Task RunAsync(Action sweep, CancellationToken stoppingToken)
     {
-        var raft = LoopThread.Start("distdb raft", replica.Raft.Run);
+        var raft = runtime.StartThread("distdb raft", replica.Raft.Run);
         var writes = replica.Writes.RunAsync();
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken);
         List<Task> all = [raft, writes, SweepAsync(sweep, stop.Token)];
@@ -32,25 +32,25 @@ internal sealed partial class ReplicaLoops(
         }
 
         var removed = replica.Members.Removed;
-        await Task.WhenAny([.. all, removed]).ConfigureAwait(false);
+        await Task.WhenAny([.. all, removed]);
 
         // The host stops, a loop failed, or this node must leave the cluster. In each case, everything else must stop too.
-        await stop.CancelAsync().ConfigureAwait(false);
+        await runtime.CancelAsync(stop);
         replica.Writes.Stop();
         replica.Raft.Stop();
         replica.State.Stop();
         try
         {
-            await Task.WhenAll(all).ConfigureAwait(false);
+            await Task.WhenAll(all);
             if (replica.Archiver is { } finished)
             {
-                await finished.FinishAsync().ConfigureAwait(false);
+                await finished.FinishAsync();
             }
 
             if (removed.IsCompleted)
             {
                 replica.State.Fail();
-                var reason = await removed.ConfigureAwait(false);
+                var reason = await removed;
                 LogStopped(reason);
                 lifetime.StopApplication();
             }
@@ -88,13 +88,13 @@ internal sealed partial class ReplicaLoops(
         }
 
         // If the whole cluster stops, its archive then covers all times until now.
-        await (replica.Archiver?.ConfirmEndAsync(replica.Raft, CancellationToken.None) ?? Task.CompletedTask).ConfigureAwait(false);
-        using var timeoutSource = new CancellationTokenSource(transferTimeout, time);
+        await (replica.Archiver?.ConfirmEndAsync(replica.Raft, CancellationToken.None) ?? Task.CompletedTask);
+        using var timeoutSource = new CancellationTokenSource(transferTimeout, runtime.Time);
         try
         {
-            await replica.Raft.TransferLeadershipAsync().WaitAsync(timeoutSource.Token).ConfigureAwait(false);
-            using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(10), time);
-            while (replica.Pending.Count > 0 && await timer.WaitForNextTickAsync(timeoutSource.Token).ConfigureAwait(false)) { }
+            await replica.Raft.TransferLeadershipAsync().WaitAsync(timeoutSource.Token);
+            using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(10), runtime.Time);
+            while (replica.Pending.Count > 0 && await timer.WaitForNextTickAsync(timeoutSource.Token)) { }
         }
         catch (OperationCanceledException)
         {
@@ -104,10 +104,10 @@ internal sealed partial class ReplicaLoops(
 
     private async Task SweepAsync(Action sweep, CancellationToken cancellationToken)
     {
-        using var timer = new PeriodicTimer(_sweepInterval, time);
+        using var timer = new PeriodicTimer(_sweepInterval, runtime.Time);
         try
         {
-            while (await timer.WaitForNextTickAsync(cancellationToken).ConfigureAwait(false))
+            while (await timer.WaitForNextTickAsync(cancellationToken))
             {
                 sweep();
             }

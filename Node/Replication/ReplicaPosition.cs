@@ -1,4 +1,5 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 
 namespace DistDb.Node.Replication;
@@ -7,7 +8,7 @@ namespace DistDb.Node.Replication;
 /// How far this node has applied the log, in each lane and in all of them, and the requests that wait for more. Where a member takes a
 /// lane, null means all except the query history, which may lag. Thread safe; only the write scheduler changes it.
 /// </summary>
-internal sealed class ReplicaPosition
+internal sealed class ReplicaPosition(NodeRuntime runtime)
 {
     private const string AllLanes = "";
     private static readonly string _historyName = DatabaseName.HistoryQuery.Value;
@@ -116,15 +117,14 @@ internal sealed class ReplicaPosition
             }
 
             _waiting.TryAdd(lane, []);
-            _waiting[lane].Add(waiter = new(index, _order++));
+            _waiting[lane].Add(waiter = new(index, _order++, runtime.NewCompletion()));
         }
 
         try
         {
             Waiting?.Invoke();
-            // Not Task.WaitAsync, which would use the thread pool in the simulator too.
             using var registration = cancellationToken.Register(() => waiter.Completion.TrySetCanceled(cancellationToken));
-            await waiter.Completion.Task.ConfigureAwait(ConfigureAwaitOptions.ContinueOnCapturedContext);
+            await waiter.Completion.Task;
         }
         finally
         {
@@ -245,10 +245,8 @@ internal sealed class ReplicaPosition
         }
     }
 
-    private sealed record Waiter(LogIndex Index, long Order) : IComparable<Waiter>
+    private sealed record Waiter(LogIndex Index, long Order, TaskCompletionSource Completion) : IComparable<Waiter>
     {
-        public TaskCompletionSource Completion { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
-
         public int CompareTo(Waiter? other) => (Index, Order).CompareTo((other!.Index, other.Order));
     }
 }

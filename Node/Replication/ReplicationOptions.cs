@@ -1,5 +1,6 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Offline;
 
@@ -49,6 +50,6 @@ internal sealed record ReplicationOptions
     /// <summary>How long an orderly stop waits for another node to take over leadership. Default 1 s.</summary>
     public TimeSpan TransferTimeout { get; init; } = TimeSpan.FromSeconds(1);
 
-    /// <summary>The clock for all timeouts, and for the time of log entries. Default: the machine's clock.</summary>
-    public TimeProvider TimeProvider { get; init; } = TimeProvider.System;
+    /// <summary>The threads, clock, random numbers and disk syncs of the node. Default: the machine's.</summary>
+    public NodeRuntime Runtime { get; init; } = NodeRuntime.Machine;
 }

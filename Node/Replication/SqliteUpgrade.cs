@@ -29,7 +29,7 @@ internal sealed partial class SqliteUpgrade(
     HealthMonitor health,
     MemberDirectory directory,
     IPeerTransport transport,
-    TimeProvider time,
+    NodeRuntime runtime,
     ILogger logger
 )
 {
@@ -60,14 +60,14 @@ internal sealed partial class SqliteUpgrade(
             || !isReady
             || !health.Current.IsTrusted
             || !_change.IsCompleted
-            || time.GetTickMs() - _triedAtMs < TriedAgainMs
+            || runtime.Time.GetTickMs() - _triedAtMs < TriedAgainMs
             || !directory.Membership.Members.All(m => m.Id == self || HasSqlite(m.Id, newest))
         )
         {
             return;
         }
 
-        _triedAtMs = time.GetTickMs();
+        _triedAtMs = runtime.Time.GetTickMs();
         _change = ChangeAsync(newest).LogFailureAsync(logger, "Changing the version of SQLite");
     }
 
@@ -85,18 +85,16 @@ internal sealed partial class SqliteUpgrade(
     /// <summary>Tests the change on copies of databases that it may break, and then proposes it.</summary>
     private async Task ChangeAsync(SqliteLibrary library)
     {
-        var copies = Path.Combine(folder.TransferPath, Guid.NewGuid().ToString("n"));
+        var copies = Path.Combine(folder.TransferPath, runtime.NewGuid().ToString("n"));
         try
         {
-            var violations = await Task.Run(() => FindViolationsAsync(library, copies)).ConfigureAwait(false);
+            var violations = await runtime.Run(() => FindViolationsAsync(library, copies));
             if (violations.Count > 0)
             {
                 LogSqliteViolations(databases.Library.Version, library.Version, string.Join(' ', violations));
             }
             else if (
-                await writer
-                    .SubmitAsync(new UseSqliteOperation(library.Fingerprint, library.Version), Caller.Node, CancellationToken.None)
-                    .ConfigureAwait(false)
+                await writer.SubmitAsync(new UseSqliteOperation(library.Fingerprint, library.Version), Caller.Node, CancellationToken.None)
                 is WriteResult.NotDone { Failure: { Code: not FailureCode.OutcomeUnknown } failure }
             )
             {
@@ -117,7 +115,7 @@ internal sealed partial class SqliteUpgrade(
             RecomputeReport report = new();
             foreach (var name in databases.Names)
             {
-                using var content = await pinner.PinAsync(name, hasInternals: false, CancellationToken.None).ConfigureAwait(false);
+                using var content = await pinner.PinAsync(name, hasInternals: false, CancellationToken.None);
                 if (content is { Names.Count: 1 })
                 {
                     report.Add(name, content.Open(name).RecomputeCopy(library, databases.Extensions, DatabaseFile.PathIn(copies, name)));

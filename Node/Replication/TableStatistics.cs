@@ -77,20 +77,20 @@ internal sealed partial class TableStatistics(
         )
         {
             var known =
-                (await ReadAsync(database, _findStatistics).ConfigureAwait(false)).Count == 0
+                (await ReadAsync(database, _findStatistics)).Count == 0
                     ? []
-                    : (await ReadAsync(database, _readStatistics).ConfigureAwait(false)).ToDictionary(r => r[0].Text, r => r[1].Integer);
-            foreach (var row in await ReadAsync(database, _findTables).ConfigureAwait(false))
+                    : (await ReadAsync(database, _readStatistics)).ToDictionary(r => r[0].Text, r => r[1].Integer);
+            foreach (var row in await ReadAsync(database, _findTables))
             {
                 var table = row[0].Text;
                 var name = SqlName.Quote(table);
                 if (
-                    await ReadAsync(database, Sql($"SELECT count(*) FROM (SELECT 1 FROM {name} LIMIT {RowsMax + 1})")).ConfigureAwait(false)
+                    await ReadAsync(database, Sql($"SELECT count(*) FROM (SELECT 1 FROM {name} LIMIT {RowsMax + 1})"))
                         is [[{ Integer: >= RowsMin and <= RowsMax and var count }]]
                     && !(known.TryGetValue(table, out var before) && count < before * GrowthMin && before < count * GrowthMin)
                 )
                 {
-                    await AnalyzeAsync(database, table, name).ConfigureAwait(false);
+                    await AnalyzeAsync(database, table, name);
                 }
             }
         }
@@ -99,7 +99,7 @@ internal sealed partial class TableStatistics(
     private async Task AnalyzeAsync(string database, string table, string name)
     {
         var write = new WriteCommand { Database = database, Statements = [Sql($"ANALYZE {name}")] };
-        var result = await writer.WriteAsync(write, requestTimeout, memory: null, CancellationToken.None).ConfigureAwait(false);
+        var result = await writer.WriteAsync(write, requestTimeout, memory: null, CancellationToken.None);
         if (result is WriteResult.NotDone { Failure: var failure })
         {
             _examinedUpTo = 0;
@@ -113,15 +113,13 @@ internal sealed partial class TableStatistics(
 
     /// <summary>Reads rows. None if the database cannot be read now: the next attempt is after its next change.</summary>
     private async Task<IReadOnlyList<SqlValue[]>> ReadAsync(string database, Statement query) =>
-        await reads
-            .QueryAsync(
-                database,
-                query,
-                new(IsStrong: false, LogIndex.Zero),
-                new(requestTimeout) { RowsMax = long.MaxValue },
-                CancellationToken.None
-            )
-            .ConfigureAwait(false)
+        await reads.QueryAsync(
+            database,
+            query,
+            new(IsStrong: false, LogIndex.Zero),
+            new(requestTimeout) { RowsMax = long.MaxValue },
+            CancellationToken.None
+        )
             is QueryResult.Done { Rows.Rows: var rows }
             ? rows
             : [];

@@ -58,7 +58,7 @@ internal sealed partial class TokenDirectory(
     public async Task<WriteResult> ChangeAsync(Operation operation, Caller caller, CancellationToken cancellationToken) =>
         availability.Refusal() is { } refusal
             ? new WriteResult.NotDone(refusal)
-            : await writer.SubmitAsync(operation, caller, cancellationToken).ConfigureAwait(false);
+            : await writer.SubmitAsync(operation, caller, cancellationToken);
 
     /// <summary>Called every few dozen milliseconds.</summary>
     public void Sweep()
@@ -85,11 +85,11 @@ internal sealed partial class TokenDirectory(
     private async Task CatchUpAsync()
     {
         // The tokens must not wait for a long write.
-        _hasTokens = _hasTokens || await ReachAsync(DatabaseName.Cluster).ConfigureAwait(false);
-        _hasCaughtUp = _hasTokens && await ReachAsync(lane: null).ConfigureAwait(false);
+        _hasTokens = _hasTokens || await ReachAsync(DatabaseName.Cluster);
+        _hasCaughtUp = _hasTokens && await ReachAsync(lane: null);
 
         async Task<bool> ReachAsync(string? lane) =>
-            await barrier.CatchUpAsync(lane, time.DeadlineAfter(requestTimeout), CancellationToken.None).ConfigureAwait(false) is null;
+            await barrier.CatchUpAsync(lane, time.DeadlineAfter(requestTimeout), CancellationToken.None) is null;
     }
 
     /// <summary>Proposes the initial token until there is one. If several nodes do, the first in the log wins.</summary>
@@ -112,7 +112,7 @@ internal sealed partial class TokenDirectory(
     private async Task MakeInitialTokenAsync(ReadOnlyMemory<byte> hash)
     {
         var operation = new CreateTokenOperation(InitialTokenName, TokenRole.Admin, [], LifetimeMs: null, hash, MustBeFirst: true);
-        switch (await writer.SubmitAsync(operation, Caller.Node, CancellationToken.None).ConfigureAwait(false))
+        switch (await writer.SubmitAsync(operation, Caller.Node, CancellationToken.None))
         {
             case WriteResult.Done:
                 LogInitialToken(InitialTokenName);

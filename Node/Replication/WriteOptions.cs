@@ -20,9 +20,6 @@ internal sealed record WriteOptions
     /// </summary>
     public long ForwardedBytesMax { get; init; } = 4 << 20;
 
-    /// <summary>For tests: how long a node waits before it applies committed entries, like a slow machine.</summary>
-    public TimeSpan ApplyDelay { get; init; }
-
     /// <summary>Maximum number of writes in a log entry. Default 1024.</summary>
     public int BatchWritesMax { get; init; } = 1024;
 
@@ -56,14 +53,4 @@ internal sealed record WriteOptions
     /// Whether this node records its clients' queries in the query history. Each one is an additional small write. Default false.
     /// </summary>
     public bool RecordsReads { get; init; }
-
-    /// <summary>Waits for the rest of <see cref="ApplyDelay"/>.</summary>
-    /// <param name="elapsed">How long the entry has waited already.</param>
-    public void DelayApplying(TimeSpan elapsed)
-    {
-        if (ApplyDelay > elapsed)
-        {
-            Thread.Sleep(ApplyDelay - elapsed);
-        }
-    }
 }

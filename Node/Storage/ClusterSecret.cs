@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using System.Text;
+using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 
 namespace DistDb.Node.Storage;

@@ -55,7 +55,7 @@ internal class DiskFile(string path) : IDisposable
     }
 
     /// <summary>Waits until all writes are on disk.</summary>
-    public virtual void Sync() => FileSync.Sync(_handle, _path, onlyData: true);
+    public virtual void Sync() => Disk.Runtime.Sync(_path, () => HostSystem.Current.SyncFile(_handle, _path, onlyData: true));
 
     public void Dispose() => _handle.Dispose();
 }

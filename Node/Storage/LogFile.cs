@@ -1,5 +1,4 @@
 using System.IO.Hashing;
-using System.Security.Cryptography;
 using static System.Buffers.Binary.BinaryPrimitives;
 
 namespace DistDb.Node.Storage;
@@ -54,7 +53,7 @@ internal sealed class LogFile : IDisposable
     {
         File.WriteAllBytes(path, new byte[LogHeader.ReservedBytes]);
         using var file = new DiskFile(path);
-        var header = new LogHeader(0, BitConverter.ToInt64(RandomNumberGenerator.GetBytes(8)), 0, 0);
+        var header = new LogHeader(0, (long)file.Disk.Runtime.NextRandom(), 0, 0);
         var segments = new LogSegments(file, header);
         foreach (var record in records)
         {

@@ -1,4 +1,4 @@
-using System.Security.Cryptography;
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 
 namespace DistDb.Node.Storage;
@@ -22,5 +22,5 @@ internal sealed record LogState(
 )
 {
     /// <summary>The state of a new, empty log.</summary>
-    public static LogState Create(NodeId node) => new(node, BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8)) | 1);
+    public static LogState Create(NodeId node, NodeRuntime runtime) => new(node, runtime.NextRandom() | 1);
 }

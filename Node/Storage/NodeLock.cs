@@ -10,7 +10,7 @@ namespace DistDb.Node.Storage;
 /// </summary>
 internal sealed class NodeLock : IDisposable
 {
-    private const string FileName = "node.lock";
+    internal const string FileName = "node.lock";
 
     // The error codes if another process has locked the file: EWOULDBLOCK on Linux and macOS, a sharing violation on Windows.
     private static readonly int[] _inUse = [11, 35, unchecked((int)0x80070020)];

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
@@ -40,7 +39,7 @@ internal sealed class RaftStorage : ILogStore, IDisposable
         File.Delete(DraftPath);
         if (!File.Exists(path))
         {
-            Replace(LogState.Create(node), []);
+            Replace(LogState.Create(node, Disk.Runtime), []);
         }
         else
         {
@@ -450,7 +449,7 @@ internal sealed class RaftStorage : ILogStore, IDisposable
     private void Write(LogRecord record)
     {
         var bytes = record.Encode();
-        var started = Stopwatch.GetTimestamp();
+        var started = Disk.Runtime.Time.GetTimestamp();
         long frame;
         try
         {
@@ -463,7 +462,7 @@ internal sealed class RaftStorage : ILogStore, IDisposable
         }
 
         Interlocked.Increment(ref _syncCount);
-        _options.Instruments?.LogSynced(started);
+        _options.Instruments?.LogSynced(Disk.Runtime.Time.GetElapsedTime(started));
         lock (_lock)
         {
             _contents.Apply(record, frame, bytes.Length);

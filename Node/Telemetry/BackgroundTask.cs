@@ -9,7 +9,7 @@ internal static partial class BackgroundTask
     {
         try
         {
-            await task.ConfigureAwait(false);
+            await task;
         }
         catch (Exception e) when (e is OperationCanceledException or ObjectDisposedException)
         {

@@ -161,7 +161,7 @@ internal sealed class NodeInstruments : IDisposable
         _requests.Add(1, onRoute, ofCommand, Label("code", code));
         if (started is { } at)
         {
-            _requestDuration.Record(Since(at), onRoute, ofCommand);
+            _requestDuration.Record(Stopwatch.GetElapsedTime(at).TotalSeconds, onRoute, ofCommand);
         }
     }
 
@@ -172,12 +172,10 @@ internal sealed class NodeInstruments : IDisposable
     public void WriteDone(TimeSpan duration) => _writeDuration.Record(duration.TotalSeconds);
 
     /// <summary>Records a disk sync of the log.</summary>
-    /// <param name="started">The timestamp of its start.</param>
-    public void LogSynced(long started)
+    public void LogSynced(TimeSpan duration)
     {
-        var seconds = Since(started);
-        _logSync.Record(seconds);
-        var ms = 1000 * seconds;
+        _logSync.Record(duration.TotalSeconds);
+        var ms = duration.TotalMilliseconds;
         Volatile.Write(ref _logSyncMs, _logSyncMs == 0 ? ms : _logSyncMs + ((ms - _logSyncMs) / SyncsAveraged));
     }
 
@@ -250,6 +248,4 @@ internal sealed class NodeInstruments : IDisposable
     public void Dispose() => Meter.Dispose();
 
     private static KeyValuePair<string, object?> Label(string name, string value) => new(name, value);
-
-    private static double Since(long started) => Stopwatch.GetElapsedTime(started).TotalSeconds;
 }

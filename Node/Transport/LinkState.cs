@@ -3,16 +3,13 @@ namespace DistDb.Node.Transport;
 /// <summary>The state of the connections with a peer.</summary>
 /// <param name="IsConnected">Whether this node can send messages to the peer.</param>
 /// <param name="Problem">The reason if it cannot, if known.</param>
-/// <param name="LastContact">When the peer's last message arrived; null if never.</param>
+/// <param name="Silence">The time since the peer's last message; null if there was none.</param>
 /// <param name="Identity">What the process at the peer's address reported about itself during the handshake; null if not connected. An
 /// incoming connection with the peer's id may come from another process; this one is the member that the cluster has recorded.</param>
-internal sealed record LinkState(bool IsConnected, string? Problem, DateTimeOffset? LastContact, PeerIdentity? Identity)
+internal sealed record LinkState(bool IsConnected, string? Problem, TimeSpan? Silence, PeerIdentity? Identity)
 {
     /// <summary>More than two missed status reports.</summary>
     private static readonly TimeSpan _silenceMax = TimeSpan.FromSeconds(1);
-
-    /// <summary>The time since the peer's last message; null if there was none.</summary>
-    public TimeSpan? Silence => DateTimeOffset.UtcNow - LastContact;
 
     /// <summary>Whether the peer is connected and sends messages. A frozen process stays connected for a few seconds.</summary>
     public bool IsReachable => IsConnected && Silence < _silenceMax;

@@ -310,24 +310,25 @@ internal sealed partial class PeerDirectory(PeerTransportOptions options, ILogge
             : null;
 
     /// <summary>Whether a node may currently connect to this one.</summary>
-    private AdmissionResult Judge(PeerIdentity other)
+    private AdmissionResult Judge(PeerIdentity other) =>
+        _peers.ContainsKey(new(other.Node))
+            ? TakenPlace(other) ?? AdmissionResult.Welcome
+            : JudgeNonMember(Self() with { IsJoining = _isJoining }, other, _removed);
+
+    /// <summary>Whether a compatible node that is no peer may connect.</summary>
+    /// <param name="removed">See <see cref="IPeerTransport.SetPeers"/>.</param>
+    internal static AdmissionResult JudgeNonMember(PeerIdentity self, PeerIdentity other, IReadOnlyDictionary<NodeId, ulong> removed)
     {
         var id = new NodeId(other.Node);
-        if (_peers.ContainsKey(id))
-        {
-            return TakenPlace(other) ?? AdmissionResult.Welcome;
-        }
-
-        if (_removed.TryGetValue(id, out var logId) && logId == other.LogId)
+        if (removed.TryGetValue(id, out var logId) && logId == other.LogId)
         {
             return AdmissionResult.Removed($"node {id} was removed from this cluster");
         }
 
         // Also accept nodes of the same cluster that this node does not know as members. They may have been added recently, and may even be
         // the leader.
-        var self = Self();
         var isOfOurs = other.ClusterId != Guid.Empty && (other.ClusterId == self.ClusterId || self.ClusterId == Guid.Empty);
-        if (!other.IsJoining && !_isJoining && !isOfOurs)
+        if (!other.IsJoining && !self.IsJoining && !isOfOurs)
         {
             return AdmissionResult.Refused($"node {id} is not a member of this cluster; start it with --join to add it");
         }

@@ -54,8 +54,8 @@ internal sealed record PeerIdentity
     /// <summary>The node's clock at the beginning of the connection, in milliseconds since 1970.</summary>
     public long ClockMs { get; init; }
 
-    /// <summary>When this identity was received, as <see cref="Environment.TickCount64"/>; 0 for the node's own.</summary>
-    public long ReadAtMs { get; init; }
+    /// <summary>When this identity was received, as a timestamp of the monotonic clock; 0 for the node's own.</summary>
+    public long ReadAt { get; init; }
 
     /// <summary>Identifies the process: a random number generated when it starts, as in <see cref="WriteId.Incarnation"/>.</summary>
     public ulong Incarnation { get; init; }
@@ -151,9 +151,6 @@ internal sealed record PeerIdentity
         // New fields go here, where older versions ignore them.
     }
 
-    /// <summary>The time since this identity was received.</summary>
-    public long GetAgeMs() => Environment.TickCount64 - ReadAtMs;
-
     internal static PeerIdentity Read(ref WireReader reader) =>
         new()
         {
@@ -175,6 +172,6 @@ internal sealed record PeerIdentity
             Protocol = reader.ReadInt32(),
             IsAdvertised = reader.ReadBool(),
             IsBulk = reader.ReadBool(),
-            ReadAtMs = Environment.TickCount64,
+            ReadAt = TimeProvider.System.GetTimestamp(),
         };
 }

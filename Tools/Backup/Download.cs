@@ -3,6 +3,7 @@ using System.Security.Cryptography;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Backups;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Disk;
 using DistDb.Node.Encryption;
 using DistDb.Node.Platform;
 using Microsoft.Data.Sqlite;

@@ -70,9 +70,7 @@ internal sealed class ReplicationOptionGroup
         "For tests: file with the clock offset in milliseconds."
     );
 
-    private readonly Option<string> _applyDelay = SettingOption.Create("--apply-delay", "off", "For tests: apply log entries this late.");
-
-    public ReplicationOptionGroup() => _clockOffsetFile.Hidden = _applyDelay.Hidden = true;
+    public ReplicationOptionGroup() => _clockOffsetFile.Hidden = true;
 
     public IEnumerable<Option> All =>
         [
@@ -86,7 +84,6 @@ internal sealed class ReplicationOptionGroup
             _removeDeadAfter,
             _schemaChanges,
             _clockOffsetFile,
-            _applyDelay,
         ];
 
     /// <summary>Returns the options with the values from the command line.</summary>
@@ -101,7 +98,6 @@ internal sealed class ReplicationOptionGroup
 
         return options with
         {
-            Writes = options.Writes with { ApplyDelay = ReadInterval(parsed, _applyDelay, TimeSpan.FromMilliseconds(1)) },
             Log = options.Log with { TailEntriesMax = entries, TailBytesMax = bytes },
             Transactions = options.Transactions with
             {
@@ -121,7 +117,7 @@ internal sealed class ReplicationOptionGroup
                 "forward" => SchemaPolicy.Forward,
                 var other => throw new SettingsException($"--schema-changes is \"{other}\"; it must be master or forward."),
             },
-            TimeProvider = parsed.GetValue(_clockOffsetFile) is { Length: > 0 } file ? new OffsetTimeProvider(file) : TimeProvider.System,
+            Runtime = parsed.GetValue(_clockOffsetFile) is { Length: > 0 } file ? new(new OffsetTimeProvider(file)) : options.Runtime,
         };
     }
 

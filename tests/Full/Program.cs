@@ -2,7 +2,6 @@ using DistDb.Tests.Harness.Fuzz;
 using DistDb.Tests.Harness.Overload;
 using DistDb.Tests.Harness.Soak;
 using DistDb.Tests.Integration.Database;
-using DistDb.Tests.Simulator;
 using DistDb.Tests.System.Data;
 using Xunit.Runner.InProc.SystemConsole;
 
@@ -19,7 +18,8 @@ internal static class Program
             ["replay", ..] => ReplayProcess.Replay(args.AsSpan(1)),
             ["compare-getters", var file, var connection] => TimeZoneProcess.Compare(file, connection),
             ["local-time"] => LocalTimeTests.PrintHours(),
-            ["simulate", .. var rest] => SimulateCommand.Run(rest),
+            ["simulate", "raft", .. var rest] => RaftSimulator.SimulateCommand.Run(rest),
+            ["simulate", .. var rest] => Simulator.SimulateCommand.Run(rest),
             ["soak", .. var rest] => SoakCommand.Run(rest),
             ["overload", .. var rest] => OverloadCommand.Run(rest),
             ["fuzz", "tenants", .. var rest] => TenantFuzzCommand.Run(rest),

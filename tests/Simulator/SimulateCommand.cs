@@ -3,62 +3,82 @@ using System.Diagnostics;
 
 namespace DistDb.Tests.Simulator;
 
-/// <summary>Runs many seeds, or repeats one: <c>simulate [--seeds N] [--from S] [--seed S [--trace]] [--sabotage WHAT]</c>.</summary>
+/// <summary>Runs many seeds, or repeats one; see <c>simulate --help</c>.</summary>
 internal static class SimulateCommand
 {
+    /// <summary>One seed in this many runs twice, to find code that goes around the runtime.</summary>
+    private const int RepeatInterval = 10;
+
     public static int Run(string[] args)
     {
-        var seeds = new Option<int>("--seeds") { Description = "How many seeds to run", DefaultValueFactory = _ => 1000 };
+        var seeds = new Option<int>("--seeds") { Description = "How many seeds to run", DefaultValueFactory = _ => 200 };
         var from = new Option<int>("--from") { Description = "The first of them" };
-        var seed = new Option<int?>("--seed") { Description = "Run this one alone" };
-        var trace = new Option<bool>("--trace") { Description = "Print every event of it" };
-        var sabotage = new Option<Sabotage>("--sabotage") { Description = "A promise to break" };
-        var command = new RootCommand("Simulates clusters of the Raft core in broken worlds") { seeds, from, seed, trace, sabotage };
+        var seed = new Option<int?>("--seed") { Description = "Run this one alone, and print its timeline" };
+        var details = new Option<bool>("--details") { Description = "Also print every message and request of it" };
+        var known = new Option<bool>("--known-faults") { Description = "Also cause the faults that a cluster does not survive yet" };
+        var stops = new Option<bool>("--until-failure") { Description = "Stop at the first seed that fails" };
+        var command = new RootCommand("Simulates clusters of real nodes with random clients and faults")
+        {
+            seeds,
+            from,
+            seed,
+            details,
+            known,
+            stops,
+        };
         command.SetAction(parsed =>
-            parsed.GetValue(seed) is { } one
-                ? RunAll(one, 1, parsed.GetValue(sabotage), parsed.GetValue(trace) ? Console.Out : null)
-                : RunAll(parsed.GetValue(from), parsed.GetValue(seeds), parsed.GetValue(sabotage), null)
-        );
+        {
+            var options = new SimulationOptions(parsed.GetValue(seed) ?? parsed.GetValue(from)) { HasKnownFaults = parsed.GetValue(known) };
+            return parsed.GetValue(seed) is null
+                ? RunManyAsync(options, parsed.GetValue(seeds), parsed.GetValue(stops))
+                : RunOneAsync(options with { IsDetailed = parsed.GetValue(details) });
+        });
         return command.Parse(args).Invoke();
     }
 
-    private static int RunAll(int first, int count, Sabotage sabotage, TextWriter? trace)
+    private static async Task<int> RunOneAsync(SimulationOptions options)
     {
-        const int ReportEvery = 500;
-        var watch = Stopwatch.StartNew();
-        SimulationResult? sum = null;
-        for (var i = 0; i < count; i++)
-        {
-            try
-            {
-                var result = Simulation.Run(first + i, sabotage, trace);
-                sum = sum is null ? result : sum + result;
-            }
-            catch (SimulationFailedException e)
-            {
-                Console.Error.WriteLine(e.Message);
-                Console.Error.WriteLine(e.InnerException);
-                return 1;
-            }
+        var result = await Simulation.RunAsync(options);
+        Console.WriteLine(string.Join('\n', result.Timeline.Lines));
+        Console.WriteLine(result.Failure is null ? "" : result.DescribeFailure(lineCount: 0));
+        Console.WriteLine($"hash {result.Timeline.Hash:x16}");
+        return result.Failure is null ? 0 : 1;
+    }
 
-            if ((i + 1) % ReportEvery == 0 || i + 1 == count)
+    private static async Task<int> RunManyAsync(SimulationOptions first, int count, bool stopsAtFailure)
+    {
+        var (watch, simulated, failedCount) = (Stopwatch.StartNew(), TimeSpan.Zero, 0);
+        SortedDictionary<string, int> counts = new(StringComparer.Ordinal);
+        for (var i = 1; i <= count && !(stopsAtFailure && failedCount > 0); i++)
+        {
+            var options = first with { Seed = first.Seed + i - 1 };
+            var result = await Simulation.RunAsync(options);
+            if (result.Failure is not null)
             {
+                failedCount++;
+                Console.WriteLine(result.DescribeFailure());
+            }
+            else if (options.Seed % RepeatInterval == 0 && (await Simulation.RunAsync(options)).Timeline.Hash != result.Timeline.Hash)
+            {
+                failedCount++;
                 Console.WriteLine(
-                    $"{i + 1} seeds in {watch.Elapsed.TotalSeconds:F1} s: {sum!.StepCount} steps, {sum.LeaderCount} leaders, "
-                        + $"{sum.CommittedCount} commits, {sum.ReadCount} reads, {sum.CrashCount} crashes, "
-                        + $"{sum.ReplacedCount} replaced entries, {sum.SnapshotCount} snapshots, "
-                        + $"{sum.ChangeCount} membership changes, {sum.WipeCount} lost logs, "
-                        + $"{sum.ConflictCount} conflicts, {sum.DamageCount} damaged databases, {sum.StuckCount} stuck, "
-                        + $"{sum.AcknowledgedCount} acknowledged writes, {sum.SubmittedCount} from outboxes"
+                    $"Seed {options.Seed} has run differently the second time. Compare two outputs of: {options.Command} --details"
                 );
             }
+
+            simulated += result.Duration;
+            foreach (var (what, times) in result.Counts)
+            {
+                counts[what] = counts.GetValueOrDefault(what) + times;
+            }
+
+            if (i % 50 == 0 || i == count)
+            {
+                Console.WriteLine($"{i} seeds, {failedCount} failed: {simulated.TotalSeconds:F0} s in {watch.Elapsed.TotalSeconds:F0} s");
+            }
         }
 
-        if (count == 1)
-        {
-            Console.WriteLine($"trace hash {sum!.TraceHash:x16}");
-        }
-
-        return 0;
+        Console.WriteLine(string.Join('\n', counts.Select(counted => $"{counted.Value, 10} {counted.Key}")));
+        return failedCount == 0 ? 0 : 1;
     }
 }

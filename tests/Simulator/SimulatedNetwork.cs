@@ -1,124 +1,205 @@
-using DistDb.Node.Raft;
+using DistDb.Node.Commands;
+using DistDb.Node.Transport;
 
 namespace DistDb.Tests.Simulator;
 
-/// <summary>A network that loses, delays, duplicates and reorders messages. Links can be cut in each direction.</summary>
-internal sealed class SimulatedNetwork(
-    SimulationParameters parameters,
-    VirtualClock clock,
-    Random random,
-    Trace trace,
-    Sabotage sabotage,
-    Action<NodeId, Input> deliver
-)
+/// <summary>
+/// The network between simulated nodes. Every message is encoded and decoded, so nodes share no objects. Messages from one node to another
+/// arrive in order, except that bulky ones and others overtake each other, as on real connections.
+/// </summary>
+internal sealed class SimulatedNetwork
 {
-    private const long HealthyDelayMax = 300;
-    private const int LastWordsMax = 16;
+    private static readonly TimeSpan _latencyMin = TimeSpan.FromMicroseconds(100);
+    private static readonly TimeSpan _reconnectInterval = TimeSpan.FromMilliseconds(50);
 
-    private readonly bool[,] _cut = new bool[parameters.TotalCount, parameters.TotalCount];
-    private readonly long[,] _lastArrival = new long[parameters.TotalCount, parameters.TotalCount];
-    private readonly Dictionary<NodeId, Queue<Input.Peer>> _lastWords = [];
+    private readonly EventLoop _loop;
+    private readonly Timeline _timeline;
+    private readonly SortedDictionary<int, SimulatedTransport> _transports = [];
+    private readonly Dictionary<(int From, int To, bool IsBulky), Wire> _wires = [];
+    private readonly HashSet<int> _cutOff = [];
+    private readonly List<Rule> _rules = [];
+    private readonly List<Letter> _sent = [];
+    private readonly List<Letter> _delivered = [];
 
-    /// <summary>If true, only cut links lose messages, and delays are short.</summary>
-    public bool IsHealthy { get; set; }
-
-    /// <summary>Number of messages sent, including lost ones.</summary>
-    public long SentCount { get; private set; }
-
-    public void Cut(NodeId from, NodeId to, bool isCut) => _cut[from.Value, to.Value] = isCut;
-
-    /// <summary>Whether the link between two nodes works in both directions.</summary>
-    public bool IsConnected(NodeId one, NodeId other) => !_cut[one.Value, other.Value] && !_cut[other.Value, one.Value];
-
-    public void CutNone() => Array.Clear(_cut);
-
-    public void Send(NodeId from, NodeId to, Input input)
+    public SimulatedNetwork(EventLoop loop, Timeline timeline)
     {
-        SentCount++;
-        Remember(from, input);
-        if (_cut[from.Value, to.Value] || Chance(parameters.LossPermille))
-        {
-            return;
-        }
+        (_loop, _timeline) = (loop, timeline);
+        _ = loop.Time.CreateTimer(_ => Reconnect(), null, _reconnectInterval, _reconnectInterval);
+    }
 
-        Carry(from, to, input);
-        if (Chance(parameters.DuplicationPermille))
+    /// <summary>All messages sent so far, including lost ones.</summary>
+    public IReadOnlyList<Letter> Sent => [.. _sent];
+
+    /// <summary>All messages delivered so far.</summary>
+    public IReadOnlyList<Letter> Delivered => [.. _delivered];
+
+    /// <summary>The directions in which all messages are lost. The nodes notice that only by the silence.</summary>
+    public HashSet<(int From, int To)> Blocked { get; } = [];
+
+    /// <summary>The longest time that a message takes from or to each node. The default is a millisecond.</summary>
+    public Dictionary<int, TimeSpan> LatencyMax { get; } = [];
+
+    /// <summary>Checks each Raft message that a node sends; null for no checks.</summary>
+    public MessageChecker? Checker { get; set; }
+
+    /// <summary>The transports of the running processes.</summary>
+    public IReadOnlyDictionary<int, SimulatedTransport> Transports => _transports;
+
+    /// <summary>Connects the new process of a node.</summary>
+    public SimulatedTransport Connect(int node, TimeProvider clock) => _transports[node] = new(this, _loop, node, clock);
+
+    /// <summary>Disconnects a node whose process has ended.</summary>
+    /// <param name="node">The node.</param>
+    /// <param name="isSilent">Whether its machine is off, so that nothing closes its connections.</param>
+    public void Disconnect(int node, bool isSilent = false)
+    {
+        if (_transports.Remove(node, out var transport))
         {
-            Carry(from, to, input);
+            transport.HasClosed = !isSilent;
+            _loop.Schedule(_latencyMin, Reconnect);
         }
     }
 
-    /// <summary>
-    /// Delivers the last confirmations of a node that has lost its disk, possibly for the second time. They may arrive after the node has
-    /// rejoined with its new disk.
-    /// </summary>
-    public void DeliverLastWords(NodeId from)
+    /// <summary>The address at which a node would connect to another.</summary>
+    public string? AddressDialled(int from, int to) =>
+        _transports[from].Peers.GetValueOrDefault(new(to))?.Address?.GetLeftPart(UriPartial.Authority);
+
+    /// <summary>Isolates nodes from all others, in both directions. All notice it at once.</summary>
+    public void CutOff(params ReadOnlySpan<int> nodes)
     {
-        if (!_lastWords.Remove(from, out var words))
+        _cutOff.UnionWith(nodes.ToArray());
+        Reconnect();
+    }
+
+    /// <summary>Removes all partitions, delays and rules. Messages held by rules are lost.</summary>
+    public void Heal()
+    {
+        _cutOff.Clear();
+        _rules.Clear();
+        Blocked.Clear();
+        LatencyMax.Clear();
+        Reconnect();
+    }
+
+    /// <summary>Lets each node close the connections that no longer work, and open those that it lacks.</summary>
+    public void Reconnect()
+    {
+        foreach (var transport in _transports.Values.ToList())
+        {
+            transport.Reconnect();
+        }
+    }
+
+    /// <summary>Whether <see cref="CutOff"/> separates two nodes.</summary>
+    public bool AreCutOff(int one, int other) => _cutOff.Contains(one) || _cutOff.Contains(other);
+
+    /// <summary>Whether messages pass between two nodes in both directions.</summary>
+    public bool IsOpen(int one, int other) => !AreCutOff(one, other) && !Blocked.Contains((one, other)) && !Blocked.Contains((other, one));
+
+    public Rule Drop(Func<Letter, bool> which) => Add(new(this, which, copyCount: 0));
+
+    /// <summary>As <see cref="Drop"/>, for a rule that will be released.</summary>
+    public Rule Hold(Func<Letter, bool> which) => Drop(which);
+
+    public Rule Duplicate(Func<Letter, bool> which) => Add(new(this, which, copyCount: 2));
+
+    /// <summary>Delivers a message regardless of rules and partitions, also to a later process of its receiver.</summary>
+    public void Inject(Letter letter) => Transmit(letter, receiver: null);
+
+    /// <summary>Sends a message, unless a partition or a rule applies.</summary>
+    /// <param name="letter">The message.</param>
+    /// <param name="receiver">The process at the other end of the sender's connection; null if there is no connection.</param>
+    public void Send(Letter letter, SimulatedTransport? receiver)
+    {
+        _sent.Add(letter);
+        if (letter.Raft is { } message && Checker?.Check(message) is { } finding)
+        {
+            _loop.Fail(new FindingException(finding));
+        }
+
+        if (receiver is null || Blocked.Contains((letter.From, letter.To)))
         {
             return;
         }
 
-        foreach (var word in words)
+        var rule = _rules.Find(r => r.Which(letter));
+        rule?.Matched.Add(letter);
+        for (var i = 0; i < (rule?.CopyCount ?? 1); i++)
         {
-            clock.After(random.NextInt64(1, 4 * parameters.LongDelayMax), () =>
+            Transmit(letter, receiver);
+        }
+    }
+
+    private Rule Add(Rule rule)
+    {
+        _rules.Add(rule);
+        return rule;
+    }
+
+    private void Transmit(Letter letter, SimulatedTransport? receiver)
+    {
+        var writer = new WireWriter();
+        PeerMessageCodec.Write(writer, letter.Message);
+        _timeline.AddDetail(writer.Written.Span, () => ($"{letter.From} > {letter.To}", $"{letter.Raft ?? (object)letter.Message}"));
+
+        var key = (letter.From, letter.To, letter.Message.IsBulky);
+        var wire = _wires.GetValueOrDefault(key) ?? (_wires[key] = new());
+        var latencyMax = TimeSpan.FromMilliseconds(1) + LatencyMax.GetValueOrDefault(letter.From) + LatencyMax.GetValueOrDefault(letter.To);
+        wire.InTransit.Enqueue((letter, writer.Written, receiver, _loop.Now + _latencyMin + _loop.Draw(latencyMax)));
+        if (wire.InTransit.Count == 1)
+        {
+            ScheduleNext(wire);
+        }
+    }
+
+    /// <summary>The next message waits until the receiver has handled this one, as it does for the thread of a real connection.</summary>
+    private void ScheduleNext(Wire wire)
+    {
+        var (letter, bytes, receiver, arrival) = wire.InTransit.Peek();
+        _loop.Schedule(arrival > _loop.Now ? arrival - _loop.Now : TimeSpan.Zero, () =>
+        {
+            if (_transports.TryGetValue(letter.To, out var running) && running == (receiver ?? running))
             {
-                if (!IsHealthy)
-                {
-                    trace.Add("hears a lost disk's word", word.Message.To, word.Message);
-                    deliver(word.Message.To, word);
-                }
-            });
-        }
+                running.Receive(letter.From, PeerMessageCodec.ReadAll(bytes.Span, new(letter.From), new(letter.To)).Single());
+                _delivered.Add(letter);
+            }
+
+            wire.InTransit.Dequeue();
+            if (wire.InTransit.Count > 0)
+            {
+                ScheduleNext(wire);
+            }
+        });
     }
 
-    private void Remember(NodeId from, Input input)
+    /// <summary>A rule for some messages. If several match, the oldest one applies.</summary>
+    internal sealed class Rule(SimulatedNetwork network, Func<Letter, bool> which, int copyCount) : IDisposable
     {
-        if (!parameters.ChangesMembers || input is not Input.Peer { Message: Answer } word)
-        {
-            return;
-        }
+        public Func<Letter, bool> Which { get; } = which;
 
-        if (!_lastWords.TryGetValue(from, out var words))
-        {
-            _lastWords.Add(from, words = []);
-        }
+        /// <summary>How often such a message is delivered.</summary>
+        public int CopyCount { get; } = copyCount;
 
-        words.Enqueue(word);
-        if (words.Count > LastWordsMax)
+        public List<Letter> Matched { get; } = [];
+
+        /// <summary>Number of messages to which the rule was applied.</summary>
+        public int Count => Matched.Count;
+
+        /// <summary>Removes the rule.</summary>
+        public void Remove() => network._rules.Remove(this);
+
+        public void Dispose() => Remove();
+
+        /// <summary>Removes the rule and delivers, in order, the messages that it held or dropped.</summary>
+        public void Release()
         {
-            words.Dequeue();
+            Remove();
+            Matched.ForEach(network.Inject);
         }
     }
 
-    private void Carry(NodeId from, NodeId to, Input input)
+    private sealed class Wire
     {
-        var arrival = clock.Now + Delay();
-        if (!parameters.Reorders)
-        {
-            arrival = Math.Max(arrival, _lastArrival[from.Value, to.Value]);
-            _lastArrival[from.Value, to.Value] = arrival;
-        }
-
-        if (sabotage == Sabotage.TermsAltered && input is Input.Peer(var message) && Chance(20))
-        {
-            var altered = message with { Term = new(Math.Max(1, message.Term.Value + random.Next(-1, 2))) };
-            trace.Add("altered", message: altered);
-            input = new Input.Peer(altered);
-        }
-
-        clock.After(arrival - clock.Now, () => deliver(to, input));
+        public Queue<(Letter Letter, ReadOnlyMemory<byte> Bytes, SimulatedTransport? Receiver, TimeSpan Arrival)> InTransit { get; } = [];
     }
-
-    private long Delay()
-    {
-        if (IsHealthy)
-        {
-            return random.NextInt64(1, HealthyDelayMax);
-        }
-
-        return random.NextInt64(1, Chance(parameters.LongDelayPermille) ? parameters.LongDelayMax : parameters.DelayMax);
-    }
-
-    private bool Chance(int permille) => !IsHealthy && random.Next(1000) < permille;
 }

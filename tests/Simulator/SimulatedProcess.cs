@@ -1,77 +1,109 @@
+using DistDb.Node.Database;
+using DistDb.Node.Replication;
+using DistDb.Node.Storage;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+
 namespace DistDb.Tests.Simulator;
 
-/// <summary>
-/// The threads and timers of a node between a start and a crash. Its actions and asynchronous methods continue after random delays, in an
-/// order that depends only on the seed. A pause of the node holds them back, and a crash ends them.
-/// </summary>
-internal sealed class SimulatedProcess : SynchronizationContext
+/// <summary>One process of a node: the real <see cref="ClusterNode"/>, with what its host would give it.</summary>
+internal sealed class SimulatedProcess(SimulatedMachine machine, SimulatedRuntime runtime) : IHostApplicationLifetime, ILogger<ClusterNode>
 {
-    /// <summary>The longest time until a thread that was woken runs.</summary>
-    private const long SwitchMax = 50;
+    /// <summary>As in <c>StatusReporter</c>.</summary>
+    private static readonly TimeSpan _reportInterval = TimeSpan.FromMilliseconds(250);
 
-    private readonly SimulatedNode _node;
-    private readonly VirtualClock _clock;
-    private readonly Random _random;
-    private readonly int _life;
-    private readonly Queue<Action> _held = new();
+    private ITimer? _reporter;
+    private int _requestCount;
 
-    public SimulatedProcess(SimulatedNode node, VirtualClock clock, Random random)
+    /// <summary>The node; null while it opens its files, and if that has failed.</summary>
+    public ClusterNode? Node { get; private set; }
+
+    /// <summary>The id of its node.</summary>
+    public int Id => machine.Id;
+
+    public SimulatedRuntime Runtime => runtime;
+
+    /// <summary>Whether it accepts requests.</summary>
+    public bool IsRunning => machine.Process == this;
+
+    /// <summary>Whether it was killed. Its threads still run until <see cref="EndAsync"/> has returned, but have no effect.</summary>
+    public bool IsKilled { get; set; }
+
+    /// <summary>Whether the node has asked its host to stop, because of an error or its removal.</summary>
+    public bool HasStoppedItself { get; private set; }
+
+    CancellationToken IHostApplicationLifetime.ApplicationStarted => default;
+
+    CancellationToken IHostApplicationLifetime.ApplicationStopping => default;
+
+    CancellationToken IHostApplicationLifetime.ApplicationStopped => default;
+
+    /// <summary>Opens the node's files, and starts it. For the errors, see <see cref="ClusterNode"/>.</summary>
+    public void Start(
+        NodeFolder folder,
+        ClusterSettings cluster,
+        ReplicationOptions options,
+        DatabaseOptions databases,
+        SimulatedTransport transport
+    )
     {
-        (_node, _clock, _random, _life) = (node, clock, random, node.Life);
-        Time = new(clock, After);
+        var node = Node = new(folder, cluster, options with { Runtime = runtime }, databases, transport, this, this);
+        _ = node.StartAsync(CancellationToken.None);
+        _reporter = runtime.Time.CreateTimer(_ => node.Report(default), null, _reportInterval, _reportInterval);
+        transport.IsListening = true;
     }
 
-    public VirtualTime Time { get; }
-
-    /// <summary>When its last pause ended; 0 if there was none.</summary>
-    public long ResumedAt { get; private set; }
-
-    public void After(long delay, Action action) => _clock.After(delay, () => Run(action));
-
-    /// <summary>Runs an action on another thread.</summary>
-    public void Soon(Action action) => After(_random.NextInt64(1, SwitchMax), action);
-
-    /// <summary>Runs a check when a task has completed. Unlike in a continuation, its exception ends the simulation.</summary>
-    public void When<T>(Func<Task<T>> start, Action<T> check) =>
-        Run(() =>
-        {
-            var task = start();
-            task.GetAwaiter().OnCompleted(() => After(0, () => check(task.Result)));
-        });
-
-    public override void Post(SendOrPostCallback d, object? state) => Soon(() => d(state));
-
-    public void Resume()
+    /// <summary>Runs a client's request.</summary>
+    /// <returns>Null if the process was killed, so that the client has no answer.</returns>
+    public async Task<T?> RequestAsync<T>(Func<ClusterNode, Task<T>> request)
+        where T : class
     {
-        ResumedAt = _clock.Now;
-        while (_held.TryDequeue(out var action))
-        {
-            After(0, action);
-        }
-    }
-
-    private void Run(Action action)
-    {
-        if (_node.Life != _life)
-        {
-            return;
-        }
-
-        if (!_node.IsUp)
-        {
-            _held.Enqueue(action);
-            return;
-        }
-
-        var outer = Current;
-        SetSynchronizationContext(this);
+        _requestCount++;
         try
         {
-            action();
+            var answer = await request(Node!);
+            return IsKilled ? null : answer;
         }
         finally
         {
-            SetSynchronizationContext(outer);
+            _requestCount--;
+        }
+    }
+
+    /// <summary>Stops the node, and closes its files. As in the real host, the requests end first.</summary>
+    public async Task EndAsync()
+    {
+        _reporter?.Dispose();
+        if (Node is { } node)
+        {
+            node.StopRequests();
+            await node.StopAsync(CancellationToken.None);
+            while (_requestCount > 0)
+            {
+                await Task.Delay(TimeSpan.FromMilliseconds(10), runtime.Time);
+            }
+
+            node.Dispose();
+        }
+    }
+
+    void IHostApplicationLifetime.StopApplication() => HasStoppedItself = true;
+
+    IDisposable? ILogger.BeginScope<TState>(TState state) => null;
+
+    bool ILogger.IsEnabled(LogLevel logLevel) => true;
+
+    void ILogger.Log<TState>(
+        LogLevel logLevel,
+        EventId eventId,
+        TState state,
+        Exception? exception,
+        Func<TState, Exception?, string> formatter
+    )
+    {
+        if (!IsKilled)
+        {
+            machine.Log(logLevel, eventId, formatter(state, exception), exception);
         }
     }
 }

@@ -1,626 +1,399 @@
+using DistDb.Node.Commands;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Integrity;
+using DistDb.Node.Replication.Writes;
+using DistDb.Tests.Simulator.Workloads;
+using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Simulator;
 
 /// <summary>
-/// Simulates a cluster whose behavior depends only on a seed. In the first phase, messages, links, machines and clocks fail. Then all
-/// nodes, or a majority with its links, are healed, and the cluster must recover: within a limited time, every node's write must reach all
-/// nodes, and every node's read must be confirmed. Finally, without requests, the cluster must remain stable. Safety is checked after every
-/// step (<see cref="SafetyChecker"/>).
+/// One random run of a cluster of real nodes (docs/testing.md). While clients work, the cluster goes through a few rounds of faults, and
+/// must recover after each. In the end, the clients' histories are checked, and the replicas must be identical.
 /// </summary>
 internal sealed class Simulation
 {
-    /// <summary>Number of fault types in <see cref="BreakSomething"/>.</summary>
-    public const int FaultKinds = 9;
+    /// <summary>The longest that a healthy cluster may need to repair and catch up with everything.</summary>
+    private static readonly TimeSpan _recoveryMax = TimeSpan.FromSeconds(90);
 
-    /// <summary>In every simulation whose seed is a multiple of this, content is damaged.</summary>
-    private const int DamagedContentEvery = 5;
+    private readonly SimulationOptions _options;
+    private readonly RandomCluster _cluster;
+    private readonly Nemesis _nemesis;
+    private readonly FileDamage _damage;
+    private readonly Workload[] _workloads;
 
-    /// <summary>From this seed on in every 10,000, <see cref="WritePathCount"/> simulations run the real write path.</summary>
-    public const int WritePathFrom = 5000;
-
-    /// <inheritdoc cref="WritePathFrom"/>
-    private const int WritePathCount = 2500;
-
-    /// <summary>From this seed on in every 10,000, <see cref="MembershipPolicyCount"/> simulations run the real membership rules.</summary>
-    public const int MembershipPolicyFrom = 3500;
-
-    /// <inheritdoc cref="MembershipPolicyFrom"/>
-    private const int MembershipPolicyCount = 1000;
-
-    /// <summary>From this seed up to <see cref="UpstreamsFrom"/> in every 10,000, logs sometimes have no room for entries.</summary>
-    public const int FullLogsFrom = 7500;
-
-    /// <summary>From this seed on in every 10,000, learners fetch entries from other nodes, and followers may notice disconnects.</summary>
-    public const int UpstreamsFrom = 8000;
-
-    /// <summary>From this seed on, nodes also write real log files. That is slower, and is not combined with a sabotage.</summary>
-    public const int LogFilesFrom = 1_000_000;
-
-    // The numbers of the requests in the final phase start here.
-    private const long FinalBase = 1_000_000_000;
-
-    private readonly int _seed;
-    private readonly Random _random;
-    private readonly SimulationParameters _parameters;
-
-    // The node whose disk reverts, if any.
-    private readonly NodeId? _reverting;
-    private readonly VirtualClock _clock = new();
-    private readonly Trace _trace;
-    private readonly SafetyChecker _checker;
-    private readonly WriteChecker _writes = new();
-    private readonly SimulatedNetwork _network;
-    private readonly List<SimulatedNode> _nodes = [];
-    private int _crashCount;
-    private int _wipeCount;
-    private long _asked;
-    private long _lastFinalRequest;
-    private bool _hasConverged;
-    private bool _hasMistake;
-
-    private Simulation(int seed, Sabotage sabotage, TextWriter? all)
+    private Simulation(SimulationOptions options, RandomCluster cluster)
     {
-        _seed = seed;
-        _random = new(seed);
-        _parameters = SimulationParameters.Draw(_random);
-        if (sabotage == Sabotage.DiskReverts)
+        (_options, _cluster, _nemesis) = (options, cluster, new(cluster));
+        _damage = new(cluster, _nemesis);
+        Workload[] all =
+        [
+            new ListWorkload(cluster),
+            new BankWorkload(cluster),
+            new LedgerWorkload(cluster),
+            new BulkWorkload(cluster),
+            new DatabaseWorkload(cluster),
+            new TokenWorkload(cluster),
+            new OperatorWorkload(cluster),
+        ];
+        _workloads = [.. Random.Shuffled(all).Take(Random.Next(2, all.Length + 1))];
+    }
+
+    private Random Random => _cluster.Random;
+
+    /// <summary>The longest that a bare majority may need to write each database. A known fault takes ten seconds.</summary>
+    private TimeSpan PauseMax => TimeSpan.FromSeconds(_options.HasKnownFaults ? 8 : 30);
+
+    /// <summary>Runs a seed. It does not throw.</summary>
+    public static async Task<SimulationResult> RunAsync(SimulationOptions options)
+    {
+        RandomCluster? cluster = null;
+        Exception? failure = null;
+        try
         {
-            _parameters = _parameters.ForRevertingDisks();
-            _reverting = new(_parameters.NodeCount - 1);
+            await EventLoop.RunAsync(options.Seed, async () =>
+            {
+                cluster = new(SimulationSettings.Draw(EventLoop.Current!.Random));
+                cluster.Timeline.IsDetailed = options.IsDetailed;
+                await new Simulation(options, cluster).RunAsync();
+                await cluster.DisposeAsync();
+            });
         }
-        else if (seed % 10_000 is >= WritePathFrom and < WritePathFrom + WritePathCount && sabotage == Sabotage.None)
+        catch (Exception e) when (cluster is not null)
         {
-            _parameters = _parameters.ForWritePath();
-        }
-        else if (seed % 10_000 is >= MembershipPolicyFrom and < MembershipPolicyFrom + MembershipPolicyCount)
-        {
-            _parameters = _parameters.ForMembershipPolicy();
-        }
-        else if (seed % 10_000 is >= FullLogsFrom and < UpstreamsFrom && sabotage == Sabotage.None)
-        {
-            _parameters = (seed % 2 == 0 ? _parameters : _parameters.ForUpstreams()) with { FillsLogs = true };
-        }
-        else if (seed % DamagedContentEvery == 0)
-        {
-            _parameters = _parameters.ForDamagedContent();
-        }
-        else if (seed % 10_000 >= UpstreamsFrom)
-        {
-            _parameters = _parameters.ForUpstreams() with { NoticesDisconnects = _random.Next(2) == 0 };
+            // The nodes are left as they are, because they may be unable to stop.
+            failure = e;
+            cluster.DeleteFiles();
         }
 
-        _trace = new(_clock, all);
-        all?.WriteLine(_parameters);
-        var initial = Membership.OfVoters(Enumerable.Range(0, _parameters.NodeCount).Select(i => new NodeId(i)));
-        _checker = new(_parameters.TotalCount, initial, _reverting);
-        _network = new(_parameters, _clock, _random, _trace, sabotage, (to, input) => _nodes[to.Value].Receive(input));
-        var world = new SimulatedWorld(_parameters, _clock, _random, _trace, _checker, _writes, _network, node => CrashForAWhile(node));
-        for (var i = 0; i < _parameters.TotalCount; i++)
+        return new(options, failure, cluster!.Timeline, cluster.Loop.Now, cluster.Counts);
+    }
+
+    private async Task RunAsync()
+    {
+        _cluster.Timeline.Add("run", $"{string.Join(", ", _workloads.Select(workload => workload.GetType().Name))}; {_cluster.Settings}");
+        await SetUpAsync();
+        using var stop = new CancellationTokenSource();
+        var clients = Task.WhenAll(_workloads.SelectMany(workload => workload.Start(stop.Token)).Select(FailFastAsync));
+        for (var count = Random.Next(1, 4); count > 0; count--)
         {
-            var known = i < _parameters.NodeCount ? initial : Membership.Empty;
-            _nodes.Add(
-                new(new(i), known, world, _nodes, OnElected, OnVulnerable, sabotage)
-                {
-                    LogFile = seed >= LogFilesFrom && sabotage == Sabotage.None ? new(new(i), _random) : null,
-                }
-            );
+            await Random.Pick(FaultsAsync, FaultsAsync, FaultsAsync, LagAsync, DamageAsync, JoinAsync, LeaveAsync)();
+            await RecoverAsync();
+        }
+
+        Announce("The clients stop.");
+        stop.Cancel();
+        await WithinAsync(clients, "all clients have their answers", _recoveryMax);
+        foreach (var workload in _workloads)
+        {
+            await WithinAsync(workload.CheckAsync(), $"{workload.GetType().Name} is checked", _recoveryMax);
+        }
+
+        await CompareReplicasAsync();
+        _cluster.ThrowIfAnyNodeFailed();
+    }
+
+    private async Task SetUpAsync()
+    {
+        await Task.WhenAll(_cluster.Members.Select(_cluster.StartAsync));
+        await _cluster.UntilAsync(IsHealthy, "the cluster is formed");
+        foreach (var database in RandomCluster.Databases)
+        {
+            await _cluster.PersistAsync(RandomCluster.Write(new CreateDatabaseOperation(database, IfNotExists: true)));
+            string[] schema = [.. FileDamage.Schema, .. _workloads.SelectMany(workload => workload.Schema)];
+            _cluster.SetUpAt = (await _cluster.PersistAsync(RandomCluster.Write(database, schema))).Index;
+        }
+
+        if (Random.Next(4) == 0)
+        {
+            await _cluster.StartAsync(_cluster.AddJoining(isReadReplica: true));
+            await RecoverAsync();
         }
     }
 
-    private NodeId AnyNode => new(_random.Next(_nodes.Count));
-
-    private SimulatedNode? Leader => _nodes.Where(n => n.Core?.Role == Role.Leader).MaxBy(n => n.Core!.Term.Value);
-
-    /// <summary>Runs the simulation of one seed.</summary>
-    /// <param name="seed">Determines everything.</param>
-    /// <param name="sabotage">The deliberate fault.</param>
-    /// <param name="trace">Receives every event, or null.</param>
-    /// <exception cref="SimulationFailedException">A guarantee of Raft was violated.</exception>
-    public static SimulationResult Run(int seed, Sabotage sabotage = Sabotage.None, TextWriter? trace = null)
+    /// <summary>Random faults, in some rounds with lost files on one node. Then a bare majority must work.</summary>
+    private async Task FaultsAsync()
     {
-        var simulation = new Simulation(seed, sabotage, trace);
+        Announce("A round of faults begins.");
+        var loser = Random.Next(3) == 0 ? Random.Pick(_cluster.Voters) : null;
+        await CauseFaultsAsync();
+        if (loser is not null)
+        {
+            await LoseFilesAsync(loser);
+            await CauseFaultsAsync();
+        }
+
+        await RequireProgressAsync(excluded: loser);
+    }
+
+    /// <summary>A node misses many writes. When it returns, the cluster needs it, because the others have faults in turn.</summary>
+    private async Task LagAsync()
+    {
+        Announce("A round with a lagging node begins.");
+        var voters = Random.Shuffled(_cluster.Voters);
+        voters[0].Kill();
+        await _cluster.PauseAsync(6);
+        foreach (var restarted in voters.Skip(1).Where(_ => Random.Next(2) == 0))
+        {
+            restarted.Kill();
+        }
+
+        var fate = voters.Length > 2 ? Random.Next(4) : -1;
+        if (fate == 0)
+        {
+            await TemptLaggingAsync(voters);
+            return;
+        }
+
+        var excluded = fate == 1 ? voters[1] : null;
+        await (excluded is null ? Task.CompletedTask : LoseFilesAsync(excluded));
+        if (Random.Next(2) == 0)
+        {
+            await _nemesis.HealAsync(voters);
+            await _cluster.PauseAsync(0.5);
+        }
+
+        await RequireProgressAsync(excluded, needed: voters[0]);
+    }
+
+    /// <summary>The first voter lags, and must not copy a value that is changed on the second. An operator ends the tie that results.</summary>
+    private async Task TemptLaggingAsync(SimulatedMachine[] voters)
+    {
+        var database = Random.Pick(RandomCluster.Databases);
+        await _nemesis.HealAsync(voters[1..]);
+        await _cluster.PauseAsync(1);
+        await _damage.ChangeValueAsync(voters[1], database);
+
+        // It is a known fault that the value is copied while the third node is not connected.
+        if (_options.HasKnownFaults)
+        {
+            voters[2].Kill();
+        }
+
+        await _nemesis.HealAsync(_options.HasKnownFaults ? voters[..2] : voters[1..]);
+        await _cluster.Loop.DelayAsync(TimeSpan.FromSeconds(2));
+        await _nemesis.HealAsync(voters);
+        await _cluster.PauseAsync(6);
+        await _damage.LoseAsync(voters[1], database);
+    }
+
+    /// <summary>Nodes lose or change files, each that of another database. So each database keeps a majority of good copies.</summary>
+    private async Task DamageAsync()
+    {
+        Announce("A round with damaged files begins.");
+        var countMax =
+            _cluster.Voters.Count == 2 ? 1
+            : _options.HasKnownFaults ? 3
+            : 2;
+        var victims = Random.Shuffled(_cluster.Voters).Zip(Random.Shuffled(RandomCluster.Databases)).Take(Random.Next(1, countMax + 1));
+        var mayChange = _cluster.Voters.Count > 2;
+        foreach (var (machine, database) in victims)
+        {
+            // Two voters cannot tell whose value is the right one. Changes on two nodes are a known fault.
+            var changes = mayChange && Random.Next(3) > 0;
+            mayChange &= !changes || _options.HasKnownFaults;
+            await (changes ? _damage.ChangeAsync(machine, database) : _damage.LoseAsync(machine, database));
+        }
+    }
+
+    private async Task JoinAsync()
+    {
+        var machine = _cluster.AddJoining(isReadReplica: Random.Next(3) == 0);
+        Announce($"Node {machine.Id} joins.");
+        _cluster.Count("join");
+        await _cluster.StartAsync(machine);
+        await CauseFaultsAsync();
+    }
+
+    /// <summary>A node is removed during faults. The operator repeats the request until it has succeeded.</summary>
+    private async Task LeaveAsync()
+    {
+        if (_cluster.Voters.Count < 3)
+        {
+            await JoinAsync();
+            return;
+        }
+
+        var machine = _nemesis.DrawVictim();
+        Announce($"Node {machine.Id} is removed.");
+        _cluster.Count("removal");
+        _cluster.LoseOutbox(machine);
+        _cluster.MayStop.Add(machine.Id);
+        var removal = FailFastAsync(RemoveAsync());
+        await CauseFaultsAsync();
+        await _nemesis.HealAsync(_cluster.Members);
+        await WithinAsync(removal, $"node {machine.Id} is removed", _recoveryMax);
+        _cluster.Remove(machine);
+        await machine.StopAsync(drains: false);
+
+        async Task RemoveAsync()
+        {
+            while (!_cluster.Running.Any(node => node.Role == Role.Leader && node.Membership.Find(new(machine.Id)) is null))
+            {
+                var process = await _cluster.DrawProcessAsync();
+                var result = await process.RequestAsync(async node => Tuple.Create(await RemoveAsync(node)));
+                FailureCode[] expected = [FailureCode.Conflict, FailureCode.NoSuchNode];
+                _cluster.Judge(process, $"remove node {machine.Id}", result?.Item1, expected);
+                await _cluster.PauseAsync(1);
+            }
+
+            async Task<Failure?> RemoveAsync(Node.Replication.ClusterNode node)
+            {
+                // The master must hand over its role first.
+                var successor = _cluster.Voters.First(voter => voter != machine).Id;
+                return node.Master.Value == machine.Id
+                    ? (await node.Writes.SubmitAsync(new PromoteOperation(successor), Caller.Node, default) as WriteResult.NotDone)?.Failure
+                    : await node.RemoveMemberAsync(new(machine.Id), Caller.Node, default);
+            }
+        }
+    }
+
+    private async Task CauseFaultsAsync()
+    {
+        for (var count = Random.Next(1, 10); count > 0; count--)
+        {
+            await _cluster.PauseAsync(Random.Pick(0.05, 0.5, 2));
+            await _nemesis.StepAsync();
+            _cluster.ThrowIfAnyNodeFailed();
+        }
+    }
+
+    private async Task LoseFilesAsync(SimulatedMachine machine)
+    {
+        // With two voters, the other one alone cannot add a node that has lost its log.
+        await (
+            Random.Next(3) switch
+            {
+                0 when _cluster.Voters.Count > 2 => _damage.LoseFolderAsync(machine),
+                1 => _damage.LoseDatabasesAsync(machine),
+                _ => _damage.LoseAsync(machine, Random.Pick(RandomCluster.Databases)),
+            }
+        );
+        await _nemesis.HealAsync([machine]);
+    }
+
+    /// <summary>Heals a bare majority, breaks the other voters, and requires a write to each database.</summary>
+    /// <param name="excluded">A node that has lost files, and therefore does not count.</param>
+    /// <param name="needed">A node that must be part of the majority.</param>
+    private async Task RequireProgressAsync(SimulatedMachine? excluded, SimulatedMachine? needed = null)
+    {
+        var voters = Random
+            .Shuffled(_cluster.Voters)
+            .OrderBy(machine => machine == excluded)
+            .ThenBy(machine => machine != needed)
+            .ToArray();
+        var majority = voters[..Quorum.Size(voters.Length)];
+        Announce($"Nodes {string.Join(", ", majority.Select(machine => machine.Id))} must work without the others.");
+        foreach (var machine in voters.Except(majority))
+        {
+            _nemesis.Break(machine);
+        }
+
+        await _nemesis.HealAsync(majority);
+        await WithinAsync(WriteAllAsync(majority.Contains), "a bare majority has written each database", PauseMax);
+        _cluster.Count("progress with a bare majority");
+    }
+
+    /// <summary>Ends all faults, and waits until each node is ready, has the right data, and writes.</summary>
+    private async Task RecoverAsync()
+    {
+        Announce("All nodes must recover.");
+        await _nemesis.HealAsync(_cluster.Members);
+        await WithinAsync(RepairAsync(), "all nodes have recovered", _recoveryMax);
+
+        async Task RepairAsync()
+        {
+            await WriteAllAsync(_ => true);
+            while (!IsHealthy() || !await HasSoundCanariesAsync())
+            {
+                await _cluster.PauseAsync(1);
+
+                // Without scheduled comparisons, a changed value is found only if an operator looks for it.
+                if (IsHealthy() && _cluster.Settings.Replication.Maintenance.VerifyInterval == TimeSpan.Zero)
+                {
+                    await (await _cluster.DrawProcessAsync()).RequestAsync(node => node.VerifyAsync(repairs: true, Caller.Node, default));
+                }
+            }
+        }
+    }
+
+    private async Task WriteAllAsync(Func<SimulatedMachine, bool> isWanted)
+    {
+        await Task.WhenAll(RandomCluster.Databases.Select(WriteAsync));
+
+        async Task WriteAsync(string database)
+        {
+            var write = RandomCluster.Write(database, FileDamage.Touch);
+            while (await _cluster.WriteAsync(await _cluster.DrawProcessAsync(isWanted), write) is not WriteResult.Done)
+            {
+                await _cluster.PauseAsync(0.2);
+            }
+        }
+    }
+
+    private bool IsHealthy() =>
+        _cluster.Members.All(machine =>
+            machine.Node is { IsReady: true, Repair: null } node
+            && node.Membership.Members.Count == _cluster.Members.Count
+            && node.Membership.Members.All(member => member.LogId != 0)
+            && node.Membership.Voters.Select(voter => voter.Value).Order().SequenceEqual(_cluster.Voters.Select(voter => voter.Id))
+        );
+
+    private async Task<bool> HasSoundCanariesAsync()
+    {
+        foreach (var (machine, database) in _cluster.Members.SelectMany(machine => RandomCluster.Databases.Select(name => (machine, name))))
+        {
+            var found = await _cluster.QueryAsync(machine.Process!, database, FileDamage.Look, new(IsStrong: true));
+            if (found is not { Rows.Rows: [[{ Text: FileDamage.Note }]] })
+            {
+                _cluster.Timeline.Add("check", $"Node {machine.Id} has {(found is null ? "no" : "a wrong")} canary in {database}.");
+                return false;
+            }
+        }
+
+        return true;
+    }
+
+    /// <summary>Compares the files themselves, and then has the cluster compare them.</summary>
+    private async Task CompareReplicasAsync()
+    {
+        await _cluster.UntilAsync(() => IsHealthy() && _cluster.IsSettled(), "all nodes agree");
+        var index = _cluster.Running.First().AcknowledgedIndex;
+        await _cluster.UntilAsync(() => _cluster.Running.All(node => node.AppliedIndex >= index), "all nodes have applied the log");
+        foreach (var database in RandomCluster.Databases)
+        {
+            var copies = _cluster.Running.Select(node => _cluster.CopyDatabase(node, database)).ToList();
+            if (copies.Select(copy => (ContentHash.Of(copy), ContentHash.OfChanges(copy))).Distinct().Count() > 1)
+            {
+                throw new FindingException($"The replicas of {database} differ.");
+            }
+        }
+
+        var answer = await _cluster.Running.First().VerifyAsync(repairs: false, Caller.Node, default);
+        if (answer is not VerifyAnswer.Done { Result.Outcome: VerificationOutcome.Equal })
+        {
+            throw new FindingException($"The last verification has ended with {answer}.");
+        }
+    }
+
+    private void Announce(string text) => _cluster.Timeline.Add("run", text);
+
+    private async Task WithinAsync(Task work, string what, TimeSpan limit)
+    {
+        await _cluster.UntilAsync(() => work.IsCompleted, what, limit);
+        await work;
+    }
+
+    /// <summary>Ends the run as soon as some work fails, so that the timeline ends with its cause.</summary>
+    private async Task FailFastAsync(Task work)
+    {
         try
         {
-            return simulation.Run();
+            await work;
         }
         catch (Exception e)
         {
-            throw new SimulationFailedException(seed, simulation._clock.Step, simulation._trace, e);
-        }
-        finally
-        {
-            simulation._nodes.ForEach(n => n.LogFile?.Dispose());
+            _cluster.Loop.Fail(e);
         }
     }
-
-    private SimulationResult Run()
-    {
-        _nodes.ForEach(n => n.Start());
-        var end = _parameters.FaultyTime;
-        PlanClient(end);
-        PlanFault(end);
-        if (_parameters.ChangesMembers)
-        {
-            PlanWish(end);
-        }
-
-        RunUntil(() => _clock.Now >= end);
-        var healed = Heal();
-        if (healed is not null)
-        {
-            Converge(healed);
-            _writes.OnConverged();
-            StayQuiet(healed);
-        }
-
-        return new(
-            _seed,
-            _parameters.NodeCount,
-            _clock.Step,
-            _trace.Hash,
-            _checker.LeaderCount,
-            _checker.Committed.Value,
-            _checker.ReadCount,
-            _crashCount,
-            _checker.ReplacedCount,
-            _nodes.Sum(n => n.SnapshotCount),
-            _checker.ChangeCount,
-            _wipeCount,
-            _checker.ConflictCount,
-            _nodes.Sum(n => n.Integrity.DamageCount),
-            healed is null ? 1 : 0,
-            _writes.AcknowledgedCount,
-            _writes.SubmittedCount
-        );
-    }
-
-    private void RunUntil(Func<bool> done)
-    {
-        while (!done())
-        {
-            _clock.RunNext();
-        }
-    }
-
-    private long Around(long mean) => _random.NextInt64(1, 2 * mean);
-
-    private void PlanClient(long end) => _clock.After(Around(_parameters.ClientInterval), () =>
-        {
-            if (_clock.Now < end)
-            {
-                AskAnything();
-                PlanClient(end);
-            }
-        });
-
-    private void AskAnything()
-    {
-        var asked = ++_asked;
-        var node = _nodes[_random.Next(_nodes.Count)];
-        node.Receive(_random.Next(3) == 0 ? new Input.Read(asked) : new Input.Write(asked, IsForwarded: false));
-    }
-
-    private void PlanFault(long end) => _clock.After(Around(_parameters.FaultInterval), () =>
-        {
-            if (_clock.Now < end)
-            {
-                BreakSomething();
-                PlanFault(end);
-            }
-        });
-
-    private void PlanWish(long end) => _clock.After(Around(_parameters.RequestInterval), () =>
-        {
-            if (_clock.Now < end)
-            {
-                WishSomething();
-                PlanWish(end);
-            }
-        });
-
-    private void WishSomething()
-    {
-        if (Leader is { } leader)
-        {
-            var node = AnyNode;
-            var what =
-                leader.Membership.Find(node) is null ? RequestedMembershipChange.Kind.Add
-                : _random.Next(3) == 0 ? RequestedMembershipChange.Kind.Demote
-                : RequestedMembershipChange.Kind.Remove;
-            leader.Receive(new Input.Change(new(what, node)));
-        }
-    }
-
-    private void BreakSomething()
-    {
-        // Often choose the leader, whose failure has the greatest effect.
-        var victim = _random.Next(2) == 0 && Leader is { } leader ? leader : _nodes[_random.Next(_nodes.Count)];
-        if (_parameters.FillsLogs)
-        {
-            var node = _nodes[AnyNode.Value];
-            node.FullUntil = Math.Min(_parameters.FaultyTime, _clock.Now + Around(2 * _parameters.ElectionTimeoutMax));
-            _trace.Add("is full until", node.Id, number: node.FullUntil);
-        }
-
-        switch (_random.Next(3) == 0 ? _parameters.FavouriteFault : _random.Next(FaultKinds))
-        {
-            case 0 or 1:
-                CrashForAWhile(victim);
-                break;
-            case 2 when _random.Next(4) == 0:
-                _nodes.ForEach(n => CrashForAWhile(n));
-                break;
-            case 2:
-                PauseForAWhile(victim);
-                break;
-            case 3:
-                Split();
-                break;
-            case 4:
-                Isolate(victim.Id, hears: _random.Next(3) == 0, speaks: _random.Next(3) == 0);
-                break;
-            case 5:
-                var (from, to) = (AnyNode, AnyNode);
-                _trace.Add("cuts to", from, number: to.Value);
-                _network.Cut(from, to, isCut: true);
-                break;
-            case 6:
-                _trace.Add("links healed");
-                _network.CutNone();
-                break;
-            case 7:
-                victim.Receive(new Input.Transfer(AnyNode));
-                break;
-            default:
-                if (_parameters.ChangesMembers)
-                {
-                    CrashForAWhile(victim, losesDisk: true);
-                }
-
-                break;
-        }
-    }
-
-    private void OnElected(SimulatedNode leader)
-    {
-        if (_parameters.ChangesMembers && _random.Next(4) == 0)
-        {
-            WishSomething();
-        }
-
-        if (_network.IsHealthy || _random.Next(100) >= _parameters.LeaderStruckPercent)
-        {
-            return;
-        }
-
-        Strike(leader, _parameters.LeaderLifeMax, () =>
-        {
-            if (_random.Next(3) == 0)
-            {
-                Isolate(leader.Id, hears: false, speaks: false);
-            }
-            else
-            {
-                CrashForAWhile(leader);
-            }
-        });
-    }
-
-    /// <summary>Called when a node has started an operation that a crash must not leave incomplete.</summary>
-    private void OnVulnerable(SimulatedNode node)
-    {
-        if (!_network.IsHealthy && _random.Next(100) < _parameters.VoteStruckPercent)
-        {
-            Strike(node, _parameters.DiskDelayMax, () => CrashForAWhile(node));
-        }
-    }
-
-    /// <summary>Schedules a fault for a node, unless it crashes or the cluster is healed first.</summary>
-    private void Strike(SimulatedNode node, long delayMax, Action action)
-    {
-        var life = node.Life;
-        _clock.After(_random.NextInt64(1, delayMax), () =>
-        {
-            if (!_network.IsHealthy && node.Life == life)
-            {
-                action();
-            }
-        });
-    }
-
-    private void CrashForAWhile(SimulatedNode node, bool losesDisk = false)
-    {
-        if (node.Core is null)
-        {
-            return;
-        }
-
-        _crashCount++;
-        node.Crash();
-        if (node.Id == _reverting)
-        {
-            node.Revert();
-        }
-
-        if (losesDisk && CanDoWithout(node))
-        {
-            _wipeCount++;
-            var isMistaken = !_hasMistake && MayMistakeItself(node);
-            _hasMistake |= isMistaken;
-            node.Wipe(isMistaken);
-        }
-
-        _clock.After(Around(_random.Next(3) == 0 ? _parameters.ElectionTimeoutMax * 2 : 2 * VirtualClock.Tick), () =>
-        {
-            if (node.Core is null && !_network.IsHealthy)
-            {
-                node.Start();
-            }
-        });
-    }
-
-    /// <summary>
-    /// Whether a node may wrongly assume that its cluster is new. This is harmless for a single node if all others have permanently
-    /// recorded the identity of its lost log, because they then ignore its votes. Several such nodes, or a single one without others, would
-    /// create a second cluster.
-    /// </summary>
-    private bool MayMistakeItself(SimulatedNode node) =>
-        _parameters.NodeCount > 1
-        && node.IsFounder
-        && _checker.Membership.Find(node.Id) is { LogId: not 0 }
-        && _nodes.TrueForAll(n => n == node || n.Membership.Members.Count == 0 || n.Membership.Equals(_checker.Membership));
-
-    /// <summary>
-    /// Whether a node may lose its votes and confirmations: the others must be a majority in every configuration that a node may use.
-    /// </summary>
-    private bool CanDoWithout(SimulatedNode node) => CanDecide([.. _nodes.Where(n => n != node)], _nodes);
-
-    /// <summary>
-    /// Whether the nodes are a majority in every configuration that the others know, because any of these may finally apply.
-    /// </summary>
-    private bool CanDecide(List<SimulatedNode> some, IEnumerable<SimulatedNode> others) =>
-        others
-            .Select(n => n.Membership)
-            .Append(_checker.Membership)
-            .Where(m => m.Members.Count > 0)
-            .Distinct()
-            .All(m => some.Count(n => SafetyChecker.IsSound(n, m)) > m.Voters.Count() / 2);
-
-    private void PauseForAWhile(SimulatedNode node)
-    {
-        if (node.IsUp)
-        {
-            node.Pause();
-            _clock.After(Around(_parameters.ElectionTimeoutMax), node.Resume);
-        }
-    }
-
-    private void Split()
-    {
-        var sides = _nodes.Select(_ => _random.Next(2)).ToArray();
-        _trace.Add("splits into " + string.Join("", sides));
-        foreach (var from in _nodes)
-        {
-            foreach (var to in _nodes)
-            {
-                _network.Cut(from.Id, to.Id, isCut: sides[from.Id.Value] != sides[to.Id.Value]);
-            }
-        }
-    }
-
-    private void Isolate(NodeId node, bool hears, bool speaks)
-    {
-        _trace.Add($"isolated, hears {hears}, speaks {speaks}", node);
-        foreach (var other in _nodes.Where(n => n.Id != node))
-        {
-            _network.Cut(other.Id, node, isCut: !hears);
-            _network.Cut(node, other.Id, isCut: !speaks);
-        }
-    }
-
-    /// <summary>
-    /// Heals all nodes or a majority. The others stay down or isolated in one or both directions. Returns the healed nodes, or null if even
-    /// all nodes are not enough: the cluster removed a voter just after another one had lost its disk, before any node had noticed.
-    /// </summary>
-    private List<SimulatedNode>? Heal()
-    {
-        var majority = (_nodes.Count / 2) + 1;
-        var count = _reverting is not null || _random.Next(2) == 0 ? _nodes.Count : _random.Next(majority, _nodes.Count + 1);
-        var order = _nodes.ToArray();
-        _random.Shuffle(order);
-
-        // Messages from these nodes may still be in transit.
-        var newest = _nodes.MaxBy(n => (n.Disk.TermAt(n.Disk.LastIndex).Value, n.Disk.LastIndex.Value))!;
-        List<SimulatedNode> heard = [newest, .. _nodes.Where(n => n.Core?.Role == Role.Leader)];
-        while (
-            count < _nodes.Count
-            && !(CanDecide([.. order.Take(count)], [.. heard, .. order.Take(count)]) && HaveGoodContent([.. order.Take(count)]))
-        )
-        {
-            count++;
-        }
-
-        var healed = order.Take(count).OrderBy(n => n.Id).ToList();
-        if (!CanDecide(healed, [.. heard, .. healed]))
-        {
-            foreach (var node in _nodes)
-            {
-                _trace.Add(
-                    $"is stuck, up to {node.Disk.LastIndex} with members {node.Membership}, sound "
-                        + $"{SafetyChecker.IsSound(node, node.Membership)}",
-                    node.Id
-                );
-            }
-
-            return null;
-        }
-
-        if (!HaveGoodContent(healed))
-        {
-            healed.FindAll(n => !n.Integrity.IsContentGood).ForEach(n => n.Integrity.Restore());
-        }
-
-        _trace.Add("healed " + string.Join(' ', healed.Select(n => n.Id)));
-        _network.IsHealthy = true;
-        _network.CutNone();
-        foreach (var node in _nodes)
-        {
-            node.Resume();
-            if (healed.Contains(node))
-            {
-                if (node.Core is null)
-                {
-                    node.Start();
-                }
-            }
-            else if (node.Core is not null && _random.Next(3) == 0)
-            {
-                node.Crash();
-            }
-            else
-            {
-                var hears = _random.Next(3) == 0;
-                Isolate(node.Id, hears, speaks: !hears && _random.Next(2) == 0);
-            }
-        }
-
-        return healed;
-    }
-
-    /// <summary>
-    /// Whether the nodes can find and replace damage: a majority of all nodes has good content and does not need a snapshot, or there is
-    /// just a majority, without damage (<see cref="ReplicaHealth.MayBeCopied"/>).
-    /// </summary>
-    private bool HaveGoodContent(List<SimulatedNode> nodes)
-    {
-        if (!_parameters.VerifiesContent)
-        {
-            return true;
-        }
-
-        var start = _nodes.Max(n => n.Disk.BaseIndex);
-        var good = nodes.Where(n => n.Integrity.IsContentGood).ToList();
-        var complete = good.Count(n => _checker.HasCommitted(n, start));
-        var majority = (_nodes.Count / 2) + 1;
-        return complete >= majority || (nodes.Count == majority && good.Count == majority && complete > 0);
-    }
-
-    /// <summary>Each healed node repeats one write and one read until they succeed. All nodes must receive all writes.</summary>
-    private void Converge(List<SimulatedNode> healed)
-    {
-        // After this time, no message from the faulty phase is in transit.
-        var calm = _clock.Now + _parameters.LongDelayMax + (3 * _parameters.ElectionTimeoutMax);
-
-        // With the smallest pipeline limit, a follower receives one entry per round trip.
-        var catchUp = _nodes.Max(n => n.Disk.LastIndex.Value) * 2 * VirtualClock.Tick;
-        var deadline = calm + (40 * _parameters.ElectionTimeoutMax) + catchUp;
-        PlanFinalRequests(healed);
-        var nextLook = _clock.Now;
-        RunUntil(() =>
-        {
-            if (_clock.Now < nextLook)
-            {
-                return false;
-            }
-
-            nextLook = _clock.Now + VirtualClock.Tick;
-            if (_clock.Now > deadline)
-            {
-                throw new SafetyViolationException(
-                    "Progress",
-                    "a healed majority did not get all its writes and reads done; " + Describe(healed)
-                );
-            }
-
-            _hasConverged = _clock.Now > calm && HaveConverged(healed);
-            return _hasConverged;
-        });
-    }
-
-    private void PlanFinalRequests(List<SimulatedNode> healed) => _clock.After(_parameters.ElectionTimeoutMax / 2, () =>
-        {
-            var members = MembersOf(healed);
-            foreach (var node in members.Where(n => !n.Database.Commands.Contains(FinalWrite(n))))
-            {
-                node.Receive(new Input.Write(FinalWrite(node), IsForwarded: false));
-                _lastFinalRequest = _clock.Now;
-            }
-
-            foreach (var node in members.Where(n => !n.ReadsDone.Any(r => r > FinalBase)))
-            {
-                node.Receive(new Input.Read(FinalBase + ++_asked));
-            }
-
-            if (!_hasConverged)
-            {
-                PlanFinalRequests(healed);
-            }
-        });
-
-    private static long FinalWrite(SimulatedNode node) => FinalBase + node.Id.Value;
-
-    private static bool IsServed(SimulatedNode node) =>
-        node.Database.Commands.Contains(FinalWrite(node)) && node.ReadsDone.Any(r => r > FinalBase);
-
-    /// <summary>The nodes that are members according to the leader and have no conflicting log.</summary>
-    private List<SimulatedNode> MembersOf(List<SimulatedNode> nodes)
-    {
-        var membership = nodes.Where(n => n.Core?.Role == Role.Leader).MaxBy(n => n.Core!.Term.Value)?.Membership ?? _checker.Membership;
-        return [.. nodes.Where(n => n.Core is not null && membership.Find(n.Id) is not null)];
-    }
-
-    private bool HaveConverged(List<SimulatedNode> healed)
-    {
-        var members = MembersOf(healed);
-        return (_reverting is null || members.Count > _nodes.Count / 2)
-            && members.TrueForAll(n => IsServed(n) && !n.HasPendingWrites && n.WritePath is not { Offline.IsEmpty: false })
-            && !_nodes.Exists(n => n.WritePath is { IsBusy: true })
-            && members.TrueForAll(n => members.TrueForAll(o => n.Database.Commands.Contains(FinalWrite(o))))
-            // A repeated request may still be in transit.
-            && _clock.Now > _lastFinalRequest + (3 * VirtualClock.Tick)
-            && members.TrueForAll(n => n.Applied == members[0].Applied && n.Database.State == members[0].Database.State)
-            && members.TrueForAll(n => n.Core!.LastIndex == n.Applied && n.Disk.LastIndex == n.Applied)
-            && (
-                !_parameters.ChangesMembers
-                || members.TrueForAll(n => n.Membership.Find(n.Id) is { IsVoter: true, LogId: var logId } && logId == n.LogId)
-            );
-    }
-
-    /// <summary>Checks that an idle cluster keeps its leader, writes nothing and sends only heartbeats.</summary>
-    private void StayQuiet(List<SimulatedNode> healed)
-    {
-        var members = MembersOf(healed);
-        var term = members[0].Core!.Term;
-        var applied = members[0].Applied;
-        var sent = _network.SentCount;
-        var time = 4 * _parameters.ElectionTimeoutMax;
-        var end = _clock.Now + time;
-        RunUntil(() => _clock.Now >= end);
-        if (!members.TrueForAll(n => n.Core!.Term == term && n.Core.LastIndex == applied && n.Core.Leader is not null))
-        {
-            throw new SafetyViolationException("Stability", $"was in term {term} with {applied} entries, now " + Describe(healed));
-        }
-
-        // Allow heartbeats with their responses, and pre-votes with responses from nodes that are isolated or do not know about their
-        // removal.
-        var rounds = (time / SimulationParameters.TickLengthMin / _parameters.Options.HeartbeatTicks) + 2;
-        var pairs = _nodes.Count - 1 + (_nodes.Count - members.Count) * _nodes.Count;
-        if (_network.SentCount - sent > 2 * rounds * pairs)
-        {
-            throw new SafetyViolationException("Stability", $"{_network.SentCount - sent} messages in {rounds} heartbeats");
-        }
-    }
-
-    private static string Describe(List<SimulatedNode> nodes) =>
-        string.Join(
-            "; ",
-            nodes.Select(n =>
-                n.Core is null
-                    ? $"n{n.Id} is down"
-                    : $"n{n.Id} {n.Core.Role} of {n.Core.Leader} in term {n.Core.Term}, "
-                        + $"last {n.Core.LastIndex}, commit {n.Core.CommitIndex}, applied {n.Applied}, members {n.Membership}"
-            )
-        );
 }

@@ -1,45 +1,25 @@
 namespace DistDb.Tests.Simulator;
 
-/// <summary>Statistics of a successful simulation.</summary>
+/// <summary>The outcome of a <see cref="Simulation"/>.</summary>
+/// <param name="Options">What was run.</param>
+/// <param name="Failure">Why it has failed; null if it has passed.</param>
+/// <param name="Timeline">What has happened.</param>
+/// <param name="Duration">The virtual time that it took.</param>
+/// <param name="Counts">How often each kind of request, fault and recovery has occurred.</param>
 internal sealed record SimulationResult(
-    int Seed,
-    int NodeCount,
-    long StepCount,
-    ulong TraceHash,
-    int LeaderCount,
-    long CommittedCount,
-    int ReadCount,
-    int CrashCount,
-    int ReplacedCount,
-    int SnapshotCount,
-    int ChangeCount,
-    int WipeCount,
-    int ConflictCount,
-    int DamageCount,
-    int StuckCount,
-    int AcknowledgedCount,
-    int SubmittedCount
+    SimulationOptions Options,
+    Exception? Failure,
+    Timeline Timeline,
+    TimeSpan Duration,
+    IReadOnlyDictionary<string, int> Counts
 )
 {
-    /// <summary>Adds the statistics of two simulations. The sum has no seed and trace.</summary>
-    public static SimulationResult operator +(SimulationResult left, SimulationResult right) =>
-        new(
-            0,
-            left.NodeCount + right.NodeCount,
-            left.StepCount + right.StepCount,
-            0,
-            left.LeaderCount + right.LeaderCount,
-            left.CommittedCount + right.CommittedCount,
-            left.ReadCount + right.ReadCount,
-            left.CrashCount + right.CrashCount,
-            left.ReplacedCount + right.ReplacedCount,
-            left.SnapshotCount + right.SnapshotCount,
-            left.ChangeCount + right.ChangeCount,
-            left.WipeCount + right.WipeCount,
-            left.ConflictCount + right.ConflictCount,
-            left.DamageCount + right.DamageCount,
-            left.StuckCount + right.StuckCount,
-            left.AcknowledgedCount + right.AcknowledgedCount,
-            left.SubmittedCount + right.SubmittedCount
-        );
+    /// <summary>The failure, the end of the timeline, and the command that repeats the run.</summary>
+    public string DescribeFailure(int lineCount = 40) =>
+        $"Seed {Options.Seed} has failed: {(Failure is FindingException or TimeoutException ? Failure.Message : Failure)}\n\n"
+        + string.Join('\n', Timeline.Lines.TakeLast(lineCount))
+        + $"\n\nTo repeat it and see the whole timeline: {Options.Command}";
 }
+
+/// <summary>A simulated cluster has broken a promise.</summary>
+internal sealed class FindingException(string message) : Exception(message);

@@ -1,3 +1,5 @@
+using DistDb.Node.Disk;
+
 namespace DistDb.Tests.Support;
 
 /// <summary>SQLite's calls to a file that can fail.</summary>
@@ -30,13 +32,14 @@ internal sealed class DiskFault : IDisposable
     private readonly Func<string, FaultyCall, bool> _which;
     private readonly int _code;
     private readonly Dictionary<string, byte[]> _synced = [];
-    private readonly ManualResetEventSlim _ended = new();
+    private readonly TaskCompletionSource _ended;
     private int _passes;
     private int _heldCount;
 
     private DiskFault(string pathPrefix, Func<string, FaultyCall, bool> which, int code, int passes)
     {
         _pathPrefix = pathPrefix;
+        _ended = DiskAccount.RuntimeOf(pathPrefix).NewCompletion();
         _which = which;
         _code = code;
         _passes = passes;
@@ -72,6 +75,9 @@ internal sealed class DiskFault : IDisposable
     public static DiskFault Hold(string pathPrefix, FaultyCall call, string suffix = "") =>
         Begin(pathPrefix, call, suffix, code: 0, passes: 0, holds: true);
 
+    /// <summary>Whether a fault may apply to a file.</summary>
+    public static bool IsArmedFor(string path) => _armed.Any(fault => path.StartsWith(fault._pathPrefix, StringComparison.Ordinal));
+
     /// <summary>Returns the error code for a call, or 0. Blocks as long as the call is blocked.</summary>
     public static int Of(string path, FaultyCall call)
     {
@@ -88,7 +94,7 @@ internal sealed class DiskFault : IDisposable
         foreach (var fault in holding)
         {
             Interlocked.Increment(ref fault._heldCount);
-            fault._ended.Wait();
+            DiskAccount.RuntimeOf(path).Wait(fault._ended.Task);
         }
 
         return 0;
@@ -121,7 +127,7 @@ internal sealed class DiskFault : IDisposable
             _armed = [.. _armed.Where(f => f != this)];
         }
 
-        _ended.Set();
+        _ended.TrySetResult();
     }
 
     private static DiskFault Begin(string pathPrefix, FaultyCall call, string suffix, int code, int passes, bool holds)

@@ -7,7 +7,7 @@ namespace DistDb.Tests.Support;
 internal static class TestEnvironment
 {
     /// <summary>The variables that are meant for tests (docs/testing.md).</summary>
-    private static readonly string[] _kept = ["DISTDB_APPLY_DELAY", "DISTDB_PORTABLE", "DISTDB_TEST_SEED"];
+    private static readonly string[] _kept = ["DISTDB_PORTABLE", "DISTDB_TEST_SEED"];
 
     /// <summary>
     /// Configures SQLite as the program does at its start. The allocator that enforces limits can only be installed before SQLite's first

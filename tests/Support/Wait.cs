@@ -1,9 +1,9 @@
-using System.Diagnostics;
+using DistDb.Tests.Simulator;
 using FluentAssertions.Execution;
 
 namespace DistDb.Tests.Support;
 
-/// <summary>Waits for what happens in the background, with a deadline.</summary>
+/// <summary>Waits for what happens in the background, with a deadline. In a simulation, the time is virtual.</summary>
 internal static class Wait
 {
     /// <summary>Longer than any operation takes, even on a busy machine.</summary>
@@ -16,17 +16,18 @@ internal static class Wait
     /// <exception cref="TimeoutException">The condition was not met in time.</exception>
     public static async Task UntilAsync(string condition, Func<Task<bool>> isTrue, Func<string>? describe = null, TimeSpan? limit = null)
     {
-        var started = Stopwatch.GetTimestamp();
+        var time = EventLoop.Current?.Time ?? TimeProvider.System;
+        var started = time.GetTimestamp();
 
         // Most conditions are met within milliseconds. For the others, frequent checks would take the processor from the nodes.
         for (var pauseMs = 1; !await isTrue(); pauseMs = Math.Min(2 * pauseMs, 20))
         {
-            if (Stopwatch.GetElapsedTime(started) > (limit ?? _timeout))
+            if (time.GetElapsedTime(started) > (limit ?? _timeout))
             {
                 throw new TimeoutException($"Waited in vain until {condition}.\n{describe?.Invoke()}");
             }
 
-            await Task.Delay(pauseMs);
+            await Task.Delay(TimeSpan.FromMilliseconds(pauseMs), time);
         }
     }
 

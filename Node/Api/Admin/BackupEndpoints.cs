@@ -63,7 +63,7 @@ internal static class BackupEndpoints
 
             // RFC 9530. The client can check that the file is complete.
             context.Response.Headers[AnswerHeaders.Digest] =
-                $"sha-256=:{Convert.ToBase64String(await DatabaseTransfers.HashAsync(path, context.RequestAborted).ConfigureAwait(false))}:";
+                $"sha-256=:{Convert.ToBase64String(await BackupWriter.HashAsync(path, context.RequestAborted).ConfigureAwait(false))}:";
             await context.Response.SendFileAsync(path, context.RequestAborted).ConfigureAwait(false);
             return Results.Empty;
         });

@@ -1,15 +1,15 @@
 using System.Collections.Concurrent;
+using DistDb.Node.Platform;
 
 namespace DistDb.Node.Database.Changes;
 
 /// <summary>Notifies clients that follow a database's changes when there may be new ones. Thread safe.</summary>
-internal sealed class ChangeNotifier
+internal sealed class ChangeNotifier(NodeRuntime runtime)
 {
     private readonly ConcurrentDictionary<string, TaskCompletionSource> _waiting = new(StringComparer.Ordinal);
 
     /// <summary>Completes when a database may have new changes. Call it before reading the changes, so that none are missed.</summary>
-    public Task Next(string database) =>
-        _waiting.GetOrAdd(database, static _ => new(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
+    public Task Next(string database) => _waiting.GetOrAdd(database, static (_, runtime) => runtime.NewCompletion(), runtime).Task;
 
     public void Notify(string database)
     {
@@ -22,7 +22,7 @@ internal sealed class ChangeNotifier
     /// <summary>Notifies the followers of all databases.</summary>
     public void NotifyAll()
     {
-        foreach (var database in _waiting.Keys)
+        foreach (var database in _waiting.Keys.Order(StringComparer.Ordinal))
         {
             Notify(database);
         }

@@ -1,5 +1,7 @@
 using System.Runtime.ExceptionServices;
 using DistDb.Node.Database.Statements;
+using DistDb.Node.Disk;
+using DistDb.Node.Platform;
 
 namespace DistDb.Node.Database.Comparison;
 
@@ -25,6 +27,7 @@ internal sealed class ContentSnapshot(
     /// </summary>
     private const long SmallBytesMax = 4 << 20;
 
+    private readonly NodeRuntime _runtime = DiskAccount.RuntimeOf(databases.Folder);
     private readonly Lock _lock = new();
 
     // The databases that have neither been opened nor changed since the entry.
@@ -57,7 +60,7 @@ internal sealed class ContentSnapshot(
     /// <summary>Makes it readable. Call it when the lanes of its databases have applied all entries up to <see cref="Index"/>.</summary>
     public void Complete()
     {
-        lock (_lock)
+        using (_runtime.Enter(_lock))
         {
             var files = list.Files;
             foreach (var name in files)
@@ -85,7 +88,7 @@ internal sealed class ContentSnapshot(
     /// <inheritdoc cref="DatabaseSnapshot.Open" path="/exception"/>
     public DatabaseSnapshot Open(string name)
     {
-        lock (_lock)
+        using (_runtime.Enter(_lock))
         {
             if (_isDisposed)
             {
@@ -107,7 +110,7 @@ internal sealed class ContentSnapshot(
     public void Release(string name)
     {
         OpenDatabase? database;
-        lock (_lock)
+        using (_runtime.Enter(_lock))
         {
             _open.Remove(name, out database);
         }
@@ -121,7 +124,7 @@ internal sealed class ContentSnapshot(
     /// <inheritdoc cref="DatabaseSnapshot.Open" path="/exception"/>
     public void CopyTo(Func<string, string> pathOf, CancellationToken cancellationToken = default)
     {
-        lock (_lock)
+        using (_runtime.Enter(_lock))
         {
             _pathOfCopy = pathOf;
         }
@@ -141,7 +144,7 @@ internal sealed class ContentSnapshot(
             return;
         }
 
-        lock (_lock)
+        using (_runtime.Enter(_lock))
         {
             Decide(name);
             if (_isDisposed || !_unopened.Remove(name))
@@ -172,7 +175,7 @@ internal sealed class ContentSnapshot(
     /// <summary>Whether it has a read transaction on a database.</summary>
     public bool HasOpened(string name)
     {
-        lock (_lock)
+        using (_runtime.Enter(_lock))
         {
             return _open.ContainsKey(name);
         }
@@ -182,7 +185,7 @@ internal sealed class ContentSnapshot(
     public void Lose(string name)
     {
         OpenDatabase? database;
-        lock (_lock)
+        using (_runtime.Enter(_lock))
         {
             if (_open.Remove(name, out database))
             {
@@ -196,7 +199,7 @@ internal sealed class ContentSnapshot(
     /// <summary>Closes the files. Threads that still read from them get an error.</summary>
     public void Dispose()
     {
-        lock (_lock)
+        using (_runtime.Enter(_lock))
         {
             _isDisposed = true;
             foreach (var database in _open.Values)
@@ -229,7 +232,7 @@ internal sealed class ContentSnapshot(
     /// <param name="position">The number of <see cref="Names"/> that are known to be taken.</param>
     private (string Name, DatabaseSnapshot Snapshot)? TakeNext(ref int position)
     {
-        lock (_lock)
+        using (_runtime.Enter(_lock))
         {
             while (!_isDisposed && position < Names.Count && !_unopened.Contains(Names[position]))
             {

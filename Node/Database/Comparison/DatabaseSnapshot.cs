@@ -1,8 +1,8 @@
-using System.Diagnostics;
 using System.Runtime.InteropServices;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Recomputing;
 using DistDb.Node.Database.Statements;
+using DistDb.Node.Disk;
 
 namespace DistDb.Node.Database.Comparison;
 
@@ -82,7 +82,7 @@ internal sealed class DatabaseSnapshot : IDisposable
         try
         {
             using var snapshot = OpenLocked();
-            using var timeout = new CancellationTokenSource(limit);
+            using var timeout = new CancellationTokenSource(limit, snapshot._connection.Runtime.Time);
             return snapshot.Run(() => snapshot.Check(checksIndexes: false, Timeout.InfiniteTimeSpan), timeout.Token).Damage is not null;
         }
         catch (Exception e) when (e is OperationCanceledException or StorageFailedException)
@@ -92,7 +92,7 @@ internal sealed class DatabaseSnapshot : IDisposable
 
         DatabaseSnapshot OpenLocked()
         {
-            lock (renameLock)
+            using (DiskAccount.RuntimeOf(path).Enter(renameLock))
             {
                 return Open(name: "", path, index: null, options);
             }
@@ -114,9 +114,9 @@ internal sealed class DatabaseSnapshot : IDisposable
                 var isComplete = true;
                 try
                 {
-                    var started = Stopwatch.GetTimestamp();
+                    var started = _connection.Runtime.Time.GetTimestamp();
                     tables.AddRange(TableScan.All(_connection).Select(DigestOf));
-                    var limit = _requestTimeout + CheckTimeFactor * Stopwatch.GetElapsedTime(started);
+                    var limit = _requestTimeout + CheckTimeFactor * _connection.Runtime.Time.GetElapsedTime(started);
                     (damage, isComplete) = Check(
                         checksIndexes,
                         new ComputedContent(_connection).HasExpressions() ? limit : Timeout.InfiniteTimeSpan
@@ -170,7 +170,7 @@ internal sealed class DatabaseSnapshot : IDisposable
     /// <exception cref="StorageFailedException">Reading or writing failed; the copy cannot be used.</exception>
     public void CopyTo(string path)
     {
-        lock (_lock)
+        using (_connection.Runtime.Enter(_lock))
         {
             if (_closing.IsCancellationRequested || !DatabaseFile.TryCopy(_connection, path, _closing.Token))
             {
@@ -205,7 +205,7 @@ internal sealed class DatabaseSnapshot : IDisposable
     public void Dispose()
     {
         _closing.Cancel();
-        lock (_lock)
+        using (_connection.Runtime.Enter(_lock))
         {
             _connection.Dispose();
         }
@@ -221,7 +221,7 @@ internal sealed class DatabaseSnapshot : IDisposable
 
     private T Run<T>(Func<T> read, CancellationToken cancellationToken)
     {
-        lock (_lock)
+        using (_connection.Runtime.Enter(_lock))
         {
             if (_closing.IsCancellationRequested)
             {

@@ -1,3 +1,4 @@
+using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 
 namespace DistDb.Node.Database.Files;

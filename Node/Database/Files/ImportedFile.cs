@@ -199,10 +199,11 @@ internal sealed class ImportedFile
     {
         File.WriteAllBytes(path, []);
         using var copy = HostSystem.Current.OpenForSync(path);
-        var rewriting = Task.Run(() => PlainSqlite.Rewrite(connection, path));
+        var runtime = DiskAccount.RuntimeOf(path);
+        var rewriting = runtime.Run(() => PlainSqlite.Rewrite(connection, path));
         try
         {
-            while (Task.WaitAny([rewriting], SyncIntervalMs) < 0)
+            while (!runtime.TryWait(rewriting, TimeSpan.FromMilliseconds(SyncIntervalMs)))
             {
                 FileSync.Sync(copy, path, onlyData: true);
             }
@@ -210,7 +211,7 @@ internal sealed class ImportedFile
         finally
         {
             // Wait also after an error, because the caller closes the connection.
-            rewriting.GetAwaiter().GetResult();
+            runtime.Wait(rewriting);
         }
     }
 

@@ -2,7 +2,6 @@ using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Disk;
-using DistDb.Node.Platform;
 
 namespace DistDb.Node.Database.Files;
 

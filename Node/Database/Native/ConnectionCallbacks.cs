@@ -63,7 +63,17 @@ internal static unsafe class ConnectionCallbacks
             );
 
     [UnmanagedCallersOnly]
-    private static int LookAtLimit(nint context) => Target(context).Limit.IsReached ? 1 : 0;
+    private static int LookAtLimit(nint context)
+    {
+        var connection = Target(context);
+        if (connection.Limit.IsArmed)
+        {
+            // Internal statements may run under locks.
+            connection.Runtime.AllowPreemption();
+        }
+
+        return connection.Limit.IsReached ? 1 : 0;
+    }
 
     [UnmanagedCallersOnly]
     private static void RowChanged(nint context, int action, byte* schema, byte* table, long rowid)

@@ -87,6 +87,7 @@ internal static unsafe class CountedVfs
         vfs->Own.Name = (byte*)Marshal.StringToCoTaskMemUTF8(name);
         vfs->Own.FileStructBytes = vfs->StateOffset + sizeof(FileState);
         vfs->Own.Open = (nint)(delegate* unmanaged<Vfs*, byte*, FileState**, int, int*, int>)&Open;
+        vfs->Own.Sleep = (nint)(delegate* unmanaged<Vfs*, int, int>)&Sleep;
         if (forWrites)
         {
             EntryTimeVfs.Install(&vfs->Own);
@@ -128,6 +129,7 @@ internal static unsafe class CountedVfs
             IsWal = (flags & OpenWal) != 0,
             IsForSorting = name == null && (flags & OpenStatementJournal) == 0,
             MeterHandle = meter is null ? 0 : GCHandle.ToIntPtr(GCHandle.Alloc(meter)),
+            Name = name,
             TemporaryName = temporaryName,
         };
         state->Own.Close = &Close;
@@ -144,6 +146,19 @@ internal static unsafe class CountedVfs
         return code;
     }
 
+    /// <summary>SQLite waits for another connection's lock. The runtime's waits have whole milliseconds.</summary>
+    [UnmanagedCallersOnly]
+    private static int Sleep(Vfs* vfs, int microseconds)
+    {
+        if (microseconds < 1000)
+        {
+            return ((delegate* unmanaged<Sqlite3.Vfs*, int, int>)vfs->Original->Sleep)(vfs->Original, microseconds);
+        }
+
+        vfs->Disk.Runtime.Sleep(TimeSpan.FromMicroseconds(microseconds));
+        return microseconds;
+    }
+
     /// <summary>A new path in the account's folder; null to let SQLite choose one. SQLite deletes the file, on Unix at once.</summary>
     private static byte* NameTemporaryFile(DiskAccount disk)
     {
@@ -152,7 +167,7 @@ internal static unsafe class CountedVfs
             return null;
         }
 
-        var path = Encoding.UTF8.GetBytes($"{disk.Folder}temporary-{Guid.NewGuid():n}");
+        var path = Encoding.UTF8.GetBytes($"{disk.Folder}temporary-{disk.Runtime.NewGuid():n}");
         var name = (byte*)NativeMemory.AllocZeroed((nuint)(path.Length + (2 * NamePaddingBytes)));
         path.CopyTo(new Span<byte>(name + NamePaddingBytes, path.Length));
         return name;
@@ -257,7 +272,9 @@ internal static unsafe class CountedVfs
     private static int SyncNow(FileState** file, int flags)
     {
         (*file)->UnsyncedBytes = 0;
-        return (*file)->Original->Sync(file, flags);
+        var code = Sqlite3.Ok;
+        (*file)->Vfs->Disk.Runtime.Sync(Sqlite3.Text((*file)->Name), () => code = (*file)->Original->Sync(file, flags));
+        return code;
     }
 
     [StructLayout(LayoutKind.Sequential)]
@@ -279,6 +296,7 @@ internal static unsafe class CountedVfs
         public IoMethods Own;
         public IoMethods* Original;
         public Vfs* Vfs;
+        public byte* Name;
         public byte* TemporaryName;
         public nint MeterHandle;
         public long Length;

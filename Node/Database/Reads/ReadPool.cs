@@ -1,9 +1,10 @@
 using System.Collections.Concurrent;
-using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Changes;
 using DistDb.Node.Database.Statements;
+using DistDb.Node.Disk;
+using DistDb.Node.Platform;
 
 namespace DistDb.Node.Database.Reads;
 
@@ -15,6 +16,7 @@ internal sealed class ReadPool : IDisposable
 {
     private readonly string _path;
     private readonly DatabaseOptions _options;
+    private readonly NodeRuntime _runtime;
     private readonly bool _foreignKeys;
     private readonly SemaphoreSlim _free;
 
@@ -42,6 +44,7 @@ internal sealed class ReadPool : IDisposable
         _foreignKeys = foreignKeys;
         _path = path;
         _options = options;
+        _runtime = DiskAccount.RuntimeOf(path);
         _free = new(options.ReaderCount);
         _freeToCompile = new(options.ReaderCount);
     }
@@ -70,7 +73,7 @@ internal sealed class ReadPool : IDisposable
         string? share,
         TimeSpan limit,
         CancellationToken cancellationToken
-    ) => (onlyCompiles ? _options.CompilerThreads : _options.QueryThreads).EnterAsync(share ?? _path, limit, cancellationToken);
+    ) => (onlyCompiles ? _options.CompilerThreads : _options.QueryThreads).EnterAsync(share ?? _path, limit, _runtime, cancellationToken);
 
     /// <summary>The error for a read that was ended, so that the write-ahead log can restart.</summary>
     public static Failure Outdated { get; } =
@@ -94,7 +97,7 @@ internal sealed class ReadPool : IDisposable
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _dropped.Token);
         try
         {
-            return await QueryAsync(statement, limits, stop.Token, cancellationToken).ConfigureAwait(false);
+            return await QueryAsync(statement, limits, stop.Token, cancellationToken);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
@@ -110,12 +113,11 @@ internal sealed class ReadPool : IDisposable
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
     public async Task<ChangeReading> ReadChangesAsync(ChangePosition after, long bytesMax, CancellationToken cancellationToken)
     {
-        await _free.WaitAsync(cancellationToken).ConfigureAwait(false);
+        await _runtime.EnterAsync(_free, Timeout.InfiniteTimeSpan, cancellationToken);
         DatabaseReader? reader = null;
         try
         {
-            using var slot = await EnterAsync(onlyCompiles: false, share: null, Timeout.InfiniteTimeSpan, cancellationToken)
-                .ConfigureAwait(false);
+            using var slot = await EnterAsync(onlyCompiles: false, share: null, Timeout.InfiniteTimeSpan, cancellationToken);
             Take(ref reader);
             return reader.ReadChanges(after, bytesMax);
         }
@@ -131,8 +133,8 @@ internal sealed class ReadPool : IDisposable
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
     public async Task<ReadOutcome> DescribeAsync(string sql, ReadLimits limits, CancellationToken cancellationToken)
     {
-        var started = Stopwatch.GetTimestamp();
-        if (!await _freeToCompile.WaitAsync(limits.Time, cancellationToken).ConfigureAwait(false))
+        var started = _runtime.Time.GetTimestamp();
+        if (!await _runtime.EnterAsync(_freeToCompile, limits.Time, cancellationToken))
         {
             return new ReadOutcome.Failed(Busy);
         }
@@ -140,8 +142,7 @@ internal sealed class ReadPool : IDisposable
         DatabaseReader? reader = null;
         try
         {
-            using var slot = await EnterAsync(onlyCompiles: true, limits.Memory?.Share, Left(limits.Time, started), cancellationToken)
-                .ConfigureAwait(false);
+            using var slot = await EnterAsync(onlyCompiles: true, limits.Memory?.Share, Left(limits.Time, started), cancellationToken);
             if (slot is null)
             {
                 return new ReadOutcome.Failed(Busy);
@@ -225,7 +226,7 @@ internal sealed class ReadPool : IDisposable
             CloseSnapshots(isForNow: true);
             foreach (var free in new[] { _free, _freeToCompile }.SelectMany(free => Enumerable.Repeat(free, _options.ReaderCount)))
             {
-                free.Wait();
+                _runtime.Wait(_runtime.EnterAsync(free, Timeout.InfiniteTimeSpan, CancellationToken.None));
                 held.Add(free);
             }
 
@@ -258,8 +259,8 @@ internal sealed class ReadPool : IDisposable
         return () =>
         {
             // Not on this thread, which would run the continuations of the cancelled queries, and wait for those in a long function.
-            _ = queries.CancelAsync();
-            snapshots.ForEach(snapshot => ThreadPool.QueueUserWorkItem(_ => End(snapshot)));
+            _ = _runtime.CancelAsync(queries);
+            snapshots.ForEach(snapshot => _runtime.Post(() => End(snapshot)));
         };
 
         void End(ReadSnapshot snapshot)
@@ -273,7 +274,7 @@ internal sealed class ReadPool : IDisposable
     internal void RunDrop(Action action)
     {
         // Not on this thread, which would run the continuations of the cancelled queries.
-        _ = _dropped.CancelAsync();
+        _ = _runtime.CancelAsync(_dropped);
         RunWhileClosed(action);
     }
 
@@ -297,14 +298,14 @@ internal sealed class ReadPool : IDisposable
     }
 
     /// <summary>The remaining time. Never negative, because -1 ms means no limit.</summary>
-    private static TimeSpan Left(TimeSpan limit, long started)
+    private TimeSpan Left(TimeSpan limit, long started)
     {
         if (limit == Timeout.InfiniteTimeSpan)
         {
             return limit;
         }
 
-        var left = limit - Stopwatch.GetElapsedTime(started);
+        var left = limit - _runtime.Time.GetElapsedTime(started);
         return left > TimeSpan.Zero ? left : TimeSpan.Zero;
     }
 
@@ -312,10 +313,10 @@ internal sealed class ReadPool : IDisposable
     /// <param name="client">Cancelled when the client has disconnected.</param>
     private async Task<ReadOutcome> QueryAsync(Statement statement, ReadLimits limits, CancellationToken stop, CancellationToken client)
     {
-        var started = Stopwatch.GetTimestamp();
+        var started = _runtime.Time.GetTimestamp();
         var isWrite = WriteSyntax.IsWrite(statement.Sql);
         var free = isWrite ? _freeToCompile : _free;
-        if (!await free.WaitAsync(limits.Time, stop).ConfigureAwait(false))
+        if (!await _runtime.EnterAsync(free, limits.Time, stop))
         {
             return new ReadOutcome.Failed(Busy);
         }
@@ -324,7 +325,7 @@ internal sealed class ReadPool : IDisposable
         var isLent = false;
         try
         {
-            using var slot = await EnterAsync(isWrite, limits.Memory?.Share, Left(limits.Time, started), stop).ConfigureAwait(false);
+            using var slot = await EnterAsync(isWrite, limits.Memory?.Share, Left(limits.Time, started), stop);
             if (slot is null)
             {
                 return new ReadOutcome.Failed(Busy);
@@ -342,7 +343,15 @@ internal sealed class ReadPool : IDisposable
             switch (outcome)
             {
                 case ReadOutcome.RowsBegun { Rest: var rest }:
-                    rest.Lend(Left(limits.Time, started), () => GiveBack(reader, free), ClosingFailure, client, _closing.Token, outdated);
+                    rest.Lend(
+                        _runtime,
+                        Left(limits.Time, started),
+                        () => GiveBack(reader, free),
+                        ClosingFailure,
+                        client,
+                        _closing.Token,
+                        outdated
+                    );
                     rest.Threads = (_options.QueryThreads, limits.Memory?.Share ?? _path);
                     isLent = true;
                     break;

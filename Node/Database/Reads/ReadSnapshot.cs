@@ -1,6 +1,8 @@
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Statements;
+using DistDb.Node.Disk;
+using DistDb.Node.Platform;
 
 namespace DistDb.Node.Database.Reads;
 
@@ -15,6 +17,7 @@ internal sealed class ReadSnapshot : IDisposable
 
     private readonly Lock _lock = new();
     private readonly CancellationTokenSource _ending = new();
+    private readonly NodeRuntime _runtime;
     private readonly DatabaseReader _reader;
     private readonly Action<ReadSnapshot> _ended;
     private Failure? _closed;
@@ -23,7 +26,7 @@ internal sealed class ReadSnapshot : IDisposable
     internal ReadSnapshot(string path, DatabaseOptions options, bool foreignKeys, Action<ReadSnapshot> ended)
     {
         _reader = new(path, options with { StatementCacheSize = StatementCacheSize }, foreignKeys);
-        _ended = ended;
+        (_ended, _runtime) = (ended, DiskAccount.RuntimeOf(path));
         try
         {
             Index = _reader.BeginTransaction();
@@ -47,7 +50,7 @@ internal sealed class ReadSnapshot : IDisposable
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
     public ReadOutcome Query(Statement statement, ReadLimits limits, CancellationToken cancellationToken)
     {
-        lock (_lock)
+        using (_runtime.Enter(_lock))
         {
             if (_closed is { } reason)
             {
@@ -76,7 +79,7 @@ internal sealed class ReadSnapshot : IDisposable
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
     public ReadOutcome Describe(string sql)
     {
-        lock (_lock)
+        using (_runtime.Enter(_lock))
         {
             return _closed is { } reason ? new ReadOutcome.Failed(reason) : _reader.Describe(sql);
         }
@@ -103,7 +106,7 @@ internal sealed class ReadSnapshot : IDisposable
         }
 
         _ending.Cancel();
-        lock (_lock)
+        using (_runtime.Enter(_lock))
         {
             _reader.Dispose();
             _ending.Dispose();

@@ -1,5 +1,6 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Statements;
+using DistDb.Node.Platform;
 
 namespace DistDb.Node.Database.Reads;
 
@@ -15,6 +16,8 @@ internal sealed class RowCursor : IDisposable
     private readonly DatabaseReader _reader;
     private readonly PreparedStatement _statement;
     private readonly RowCollector _rows;
+    private NodeRuntime? _runtime;
+    private CancellationTokenSource? _timeout;
     private CancellationTokenSource? _stop;
     private CancellationToken _client;
     private CancellationToken _closing;
@@ -47,7 +50,7 @@ internal sealed class RowCursor : IDisposable
     {
         try
         {
-            return await Threads.All.EnterAsync(Threads.Share, Timeout.InfiniteTimeSpan, Stopped).ConfigureAwait(false);
+            return await Threads.All.EnterAsync(Threads.Share, Timeout.InfiniteTimeSpan, _runtime!, Stopped);
         }
         catch (OperationCanceledException) when (Stopped.IsCancellationRequested)
         {
@@ -77,6 +80,7 @@ internal sealed class RowCursor : IDisposable
             _reader.End(_statement);
             giveBack();
             _stop!.Dispose();
+            _timeout!.Dispose();
         }
     }
 
@@ -87,6 +91,7 @@ internal sealed class RowCursor : IDisposable
     /// <param name="closing">Cancelled when the pool needs all connections back.</param>
     /// <param name="outdated">Cancelled when the write-ahead log must restart.</param>
     internal void Lend(
+        NodeRuntime runtime,
         TimeSpan left,
         Action giveBack,
         Func<Failure> closingFailure,
@@ -99,8 +104,9 @@ internal sealed class RowCursor : IDisposable
         _client = client;
         _closing = closing;
         _closingFailure = closingFailure;
-        _stop = CancellationTokenSource.CreateLinkedTokenSource(client, closing, outdated);
-        _stop.CancelAfter(left);
+        _runtime = runtime;
+        _timeout = new(left, runtime.Time);
+        _stop = CancellationTokenSource.CreateLinkedTokenSource(client, closing, outdated, _timeout.Token);
         _reader.SetLimit(Timeout.InfiniteTimeSpan, _stop.Token);
         _giveBack = giveBack;
     }

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using DistDb.Node.Disk;
 
 namespace DistDb.Node.Database.Writes;
@@ -36,12 +35,12 @@ internal sealed class FileCompactor(Connection connection, WriterTransaction tra
     /// <returns>False if the disk has no room even for that.</returns>
     public bool Run()
     {
-        var (started, fits) = (Stopwatch.GetTimestamp(), true);
+        var (started, fits) = (connection.Runtime.Time.GetTimestamp(), true);
         using (new DiskScope(DiskUse.Replay))
         {
             try
             {
-                while (Read(_countFree) > 0 && Stopwatch.GetElapsedTime(started) < _stepMax)
+                while (Read(_countFree) > 0 && connection.Runtime.Time.GetElapsedTime(started) < _stepMax)
                 {
                     _release.Run();
                 }

@@ -24,7 +24,7 @@ internal sealed class WriteAheadLog(Connection connection)
     /// The pages in the log at which a commit also does a checkpoint, which delays it. With SQLite's default of 1,000, that is more than
     /// one write in a hundred. It is random, so that not all nodes do it at the same entry: then no majority would be fast.
     /// </summary>
-    private readonly int _checkpointPages = Random.Shared.Next(3_000, 5_000);
+    private readonly int _checkpointPages = 3_000 + (int)connection.Runtime.NextRandom(2_000);
 
     // The log's size at its first checkpoint since it began, and the excess from which the next restart is counted.
     private (long RestartCount, long Bytes)? _due;

@@ -95,9 +95,9 @@ internal sealed class RaftLoop : IDisposable
         _preference = preference;
         _events = events;
         _options = options;
-        _time = options.TimeProvider;
+        _time = options.Runtime.Time;
         _inbox = new(options.InboxMessagesMax);
-        _executor = new(RunPass, _time);
+        _executor = new(RunPass, options.Runtime);
         _throttle = new(_time);
         _heartbeats = new(
             (to, message) => transport.Send(to, new RaftPeerMessage(message)),
@@ -107,7 +107,7 @@ internal sealed class RaftLoop : IDisposable
         _leadership = new(core.Term, null, Role.Follower, LogIndex.Zero, IsTransferring: false);
         _commitIndex = core.CommitIndex.Value;
         _view = BuildView(isNew: false);
-        _reads = new(core, roundTicksMax: 2 * options.Raft.HeartbeatTicks, firstContext: Random.Shared.NextInt64());
+        _reads = new(core, roundTicksMax: 2 * options.Raft.HeartbeatTicks, firstContext: options.Runtime.NextRandom(long.MaxValue / 2));
     }
 
     public Leadership Leadership => Volatile.Read(ref _leadership);
@@ -195,7 +195,7 @@ internal sealed class RaftLoop : IDisposable
     /// </summary>
     public Task RestoreFileAsync()
     {
-        var done = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var done = _options.Runtime.NewCompletion();
         Post(new RestoreFileInput(done));
         return done.Task;
     }
@@ -214,7 +214,7 @@ internal sealed class RaftLoop : IDisposable
     /// </summary>
     public Task<bool> MayInstallAsync(ReceivedSnapshot snapshot)
     {
-        var answer = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
+        var answer = _options.Runtime.NewCompletion<bool>();
         Post(new SnapshotCheckInput(snapshot, answer));
         return answer.Task;
     }
@@ -225,7 +225,7 @@ internal sealed class RaftLoop : IDisposable
     /// </summary>
     public Task InstallSnapshotAsync(ReceivedSnapshot snapshot)
     {
-        var done = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var done = _options.Runtime.NewCompletion();
         Post(new SnapshotInput(snapshot, done));
         return done.Task;
     }
@@ -235,13 +235,10 @@ internal sealed class RaftLoop : IDisposable
     /// </summary>
     public async Task<LogIndex> ReadIndexAsync(CancellationToken cancellationToken)
     {
-        var waiter = new TaskCompletionSource<LogIndex>(TaskCreationOptions.RunContinuationsAsynchronously);
-        var registration = cancellationToken.Register(() => waiter.TrySetCanceled(cancellationToken));
-        await using (registration.ConfigureAwait(false))
-        {
-            Post(new ReadInput(waiter));
-            return await waiter.Task.ConfigureAwait(false);
-        }
+        var waiter = _options.Runtime.NewCompletion<LogIndex>();
+        using var registration = cancellationToken.Register(() => waiter.TrySetCanceled(cancellationToken));
+        Post(new ReadInput(waiter));
+        return await waiter.Task;
     }
 
     /// <summary>Runs until <see cref="Stop"/>.</summary>
@@ -272,7 +269,7 @@ internal sealed class RaftLoop : IDisposable
     /// </summary>
     public Task TransferLeadershipAsync()
     {
-        var done = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var done = _options.Runtime.NewCompletion();
         Post(new TransferInput(done));
         return done.Task;
     }

@@ -8,9 +8,9 @@ namespace DistDb.Node.Replication.Consensus;
 /// The executor's own thread does the rest, and the work that becomes due over time (ADR 10). Thread safe.
 /// </summary>
 /// <param name="work">Does all waiting work. Returns the timestamp at which it must be called again.</param>
-internal sealed class SerialExecutor(Func<long> work, TimeProvider time)
+internal sealed class SerialExecutor(Func<long> work, NodeRuntime runtime)
 {
-    private readonly WakeSignal _signal = HostSystem.Current.CreateWakeSignal();
+    private readonly WakeSignal _signal = runtime.CreateSignal();
     private bool _hasWork;
     private volatile bool _stopping;
 
@@ -59,7 +59,7 @@ internal sealed class SerialExecutor(Func<long> work, TimeProvider time)
     {
         while (true)
         {
-            lock (_turn)
+            using (runtime.Enter(_turn))
             {
                 _isRunning = false;
                 _failure?.Throw();
@@ -72,7 +72,10 @@ internal sealed class SerialExecutor(Func<long> work, TimeProvider time)
                 _isRunning = true;
             }
 
-            if (!Volatile.Read(ref _hasWork) && time.GetElapsedTime(time.GetTimestamp(), _wakesAt) is { Ticks: > 0 } remaining)
+            if (
+                !Volatile.Read(ref _hasWork)
+                && runtime.Time.GetElapsedTime(runtime.Time.GetTimestamp(), _wakesAt) is { Ticks: > 0 } remaining
+            )
             {
                 _signal.Wait(remaining);
             }

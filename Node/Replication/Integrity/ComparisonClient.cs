@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Threading.Channels;
 using DistDb.Node.Commands;
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Transport;
 
@@ -9,7 +10,7 @@ namespace DistDb.Node.Replication.Integrity;
 /// <summary>Asks nodes for their part of a comparison (<see cref="LocalComparisons"/>), and waits for their replies. Thread safe.</summary>
 /// <param name="isConnected">Whether messages can be sent to a node.</param>
 /// <param name="send">Sends a message to a node, which may be this one.</param>
-internal sealed class ComparisonClient(Func<NodeId, bool> isConnected, Action<NodeId, PeerMessage> send, TimeProvider time)
+internal sealed class ComparisonClient(Func<NodeId, bool> isConnected, Action<NodeId, PeerMessage> send, NodeRuntime runtime)
 {
     private const int AskAgainMs = 500;
 
@@ -23,7 +24,7 @@ internal sealed class ComparisonClient(Func<NodeId, bool> isConnected, Action<No
     private readonly ConcurrentDictionary<long, TaskCompletionSource<ReadOnlyMemory<byte>>> _details = [];
 
     // Random, so that a reply to an earlier process does not match.
-    private long _lastNumber = Random.Shared.NextInt64(long.MaxValue / 2);
+    private long _lastNumber = runtime.NextRandom(long.MaxValue / 2);
 
     public void Receive(NodeId from, ComparisonReply reply) => _replies.GetValueOrDefault(reply.Index)?.Writer.TryWrite((from, reply));
 
@@ -54,8 +55,8 @@ internal sealed class ComparisonClient(Func<NodeId, bool> isConnected, Action<No
                     send(node, request);
                 }
 
-                using var round = time.DeadlineAfter(TimeSpan.FromMilliseconds(AskAgainMs)).CancelAfter(cancellationToken);
-                await ReceiveAsync(round.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                using var round = runtime.Time.DeadlineAfter(TimeSpan.FromMilliseconds(AskAgainMs)).CancelAfter(cancellationToken);
+                await ReceiveAsync(round.Token).SuppressThrowing();
                 cancellationToken.ThrowIfCancellationRequested();
             }
 
@@ -72,7 +73,7 @@ internal sealed class ComparisonClient(Func<NodeId, bool> isConnected, Action<No
         {
             while (nodes.Any(IsAwaited))
             {
-                var (from, reply) = await replies.Reader.ReadAsync(roundToken).ConfigureAwait(false);
+                var (from, reply) = await replies.Reader.ReadAsync(roundToken);
                 if (stalledMs.TryGetValue(from, out var waitedMs) && IsAwaited(from))
                 {
                     last[from] = reply;
@@ -107,14 +108,14 @@ internal sealed class ComparisonClient(Func<NodeId, bool> isConnected, Action<No
     public async Task<ReadOnlyMemory<byte>> AskAsync(NodeId node, DetailRequest request, CancellationToken cancellationToken)
     {
         var number = Interlocked.Increment(ref _lastNumber);
-        var reply = _details[number] = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        var reply = _details[number] = runtime.NewCompletion<ReadOnlyMemory<byte>>();
         using var ending = cancellationToken.Register(() => reply.TrySetResult(default));
         if (!reply.Task.IsCompleted)
         {
             send(node, request with { Number = number });
         }
 
-        var content = await reply.Task.ConfigureAwait(false);
+        var content = await reply.Task;
         _details.TryRemove(number, out _);
         return content;
     }

@@ -1,6 +1,7 @@
 using System.Globalization;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Storage;

@@ -1,11 +1,13 @@
+using DistDb.Node.Platform;
+
 namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>Holds the <see cref="ReplicaHealth"/> of this node. Thread safe.</summary>
-internal sealed class HealthMonitor(ReplicaHealth initial)
+internal sealed class HealthMonitor(ReplicaHealth initial, NodeRuntime runtime)
 {
     private readonly Lock _lock = new();
     private ReplicaHealth _current = initial;
-    private TaskCompletionSource _nextChange = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private TaskCompletionSource _nextChange = runtime.NewCompletion();
 
     /// <summary>Raised after each change, on the thread that made it.</summary>
     public event Action? Changed;
@@ -25,7 +27,7 @@ internal sealed class HealthMonitor(ReplicaHealth initial)
             }
 
             Volatile.Write(ref _current, next);
-            (changed, _nextChange) = (_nextChange, new(TaskCreationOptions.RunContinuationsAsynchronously));
+            (changed, _nextChange) = (_nextChange, runtime.NewCompletion());
         }
 
         changed.SetResult();
@@ -49,7 +51,7 @@ internal sealed class HealthMonitor(ReplicaHealth initial)
                 changed = _nextChange.Task;
             }
 
-            await changed.WaitAsync(cancellationToken).ConfigureAwait(false);
+            await changed.WaitAsync(cancellationToken);
         }
     }
 }

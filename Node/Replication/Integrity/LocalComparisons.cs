@@ -22,7 +22,7 @@ internal sealed class LocalComparisons(
     ReplicaPosition position,
     Func<string?, string?> findObstacle,
     Action<NodeId, PeerMessage> send,
-    TimeProvider time,
+    NodeRuntime runtime,
     Action<string> problem
 )
 {
@@ -78,16 +78,16 @@ internal sealed class LocalComparisons(
 
             if (_open.Count < OpenMax && databases.Pin(index.Value, operation.Databases.Contains) is { } content)
             {
-                _open[index] = comparison = new(operation, content) { UsedAtMs = time.GetTickMs() };
+                _open[index] = comparison = new(operation, content) { UsedAtMs = runtime.Time.GetTickMs() };
             }
         }
 
-        _ = Task.Run(async () =>
+        _ = runtime.Run(async () =>
         {
             try
             {
                 evicted?.Dispose();
-                await CompleteAsync(index, comparison).ConfigureAwait(false);
+                await CompleteAsync(index, comparison);
             }
             catch (Exception e) when (e is not OperationCanceledException)
             {
@@ -108,7 +108,7 @@ internal sealed class LocalComparisons(
         {
             _early[from] = request;
             _open.TryGetValue(request.Index, out var comparison);
-            comparison?.UsedAtMs = time.GetTickMs();
+            comparison?.UsedAtMs = runtime.Time.GetTickMs();
             if (comparison is { IsComplete: true })
             {
                 _firstRead ??= request.Index;
@@ -135,7 +135,7 @@ internal sealed class LocalComparisons(
                 comparison.Work = Start(() =>
                 {
                     var details = Describe(comparison, digest, request);
-                    comparison.UsedAtMs = time.GetTickMs();
+                    comparison.UsedAtMs = runtime.Time.GetTickMs();
                     send(from, new DetailReply(request.Number, details.Length <= DetailBytesMax ? details : []));
                 });
                 return;
@@ -149,7 +149,8 @@ internal sealed class LocalComparisons(
     public void End(LogIndex index) => End((at, _) => at == index);
 
     /// <summary>Ends the comparisons whose coordinators no longer ask. Called every few dozen milliseconds.</summary>
-    public void Sweep() => End((_, c) => time.GetTickMs() - c.UsedAtMs > IdleMaxMs + (c.Work is { IsCompleted: false } ? IdleMaxMs : 0));
+    public void Sweep() =>
+        End((_, c) => runtime.Time.GetTickMs() - c.UsedAtMs > IdleMaxMs + (c.Work is { IsCompleted: false } ? IdleMaxMs : 0));
 
     /// <summary>Ends all comparisons, because the content is replaced.</summary>
     public void Forget()
@@ -173,7 +174,7 @@ internal sealed class LocalComparisons(
         {
             foreach (var name in comparison.Operation.Databases)
             {
-                await position.WaitForAsync(name, index, comparison.Ended).ConfigureAwait(false);
+                await position.WaitForAsync(name, index, comparison.Ended);
             }
 
             comparison.Content.Complete();
@@ -204,23 +205,25 @@ internal sealed class LocalComparisons(
         ended.ForEach(c => c.Value.Dispose());
     }
 
-    private Task Start(Action work) =>
-        Task.Factory.StartNew(
-            () =>
+    /// <summary>Uses another thread, because the calling one starts further work, which would inherit the priority.</summary>
+    private T RunWithLowPriority<T>(Func<T> work)
+    {
+        T result = default!;
+        runtime.Wait(runtime.StartThread("distdb compare", () => result = work(), isLowPriority: true));
+        return result;
+    }
+
+    private Task Start(Action work) => runtime.StartThread("distdb compare", () =>
+        {
+            try
             {
-                try
-                {
-                    work();
-                }
-                catch (Exception e)
-                {
-                    ReportBug(e);
-                }
-            },
-            CancellationToken.None,
-            TaskCreationOptions.LongRunning,
-            TaskScheduler.Default
-        );
+                work();
+            }
+            catch (Exception e)
+            {
+                ReportBug(e);
+            }
+        });
 
     private void Read(NodeId coordinator, LogIndex index, Comparison comparison)
     {
@@ -252,7 +255,7 @@ internal sealed class LocalComparisons(
                 comparison.Read.Add(database);
             }
 
-            var digest = LowPriority.Run(() => database.Digest(comparison.Operation.ChecksIndexes));
+            var digest = RunWithLowPriority(() => database.Digest(comparison.Operation.ChecksIndexes));
             if (digest.IsCheckIncomplete)
             {
                 problem(
@@ -285,7 +288,7 @@ internal sealed class LocalComparisons(
         }
     }
 
-    private static byte[] Describe(Comparison comparison, DatabaseDigest digest, DetailRequest request)
+    private byte[] Describe(Comparison comparison, DatabaseDigest digest, DetailRequest request)
     {
         if (request.Table is not { } table)
         {
@@ -296,7 +299,7 @@ internal sealed class LocalComparisons(
         {
             var database = comparison.Content.Open(comparison.Operation.Databases[0]);
             var buckets = request.Buckets.ToArray().Select(number => (int)number).ToHashSet();
-            return ContentCodec.Encode(LowPriority.Run(() => database.ListKeys(table, buckets, ListedRowsMax, CancellationToken.None)));
+            return ContentCodec.Encode(RunWithLowPriority(() => database.ListKeys(table, buckets, ListedRowsMax, CancellationToken.None)));
         }
         catch (StorageFailedException)
         {

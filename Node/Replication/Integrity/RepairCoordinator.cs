@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Globalization;
 using DistDb.Node.Database;
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Members;
@@ -33,7 +34,7 @@ internal sealed partial class RepairCoordinator(
     LeaderPreference preference,
     RaftStorage log,
     NodeInstruments instruments,
-    TimeProvider time,
+    NodeRuntime runtime,
     ILogger logger
 )
 {
@@ -85,8 +86,8 @@ internal sealed partial class RepairCoordinator(
     /// but while this node leads, the peer cannot get the entries that another node may still have.
     /// </summary>
     private bool BlocksPeer =>
-        time.GetTickMs() - Interlocked.Read(ref _copyRefusedAtMs) < CopyAskedAgainMs
-        && time.GetTickMs() - _transferAtMs > CopyRefusedAgainMs
+        runtime.Time.GetTickMs() - Interlocked.Read(ref _copyRefusedAtMs) < CopyAskedAgainMs
+        && runtime.Time.GetTickMs() - _transferAtMs > CopyRefusedAgainMs
         && (verifier.Last?.Outcome == VerificationOutcome.NoMajority || health.Current.IsDisputed);
 
     /// <summary>
@@ -94,7 +95,7 @@ internal sealed partial class RepairCoordinator(
     /// </summary>
     private bool WillResolveSoon =>
         health.Current is { State: not ContentState.BeingReplaced, Divergence.Since: var since }
-        && (time.GetUtcNow() - since).TotalMilliseconds < UndecidedTimeoutMs;
+        && (runtime.Time.GetUtcNow() - since).TotalMilliseconds < UndecidedTimeoutMs;
 
     /// <summary>Sends a peer the copy that it requests, or has the content compared first. The peer asks again.</summary>
     public Task OfferSnapshotAsync(NodeId peer, SnapshotRequest request)
@@ -102,7 +103,7 @@ internal sealed partial class RepairCoordinator(
         // If this node has no such database, the peer gets all of them.
         var database = request.Database is { } name && databases.Names.Contains(name) ? name : null;
         NodeId[] voters = [.. directory.Membership.Voters];
-        var now = _copyRequestedAtMs[peer] = time.GetTickMs();
+        var now = _copyRequestedAtMs[peer] = runtime.Time.GetTickMs();
 
         // Nodes that wait for a copy cannot be compared. They ask each donor in turn.
         bool NeedsCopy(NodeId node) => _copyRequestedAtMs.TryGetValue(node, out var at) && now - at <= voters.Length * DonorTimeoutMs;
@@ -118,7 +119,7 @@ internal sealed partial class RepairCoordinator(
 
         if (database is null)
         {
-            Interlocked.Exchange(ref _copyRefusedAtMs, time.GetTickMs());
+            Interlocked.Exchange(ref _copyRefusedAtMs, runtime.Time.GetTickMs());
             verifier.Hurry();
         }
         else
@@ -188,7 +189,7 @@ internal sealed partial class RepairCoordinator(
     /// <inheritdoc cref="RepairRequest" path="/param"/>
     private void Discard(string reason, string? database)
     {
-        health.Update(h => h.MustBeReplaced(reason, time.GetUtcNow()));
+        health.Update(h => h.MustBeReplaced(reason, runtime.Time.GetUtcNow()));
         writes.Scheduler.Repair(new(reason, database));
     }
 
@@ -200,14 +201,14 @@ internal sealed partial class RepairCoordinator(
             throw new DatabaseTamperedException($"{reason} {NoDonor}");
         }
 
-        health.Update(h => h.MustBeReplaced(reason, time.GetUtcNow()));
+        health.Update(h => h.MustBeReplaced(reason, runtime.Time.GetUtcNow()));
         LogRepairBegins(reason);
         sender.Discard();
         verifier.Forget();
         if (raft.Leadership.IsLeader)
         {
             LogTransfers();
-            raft.TransferLeadershipAsync().Wait(transferTimeout);
+            _ = runtime.TryWait(raft.TransferLeadershipAsync(), transferTimeout);
         }
     }
 
@@ -340,7 +341,7 @@ internal sealed partial class RepairCoordinator(
         NodeId[] donors = [.. FindDonors()];
 
         // If a node does not answer, the next one is asked.
-        NodeId? donor = donors.Length == 0 ? null : donors[time.GetTickMs() / DonorTimeoutMs % donors.Length];
+        NodeId? donor = donors.Length == 0 ? null : donors[runtime.Time.GetTickMs() / DonorTimeoutMs % donors.Length];
         if (donor is { } asked)
         {
             if (asked != _donor && receiver.Progress is null)
@@ -363,7 +364,7 @@ internal sealed partial class RepairCoordinator(
     /// <summary>Transfers leadership if this leader cannot do its work.</summary>
     private void SweepLeadership()
     {
-        if (!raft.Leadership.IsLeader || time.GetTickMs() - _transferAtMs <= TransferAgainMs)
+        if (!raft.Leadership.IsLeader || runtime.Time.GetTickMs() - _transferAtMs <= TransferAgainMs)
         {
             return;
         }
@@ -371,7 +372,7 @@ internal sealed partial class RepairCoordinator(
         // This node was elected because its log is complete, but it can neither execute writes nor send snapshots, or has no room.
         if ((!health.Current.IsSound && !WillResolveSoon) || BlocksPeer || preference.LacksRoom)
         {
-            _transferAtMs = time.GetTickMs();
+            _transferAtMs = runtime.Time.GetTickMs();
             _ = raft.TransferLeadershipAsync();
         }
     }
@@ -388,7 +389,7 @@ internal sealed partial class RepairCoordinator(
 
     private void ResolveDivergences()
     {
-        var now = time.GetTickMs();
+        var now = runtime.Time.GetTickMs();
         var questions = resolver.Sweep(now);
         _undecided = [.. questions.Where(q => q.Majority is null && now - q.SinceMs >= UndecidedTimeoutMs).Select(q => q.Index)];
         foreach (var question in questions)

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Telemetry;
@@ -20,7 +21,7 @@ internal sealed class ReplicaVerifier : IDisposable
     private readonly ReplicaPosition _position;
     private readonly Func<CompareOperation, Caller, Task<WriteResult>> _submit;
     private readonly IPeerTransport _transport;
-    private readonly TimeProvider _time;
+    private readonly NodeRuntime _runtime;
     private readonly ILogger _logger;
     private readonly IVerificationEvents _events;
     private readonly LocalComparisons _local;
@@ -48,7 +49,7 @@ internal sealed class ReplicaVerifier : IDisposable
     /// <param name="submit">Appends a comparison to the log.</param>
     /// <param name="transport">Reaches the peers.</param>
     /// <param name="problem">Called with problems that an operator should know about.</param>
-    /// <param name="time">The clock.</param>
+    /// <param name="runtime">The node's threads and clock.</param>
     /// <param name="logger">Logs failures of background work.</param>
     public ReplicaVerifier(
         NodeId self,
@@ -60,7 +61,7 @@ internal sealed class ReplicaVerifier : IDisposable
         Func<CompareOperation, Caller, Task<WriteResult>> submit,
         IPeerTransport transport,
         Action<string> problem,
-        TimeProvider time,
+        NodeRuntime runtime,
         ILogger logger
     )
     {
@@ -73,10 +74,10 @@ internal sealed class ReplicaVerifier : IDisposable
             transport,
             logger
         );
-        (_time, _events) = (time, events);
-        _schedule = new(self, options, _time.GetTickMs(), _time.GetUtcNow());
-        _local = new(databases, position, events.FindObstacle, Send, time, problem);
-        _client = new(node => node == self || transport.StateOf(node).IsConnected, Send, time);
+        (_runtime, _events) = (runtime, events);
+        _schedule = new(self, options, _runtime.Time.GetTickMs(), _runtime.Time.GetUtcNow());
+        _local = new(databases, position, events.FindObstacle, Send, runtime, problem);
+        _client = new(node => node == self || transport.StateOf(node).IsConnected, Send, runtime);
     }
 
     /// <summary>The last verification, or a later comparison that found something; null if there was none.</summary>
@@ -135,7 +136,7 @@ internal sealed class ReplicaVerifier : IDisposable
     {
         lock (_lock)
         {
-            _schedule.Hurry(_time.GetTickMs());
+            _schedule.Hurry(_runtime.Time.GetTickMs());
         }
     }
 
@@ -153,7 +154,7 @@ internal sealed class ReplicaVerifier : IDisposable
     {
         lock (_lock)
         {
-            _schedule.Demand(_time.GetTickMs());
+            _schedule.Demand(_runtime.Time.GetTickMs());
         }
     }
 
@@ -173,10 +174,10 @@ internal sealed class ReplicaVerifier : IDisposable
     /// <exception cref="OperationCanceledException">Cancelled, or the node stops.</exception>
     public async Task<VerifyAnswer> VerifyAsync(bool repairs, Caller caller, CancellationToken cancellationToken)
     {
-        await _operatorTurn.WaitAsync(cancellationToken).ConfigureAwait(false);
+        await _runtime.EnterAsync(_operatorTurn, Timeout.InfiniteTimeSpan, cancellationToken);
         var running = RunAsync();
         _ = running.LogFailureAsync(_logger, "A verification");
-        return await running.WaitAsync(cancellationToken).ConfigureAwait(false);
+        return await running.WaitAsync(cancellationToken);
 
         async Task<VerifyAnswer> RunAsync()
         {
@@ -184,7 +185,7 @@ internal sealed class ReplicaVerifier : IDisposable
             {
                 var run = _requested = Create(PlanAll(checksIndexes: true, repairs), caller);
                 run.Hurry();
-                return await Start(run).ConfigureAwait(false);
+                return await Start(run);
             }
             finally
             {
@@ -207,7 +208,7 @@ internal sealed class ReplicaVerifier : IDisposable
                 break;
             case ComparisonEnd end:
                 // Closing files must not delay the connection's thread.
-                _ = Task.Run(() => _local.End(end.Index)).LogFailureAsync(_logger, "Ending a comparison");
+                _ = _runtime.Run(() => _local.End(end.Index)).LogFailureAsync(_logger, "Ending a comparison");
                 break;
             case ComparisonReply reply:
                 _client.Receive(from, reply);
@@ -219,7 +220,7 @@ internal sealed class ReplicaVerifier : IDisposable
                 OnRequest(from, request);
                 break;
             case VerificationNotice notice:
-                OnResult(VerificationCodec.DecodeResult(notice.Result.Span, _time.GetUtcNow()));
+                OnResult(VerificationCodec.DecodeResult(notice.Result.Span, _runtime.Time.GetUtcNow()));
                 break;
             default:
                 throw new UnreachableException(message.GetType().Name);
@@ -239,7 +240,7 @@ internal sealed class ReplicaVerifier : IDisposable
         VerificationRequest? request;
         lock (_lock)
         {
-            var now = _time.GetTickMs();
+            var now = _runtime.Time.GetTickMs();
             request = _schedule.TakeRequest(now, _position.Applied);
             if (leader == _self && request is null && Scheduled is null && _schedule.TakeRegular(now))
             {
@@ -314,7 +315,7 @@ internal sealed class ReplicaVerifier : IDisposable
         {
             if (result.Database is not { } name)
             {
-                isOfContent = _schedule.OnVerified(result, isOfContent, _databases.Files.Contains, _time.GetTickMs());
+                isOfContent = _schedule.OnVerified(result, isOfContent, _databases.Files.Contains, _runtime.Time.GetTickMs());
                 if (result.Index == _lastOfAll?.Index)
                 {
                     // This node's request has crossed the result.
@@ -344,7 +345,7 @@ internal sealed class ReplicaVerifier : IDisposable
     private VerificationPlan PlanRegular()
     {
         var listedAt = _position.Applied.Value;
-        var isScrubbed = _schedule.FindScrubbed(_time.GetUtcNow());
+        var isScrubbed = _schedule.FindScrubbed(_runtime.Time.GetUtcNow());
         var names = _databases
             .FindChangedAfter(_schedule.ComparedUpTo)
             .Union(_databases.Files.Where(name => isScrubbed(name) || _schedule.Differing.Contains(name)));
@@ -362,21 +363,21 @@ internal sealed class ReplicaVerifier : IDisposable
     {
         try
         {
-            await Start(Create(PlanOne(name, checksIndexes: true))).ConfigureAwait(false);
+            await Start(Create(PlanOne(name, checksIndexes: true)));
         }
         finally
         {
             lock (_lock)
             {
-                _schedule.Examined(_time.GetTickMs());
+                _schedule.Examined(_runtime.Time.GetTickMs());
             }
         }
     }
 
     private VerificationRun Create(VerificationPlan plan, Caller caller = default) =>
-        new(plan, _members, operation => _submit(operation, caller), _client, _local, _time, Publish);
+        new(plan, _members, operation => _submit(operation, caller), _client, _local, _runtime.Time, Publish);
 
-    private Task<VerifyAnswer> Start(VerificationRun run) => Task.Run(() => run.RunAsync(_databases.ByteCount, _stop.Token));
+    private Task<VerifyAnswer> Start(VerificationRun run) => _runtime.Run(() => run.RunAsync(_databases.ByteCount, _stop.Token));
 
     private void Publish(VerificationResult result)
     {

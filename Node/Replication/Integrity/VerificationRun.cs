@@ -77,11 +77,11 @@ internal sealed class VerificationRun(
         {
             for (; pause > TimeSpan.Zero && !_isHurried; pause -= _pauseStep)
             {
-                await Task.Delay(pause < _pauseStep ? pause : _pauseStep, time, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(pause < _pauseStep ? pause : _pauseStep, time, cancellationToken);
             }
 
             var started = time.GetTimestamp();
-            if (await CompareAsync(operation, cancellationToken).ConfigureAwait(false) is { } failure)
+            if (await CompareAsync(operation, cancellationToken) is { } failure)
             {
                 if (_result is null)
                 {
@@ -119,10 +119,10 @@ internal sealed class VerificationRun(
     /// <summary>Returns null when the databases were compared, or why no entry could be appended for that.</summary>
     private async Task<Failure?> CompareAsync(CompareOperation operation, CancellationToken cancellationToken)
     {
-        var written = await submit(operation).WaitAsync(cancellationToken).ConfigureAwait(false);
+        var written = await submit(operation).WaitAsync(cancellationToken);
         for (var attempt = 1; written is WriteResult.NotDone && _result is not null && attempt < AttemptsMax; attempt++)
         {
-            written = await submit(operation).WaitAsync(cancellationToken).ConfigureAwait(false);
+            written = await submit(operation).WaitAsync(cancellationToken);
         }
 
         if (written is not WriteResult.Done { Index: var index })
@@ -134,7 +134,7 @@ internal sealed class VerificationRun(
         try
         {
             _position = _position with { Current = index };
-            suspects = await JudgeAsync(index, operation, cancellationToken).ConfigureAwait(false);
+            suspects = await JudgeAsync(index, operation, cancellationToken);
         }
         finally
         {
@@ -150,7 +150,7 @@ internal sealed class VerificationRun(
 
         foreach (var name in suspects)
         {
-            if (await CompareAsync(operation with { Databases = [name] }, cancellationToken).ConfigureAwait(false) is { } failure)
+            if (await CompareAsync(operation with { Databases = [name] }, cancellationToken) is { } failure)
             {
                 return failure;
             }
@@ -165,7 +165,7 @@ internal sealed class VerificationRun(
         var started = time.GetTimestamp();
         NodeId[] asked = [.. _nodes.Where(node => !_leftOut.ContainsKey(node))];
         Dictionary<NodeId, IReadOnlyList<DatabaseReport>> reports = [];
-        foreach (var (node, reply) in await client.GatherAsync(index, operation, asked, cancellationToken).ConfigureAwait(false))
+        foreach (var (node, reply) in await client.GatherAsync(index, operation, asked, cancellationToken))
         {
             if (reply.Problem is { } problem)
             {
@@ -187,7 +187,7 @@ internal sealed class VerificationRun(
             if (operation.Databases.Count == 1)
             {
                 using var limit = time.DeadlineAfter(_detailsTime + (2 * time.GetElapsedTime(started))).CancelAfter(cancellationToken);
-                result = result with { Differences = await FindDifferencesAsync(index, name, tally, limit.Token).ConfigureAwait(false) };
+                result = result with { Differences = await FindDifferencesAsync(index, name, tally, limit.Token) };
                 publish(result with { Duration = time.GetElapsedTime(started) });
             }
             else if (tally.HasFindings)
@@ -227,7 +227,7 @@ internal sealed class VerificationRun(
         Dictionary<NodeId, IReadOnlyList<TableDigest>> tables = [];
         foreach (var node in tally.Differing.Prepend(reference))
         {
-            if (await client.AskAsync(node, new(index), cancellationToken).ConfigureAwait(false) is { IsEmpty: false } bytes)
+            if (await client.AskAsync(node, new(index), cancellationToken) is { IsEmpty: false } bytes)
             {
                 tables[node] = ContentCodec.DecodeTables(bytes.Span);
             }
@@ -249,10 +249,9 @@ internal sealed class VerificationRun(
                 {
                     var request = new DetailRequest(index, difference.Table, buckets);
                     var lists = await Task.WhenAll(
-                            client.AskAsync(reference, request, cancellationToken),
-                            client.AskAsync(node, request, cancellationToken)
-                        )
-                        .ConfigureAwait(false);
+                        client.AskAsync(reference, request, cancellationToken),
+                        client.AskAsync(node, request, cancellationToken)
+                    );
                     if (lists is [{ IsEmpty: false } expected, { IsEmpty: false } actual])
                     {
                         var (one, other) = (ContentCodec.DecodeKeys(expected.Span), ContentCodec.DecodeKeys(actual.Span));

@@ -1,4 +1,5 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Storage;
@@ -19,13 +20,13 @@ internal sealed partial class MemberChanges(
     RaftLoop raft,
     IPeerTransport transport,
     NodeAvailability availability,
-    TimeProvider time,
+    NodeRuntime runtime,
     ILogger logger
 )
 {
-    private readonly TaskCompletionSource<string> _removed = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly TaskCompletionSource _expelled = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly ClusterBootstrap _formation = new([.. cluster.Nodes.Where(n => n != self)], formationTimeout, time)
+    private readonly TaskCompletionSource<string> _removed = runtime.NewCompletion<string>();
+    private readonly TaskCompletionSource _expelled = runtime.NewCompletion();
+    private readonly ClusterBootstrap _formation = new([.. cluster.Nodes.Where(n => n != self)], formationTimeout, runtime.Time)
     {
         ExpectsMoreNodes = cluster.HasSeeds,
     };
@@ -42,10 +43,10 @@ internal sealed partial class MemberChanges(
     /// <summary>Makes a change. Returns null when it is committed, otherwise the reason for the failure.</summary>
     public async Task<Failure?> ChangeAsync(MembershipChange change, Caller caller, CancellationToken cancellationToken)
     {
-        using var timeout = time.DeadlineAfter(requestTimeout).CancelAfter(cancellationToken, availability.Stopped);
+        using var timeout = runtime.Time.DeadlineAfter(requestTimeout).CancelAfter(cancellationToken, availability.Stopped);
         try
         {
-            return await manager.ChangeAsync(change, caller, timeout.Token).ConfigureAwait(false);
+            return await manager.ChangeAsync(change, caller, timeout.Token);
         }
         catch (OperationCanceledException) when (WasRemoved && change == new RemoveChange(self))
         {
@@ -71,9 +72,9 @@ internal sealed partial class MemberChanges(
         var change = manager.ChangeAsync(new RemoveChange(self), Caller.Node, waiting.Token);
 
         // The leader sends a removed node no more entries, so the news often comes from the next handshake instead of the log.
-        await Task.WhenAny(change, _expelled.Task).ConfigureAwait(false);
-        await waiting.CancelAsync().ConfigureAwait(false);
-        return WasRemoved ? null : await change.ConfigureAwait(false);
+        await Task.WhenAny(change, _expelled.Task);
+        await runtime.CancelAsync(waiting);
+        return WasRemoved ? null : await change;
     }
 
     /// <summary>Called every few dozen milliseconds.</summary>

@@ -1,4 +1,5 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Transport;
@@ -21,7 +22,7 @@ internal sealed partial class MembershipManager(
     Func<bool> mayAuthorize,
     Func<Caller, Failure?> authorize,
     TimeSpan removeDeadAfter,
-    TimeProvider time,
+    NodeRuntime runtime,
     ILogger logger
 )
 {
@@ -31,7 +32,7 @@ internal sealed partial class MembershipManager(
 
     private readonly Lock _lock = new();
     private readonly Dictionary<long, PendingChange> _pendingChanges = [];
-    private long _nextNumber = Random.Shared.NextInt64(long.MaxValue / 2);
+    private long _nextNumber = runtime.NextRandom(long.MaxValue / 2);
     private (LogIndex From, long AtMs)? _proposed;
     private long _joinForwardedAtMs;
     private Term _ledTerm;
@@ -41,7 +42,7 @@ internal sealed partial class MembershipManager(
     /// <exception cref="OperationCanceledException">The change was not seen in time; it may still happen.</exception>
     public async Task<Failure?> ChangeAsync(MembershipChange change, Caller caller, CancellationToken cancellationToken)
     {
-        var wish = new PendingChange(change, caller);
+        var wish = new PendingChange(change, caller, runtime);
         long number;
         lock (_lock)
         {
@@ -52,7 +53,7 @@ internal sealed partial class MembershipManager(
         try
         {
             Carry(number, wish);
-            return await wish.Outcome.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
+            return await wish.Outcome.Task.WaitAsync(cancellationToken);
         }
         finally
         {
@@ -83,7 +84,7 @@ internal sealed partial class MembershipManager(
     /// <summary>Called every few dozen milliseconds.</summary>
     public void Sweep()
     {
-        var now = time.GetTickMs();
+        var now = runtime.Time.GetTickMs();
         var view = raft.View;
         List<(long Number, PendingChange PendingChange)> due;
         lock (_lock)
@@ -146,7 +147,7 @@ internal sealed partial class MembershipManager(
 
     private void Carry(long number, PendingChange wish)
     {
-        wish.AskedAtMs = time.GetTickMs();
+        wish.AskedAtMs = runtime.Time.GetTickMs();
         if (Submit(new(number, wish.Change) { Caller = wish.Caller }) is { } failure)
         {
             wish.Outcome.TrySetResult(failure);
@@ -209,7 +210,7 @@ internal sealed partial class MembershipManager(
         lock (_lock)
         {
             return view.IsCommitted
-                && !(_proposed is { } p && p.From == view.MembershipIndex && time.GetTickMs() - p.AtMs < ProposeAgainMs);
+                && !(_proposed is { } p && p.From == view.MembershipIndex && runtime.Time.GetTickMs() - p.AtMs < ProposeAgainMs);
         }
     }
 
@@ -217,7 +218,7 @@ internal sealed partial class MembershipManager(
     {
         lock (_lock)
         {
-            _proposed = (view.MembershipIndex, time.GetTickMs());
+            _proposed = (view.MembershipIndex, runtime.Time.GetTickMs());
         }
 
         propose(membership, view.Membership);
@@ -230,7 +231,7 @@ internal sealed partial class MembershipManager(
             cluster.AddressOf(self),
             master(),
             raft.CommitIndex,
-            time.GetTickMs() - _leadsSinceMs < NewLeaderMs,
+            runtime.Time.GetTickMs() - _leadsSinceMs < NewLeaderMs,
             view.Membership.Members.Where(m => m.Id != self)
                 .Select(m => (m.Id, transport.StateOf(m.Id).Identity))
                 .Where(m => m.Identity is not null)
@@ -252,7 +253,7 @@ internal sealed partial class MembershipManager(
     )]
     private partial void LogRemovingDead(NodeId node, TimeSpan removeDeadAfter);
 
-    private sealed class PendingChange(MembershipChange change, Caller caller)
+    private sealed class PendingChange(MembershipChange change, Caller caller, NodeRuntime runtime)
     {
         public Caller Caller { get; } = caller;
 
@@ -260,6 +261,6 @@ internal sealed partial class MembershipManager(
 
         public long AskedAtMs { get; set; }
 
-        public TaskCompletionSource<Failure?> Outcome { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        public TaskCompletionSource<Failure?> Outcome { get; } = runtime.NewCompletion<Failure?>();
     }
 }

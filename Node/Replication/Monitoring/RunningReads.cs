@@ -1,27 +1,29 @@
 using System.Collections.Concurrent;
 using DistDb.Node.Commands;
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 
 namespace DistDb.Node.Replication.Monitoring;
 
 /// <summary>The running queries of this node's clients, outside of transactions. Thread safe.</summary>
-internal sealed class RunningReads(NodeId self, StatementStatistics statistics, TimeProvider time)
+internal sealed class RunningReads(NodeId self, StatementStatistics statistics, NodeRuntime runtime)
 {
     private readonly ConcurrentDictionary<long, Read> _reads = [];
 
     // Random, so that an id from before a restart names nothing.
-    private long _lastNumber = Random.Shared.Next();
+    private long _lastNumber = runtime.NextRandom(int.MaxValue);
 
     /// <summary>Adds a query. The caller must dispose it.</summary>
     /// <param name="client">Cancelled when its client has disconnected.</param>
     public Read Begin(string database, string sql, Caller caller, CancellationToken client)
     {
-        var read = new Read(this, Interlocked.Increment(ref _lastNumber), database, sql, caller, time.GetTimestamp(), client);
+        var read = new Read(this, Interlocked.Increment(ref _lastNumber), database, sql, caller, runtime.Time.GetTimestamp(), client);
         _reads[read.Number] = read;
         return read;
     }
 
-    public IEnumerable<ActivityItem> List() => _reads.Select(entry => entry.Value.Describe(self, time.GetElapsedTime(entry.Value.Started)));
+    public IEnumerable<ActivityItem> List() =>
+        _reads.Select(entry => entry.Value.Describe(self, runtime.Time.GetElapsedTime(entry.Value.Started)));
 
     /// <summary>Cancels a query. False if it has ended.</summary>
     public bool Cancel(string id) => _reads.FirstOrDefault(entry => ActivityId.OfRead(self.Value, entry.Key) == id).Value?.Cancel() == true;
@@ -39,7 +41,7 @@ internal sealed class RunningReads(NodeId self, StatementStatistics statistics, 
     {
         if (_reads.TryRemove(read.Number, out _) && read is { IsCounted: true, Database: { } database })
         {
-            statistics.Add(database, sql, new(time.GetElapsedTime(read.Started), read.Rows, read.ScannedRows, read.Failure));
+            statistics.Add(database, sql, new(runtime.Time.GetElapsedTime(read.Started), read.Rows, read.ScannedRows, read.Failure));
         }
     }
 

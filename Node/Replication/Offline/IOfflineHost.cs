@@ -4,7 +4,7 @@ using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Node.Replication.Offline;
 
-/// <summary>What <see cref="OfflineWriter"/> and <see cref="OutboxSubmitter"/> need from their node, or from the simulator.</summary>
+/// <summary>What <see cref="OfflineWriter"/> and <see cref="OutboxSubmitter"/> need from their node.</summary>
 internal interface IOfflineHost
 {
     /// <summary>Whether this node knows a leader.</summary>

@@ -2,19 +2,17 @@ using System.Diagnostics.CodeAnalysis;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Platform;
 using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Node.Replication.Offline;
 
 /// <summary>
 /// Handles writes with <c>"offline": true</c>: replicates them if it can, and otherwise puts them into the outbox. Thread safe.
-/// <para>Its methods continue in the caller's context. A node has none; the simulator uses one to decide the order of events.</para>
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "The sources need no disposal.")]
-internal sealed class OfflineWriter(Outbox outbox, IOfflineHost host, OfflineOptions options, TimeProvider time)
+internal sealed class OfflineWriter(Outbox outbox, IOfflineHost host, OfflineOptions options, NodeRuntime runtime)
 {
-    private const ConfigureAwaitOptions InContext = ConfigureAwaitOptions.ContinueOnCapturedContext;
-
     private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(10);
 
     private static readonly WriteResult.NotDone _schemaChange = new(
@@ -38,7 +36,7 @@ internal sealed class OfflineWriter(Outbox outbox, IOfflineHost host, OfflineOpt
 
     // Never disposed: they have no timers, and writes may use them at any time.
     private volatile CancellationTokenSource _cutOff = new();
-    private long _leaderKnownAt = time.GetTimestamp();
+    private long _leaderKnownAt = runtime.Time.GetTimestamp();
 
     /// <summary>Whether this node has not known a leader for longer than an election takes.</summary>
     public bool IsCutOff => _cutOff.IsCancellationRequested && !host.HasLeader;
@@ -52,21 +50,19 @@ internal sealed class OfflineWriter(Outbox outbox, IOfflineHost host, OfflineOpt
         var request = new Request(write, timeout, memory);
         if (write.IdempotencyKey is not { } key)
         {
-            return await ExecuteAsync(request).ConfigureAwait(InContext);
+            return await ExecuteAsync(request);
         }
 
         // A repetition waits for the first request, which may end up in the outbox.
-        var turn = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var turn = runtime.NewCompletion();
         while (TakeTurn((write.Database, key), turn.Task) is { } earlier)
         {
-            await earlier.ConfigureAwait(InContext);
+            await earlier;
         }
 
         try
         {
-            return outbox.Find(write.Database, key) is { } known
-                ? Repeat(known, write)
-                : await ExecuteAsync(request).ConfigureAwait(InContext);
+            return outbox.Find(write.Database, key) is { } known ? Repeat(known, write) : await ExecuteAsync(request);
         }
         finally
         {
@@ -84,10 +80,10 @@ internal sealed class OfflineWriter(Outbox outbox, IOfflineHost host, OfflineOpt
     {
         if (host.HasLeader)
         {
-            _leaderKnownAt = time.GetTimestamp();
+            _leaderKnownAt = runtime.Time.GetTimestamp();
             _cutOff = _cutOff.IsCancellationRequested ? new() : _cutOff;
         }
-        else if (time.GetElapsedTime(_leaderKnownAt) >= options.LeaderlessMax)
+        else if (runtime.Time.GetElapsedTime(_leaderKnownAt) >= options.LeaderlessMax)
         {
             _cutOff.Cancel();
         }
@@ -118,17 +114,17 @@ internal sealed class OfflineWriter(Outbox outbox, IOfflineHost host, OfflineOpt
     /// </summary>
     private async Task WaitUntilEmptyAsync(string database)
     {
-        var deadline = time.DeadlineAfter(options.DrainWaitMax);
+        var deadline = runtime.Time.DeadlineAfter(options.DrainWaitMax);
         while (host.IsUpToDate && outbox.IsNearlyEmpty(database) && !deadline.HasPassed)
         {
-            await Task.Delay(_pollInterval, time).ConfigureAwait(InContext);
+            await Task.Delay(_pollInterval, runtime.Time);
         }
     }
 
     private async Task<WriteResult> ExecuteAsync(Request request)
     {
-        var (database, timeMs) = (request.Write.Database, Math.Max(0, time.GetUtcNow().ToUnixTimeMilliseconds()));
-        await WaitUntilEmptyAsync(database).ConfigureAwait(InContext);
+        var (database, timeMs) = (request.Write.Database, Math.Max(0, runtime.Time.GetUtcNow().ToUnixTimeMilliseconds()));
+        await WaitUntilEmptyAsync(database);
         var idBeforeAttempt = host.IdOf(database);
         var (context, isFirst) = outbox.Begin(database);
         var write = request.Write with { Offline = context with { Seed = host.CreateSeed() } };
@@ -141,7 +137,7 @@ internal sealed class OfflineWriter(Outbox outbox, IOfflineHost host, OfflineOpt
             {
                 // The token is still cancelled if the leader is newer than the last sweep.
                 var abandoned = _cutOff is { IsCancellationRequested: false } source ? source.Token : default;
-                result = await host.WriteAsync(write, request.Timeout, request.Memory, abandoned).ConfigureAwait(InContext);
+                result = await host.WriteAsync(write, request.Timeout, request.Memory, abandoned);
                 var code = (result as WriteResult.NotDone)?.Failure.Code;
                 if (code is not (FailureCode.NoQuorum or FailureCode.NotReady or FailureCode.OutcomeUnknown))
                 {
@@ -153,7 +149,7 @@ internal sealed class OfflineWriter(Outbox outbox, IOfflineHost host, OfflineOpt
             }
 
             write = write with { Offline = write.Offline with { TimeMs = timeMs } };
-            result = await host.ExecuteTentativelyAsync(write, request.Timeout, Keep).ConfigureAwait(InContext);
+            result = await host.ExecuteTentativelyAsync(write, request.Timeout, Keep);
         }
         finally
         {
@@ -170,12 +166,11 @@ internal sealed class OfflineWriter(Outbox outbox, IOfflineHost host, OfflineOpt
 
             // A schema change cannot wait in the outbox, so it passes it.
             WriteResult.NotDone { Failure.Code: FailureCode.NotMaster } => await host.WriteAsync(
-                    request.Write,
-                    request.Timeout,
-                    request.Memory,
-                    CancellationToken.None
-                )
-                .ConfigureAwait(InContext),
+                request.Write,
+                request.Timeout,
+                request.Memory,
+                CancellationToken.None
+            ),
             _ => result,
         };
 
@@ -185,7 +180,7 @@ internal sealed class OfflineWriter(Outbox outbox, IOfflineHost host, OfflineOpt
             [
                 .. write.Statements.Zip(tentative.Results, (s, r) => r.Keys is { IsEmpty: false } ? s with { ExpectedKeys = r.Keys } : s),
             ];
-            var id = write.IdempotencyKey ?? Guid.NewGuid().ToString("N");
+            var id = write.IdempotencyKey ?? runtime.NewGuid().ToString("N");
             var kept = new OfflineWrite(id, write with { Statements = statements }, tentative.Results)
             {
                 Index = tentative.Index,

@@ -7,7 +7,7 @@ namespace DistDb.Node.Replication.Offline;
 
 /// <summary>
 /// The writes that this node has accepted without a majority, with a queue for each database (ADR 39). It decides what is sent and what the
-/// answers mean, and has no clock or network, so the simulator runs it. Thread safe. Changes are on disk before they take effect.
+/// answers mean, and has no clock or network. Thread safe. Changes are on disk before they take effect.
 /// <para>Why each write is executed exactly once:</para>
 /// <list type="number">
 /// <item>A round begins with a fence. After it, the leader rejects everything that was sent before, also by an earlier process.</item>
@@ -28,7 +28,7 @@ internal sealed class Outbox : IDisposable
     );
 
     private readonly Lock _lock = new();
-    private readonly IOutboxStore _store;
+    private readonly OutboxFile _store;
     private readonly OfflineOptions _options;
     private readonly WaitingWrites _size;
     private readonly SortedDictionary<string, Queue> _queues = new(StringComparer.Ordinal);
@@ -40,7 +40,7 @@ internal sealed class Outbox : IDisposable
     private volatile ExceptionDispatchInfo? _failure;
 
     /// <exception cref="StorageFailedException">The store cannot be read.</exception>
-    public Outbox(IOutboxStore store, OfflineOptions options)
+    public Outbox(OutboxFile store, OfflineOptions options)
     {
         (_store, _options, _size) = (store, options, new(long.MaxValue, options.OutboxBytesMax));
         foreach (var write in store.Load())

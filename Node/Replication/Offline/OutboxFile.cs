@@ -1,24 +1,23 @@
-using System.Security.Cryptography;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Disk;
-using DistDb.Node.Platform;
 using Microsoft.Data.Sqlite;
 
 namespace DistDb.Node.Replication.Offline;
 
 /// <summary>
-/// The outbox in a SQLite file, which is created for the first offline write. Not thread safe.
+/// The outbox in a SQLite file, which is created for the first offline write. Each change is atomic, and synced when its method returns.
+/// Methods throw a <see cref="StorageFailedException"/> if the disk fails. Not thread safe.
 /// <code>
 /// outbox  id, first number of the last reservation
 /// writes  position, id, command (LogCommandCodec), results (ResultCodec), entry, timeout in ms, token id or hash, id of the database,
 ///         and for a conflict: its time in ms, FailureCode, detail, SQLite's code, statement
 /// </code>
 /// </summary>
-internal sealed class OutboxFile(string path) : IOutboxStore
+internal sealed class OutboxFile(string path) : IDisposable
 {
     /// <summary>The file's <c>user_version</c>.</summary>
     private const int Version = 1;
@@ -37,20 +36,25 @@ internal sealed class OutboxFile(string path) : IOutboxStore
     private SqliteConnection? _connection;
     private bool _isDisposed;
 
+    /// <summary>Reads all writes, by position.</summary>
     public IReadOnlyList<OfflineWrite> Load() =>
         File.Exists(path)
             ? Use(connection => PlainSqlite.Read(connection, "SELECT * FROM writes ORDER BY position", ToWrite).ToList())
             : [];
 
+    /// <summary>Reserves more numbers than a process can use.</summary>
+    /// <param name="above">A number that they must exceed, like all earlier ones.</param>
+    /// <returns>The id of the outbox, and the first number.</returns>
     public (Guid Id, long First) Reserve(long above) =>
         Use(connection =>
         {
             // The random gap keeps numbers unique even if the file is replaced by an older copy.
-            var gap = ReservedCount + ((long)RandomNumberGenerator.GetInt32(int.MaxValue) << 8);
+            var gap = ReservedCount + (DiskAccount.RuntimeOf(path).NextRandom(int.MaxValue) << 8);
             Run(connection, "UPDATE outbox SET first_number = max(first_number, $0) + $1", above, gap);
             return PlainSqlite.Read(connection, "SELECT * FROM outbox", row => (new Guid((byte[])row[0]), row.GetInt64(1))).Single();
         });
 
+    /// <summary>Adds or replaces some writes, and deletes others.</summary>
     public void Save(IReadOnlyList<OfflineWrite> saved, IReadOnlyList<OfflineWrite> deleted) =>
         Use(connection =>
         {
@@ -173,7 +177,7 @@ internal sealed class OutboxFile(string path) : IOutboxStore
         if (version == 0)
         {
             var sql = $"BEGIN; {Create} INSERT INTO outbox VALUES ($0, 0); PRAGMA user_version = {Version}; COMMIT";
-            Run(connection, sql, Guid.NewGuid().ToByteArray());
+            Run(connection, sql, disk.Runtime.NewGuid().ToByteArray());
         }
         else if (version != Version)
         {

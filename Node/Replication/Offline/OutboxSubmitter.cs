@@ -1,6 +1,7 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Statements;
+using DistDb.Node.Platform;
 using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Node.Replication.Offline;
@@ -15,12 +16,10 @@ internal sealed partial class OutboxSubmitter(
     IOfflineHost host,
     OfflineOptions options,
     TimeSpan requestTimeout,
-    TimeProvider time,
+    NodeRuntime runtime,
     ILogger logger
 )
 {
-    private const ConfigureAwaitOptions InContext = ConfigureAwaitOptions.ContinueOnCapturedContext;
-
     /// <summary>The batches of this many databases leave most of the pending writes to clients.</summary>
     private const int RoundsMax = 8;
 
@@ -42,7 +41,7 @@ internal sealed partial class OutboxSubmitter(
         foreach (var (database, round) in _rounds.Where(round => round.Value.IsCompleted).ToList())
         {
             _rounds.Remove(database);
-            round.GetAwaiter().GetResult();
+            runtime.Wait(round);
         }
 
         var due = outbox.FindDue();
@@ -82,9 +81,9 @@ internal sealed partial class OutboxSubmitter(
         }
 
         var databaseId = host.IdOf(database);
-        var answer = await host.QueueAsync(fence, requestTimeout).ConfigureAwait(InContext);
+        var answer = await host.QueueAsync(fence, requestTimeout);
         var (committed, failed, failure) = answer is WriteResult.Done { Results: [var receipts] }
-            ? await SendAsync(outbox.Reconcile(fence, OutboxReceipts.Of(receipts), time.GetUtcNow())).ConfigureAwait(InContext)
+            ? await SendAsync(outbox.Reconcile(fence, OutboxReceipts.Of(receipts), runtime.Time.GetUtcNow()))
             : ([], null, ((WriteResult.NotDone)answer).Failure);
         // A later database with this name may already have writes here.
         if (failed is null && failure?.Code == FailureCode.NoSuchDatabase && databaseId == host.IdOf(database))
@@ -94,7 +93,7 @@ internal sealed partial class OutboxSubmitter(
 
         if (failed is not null && !IsTemporary(failure!, isFirst: committed.Count == 0))
         {
-            outbox.EndRound(database, committed, failed with { Conflict = new(failure!, time.GetUtcNow()) }, obstacle: null);
+            outbox.EndRound(database, committed, failed with { Conflict = new(failure!, runtime.Time.GetUtcNow()) }, obstacle: null);
             LogConflict(failed.Id, database, failure!.ToLogText().TrimEnd('.'));
             return;
         }
@@ -102,7 +101,7 @@ internal sealed partial class OutboxSubmitter(
         outbox.EndRound(database, committed, rejected: null, failure);
         if (failure is not null && committed.Count == 0)
         {
-            await Task.Delay(options.RetryInterval, time).ConfigureAwait(InContext);
+            await Task.Delay(options.RetryInterval, runtime.Time);
         }
     }
 
@@ -125,7 +124,7 @@ internal sealed partial class OutboxSubmitter(
         // The writes after a failed one fail too, or the next fence finds them.
         foreach (var (i, answer) in answers.Index())
         {
-            if (await answer.ConfigureAwait(InContext) is WriteResult.NotDone { Failure: var failure })
+            if (await answer is WriteResult.NotDone { Failure: var failure })
             {
                 return (batch[..i], batch[i], failure);
             }

@@ -4,6 +4,7 @@ using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Disk;
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Telemetry;
@@ -22,7 +23,7 @@ internal sealed class TentativeCopies(
     DatabaseSet databases,
     ContentPinner pinner,
     ReplicaPosition position,
-    TimeProvider time,
+    NodeRuntime runtime,
     ILogger logger,
     CancellationToken stopping
 ) : IDisposable
@@ -68,14 +69,14 @@ internal sealed class TentativeCopies(
             return (null, position.AppliedOf(database), null);
         }
 
-        using var turn = await EnterAsync(database, minIndex, deadline, cancellationToken).ConfigureAwait(false);
+        using var turn = await EnterAsync(database, minIndex, deadline, cancellationToken);
         return (turn.Copy?.Lease(), turn.Index, turn.Failure);
     }
 
     /// <inheritdoc cref="IOfflineHost.ExecuteTentativelyAsync"/>
     public async Task<WriteResult> ExecuteAsync(WriteCommand write, Deadline deadline, Func<WriteResult.Tentative, WriteResult> keep)
     {
-        using var turn = await EnterAsync(write.Database, LogIndex.Zero, deadline, CancellationToken.None).ConfigureAwait(false);
+        using var turn = await EnterAsync(write.Database, LogIndex.Zero, deadline, CancellationToken.None);
         if (turn.Copy is not { } copy)
         {
             return new WriteResult.NotDone(turn.Failure!);
@@ -129,7 +130,8 @@ internal sealed class TentativeCopies(
 
         if (unused.Count > 0)
         {
-            _ = Task.Run(() => unused.ForEach(copy => copy.Dispose()), CancellationToken.None)
+            _ = runtime
+                .Run(() => unused.ForEach(copy => copy.Dispose()), CancellationToken.None)
                 .LogFailureAsync(logger, "Deleting a tentative copy");
         }
     }
@@ -200,7 +202,7 @@ internal sealed class TentativeCopies(
         var entering = TakeTurnAsync(database, minIndex, timeout.Token);
         try
         {
-            return await entering.WaitAsync(timeout.Token).ConfigureAwait(false);
+            return await entering.WaitAsync(timeout.Token);
         }
         catch (OperationCanceledException)
         {
@@ -217,7 +219,7 @@ internal sealed class TentativeCopies(
             );
         }
 
-        async Task EndAsync() => (await entering.ConfigureAwait(false)).Dispose();
+        async Task EndAsync() => (await entering).Dispose();
     }
 
     private async Task<Turn> TakeTurnAsync(string database, LogIndex minIndex, CancellationToken cancellationToken)
@@ -229,7 +231,7 @@ internal sealed class TentativeCopies(
         lock (_slots)
         {
             slot = _slots.GetValueOrDefault(database) ?? (_slots[database] = new());
-            (slot.UsedAt, revision) = (time.GetTimestamp(), slot.Revision);
+            (slot.UsedAt, revision) = (runtime.Time.GetTimestamp(), slot.Revision);
             slot.UserCount++;
         }
 
@@ -237,11 +239,11 @@ internal sealed class TentativeCopies(
         Turn? turn = null;
         try
         {
-            await slot.Gate.WaitAsync(cancellationToken).ConfigureAwait(false);
+            await runtime.EnterAsync(slot.Gate, Timeout.InfiniteTimeSpan, cancellationToken);
             hasTurn = true;
             if (slot.Copy is not { } copy || copy.Revision < revision || !(copy.Database.CopiedIndex >= changed || MayLag(copy)))
             {
-                copy = await Task.Run(() => RenewAsync(database, slot), CancellationToken.None).ConfigureAwait(false);
+                copy = await runtime.Run(() => RenewAsync(database, slot), CancellationToken.None);
             }
 
             var index = copy.Database.CopiedIndex >= changed ? LogIndex.Max(copy.Index, applied) : copy.Index;
@@ -286,17 +288,17 @@ internal sealed class TentativeCopies(
     private async Task<Copy> RenewAsync(string database, Slot slot)
     {
         slot.DeleteCopy();
-        var (started, revision, creation) = (time.GetTimestamp(), slot.Revision, databases.CreationOf(database));
+        var (started, revision, creation) = (runtime.Time.GetTimestamp(), slot.Revision, databases.CreationOf(database));
 
         // Before the copy, so that a write which is committed in between is in both. Its receipt shows that.
         var writes = outbox.List(name => name == database).SelectMany(queue => queue.Writes).Where(write => write.Conflict is null);
-        var path = DatabaseFile.PathIn(Path.Combine(folder, $"tentative-{Guid.NewGuid():N}"), database);
+        var path = DatabaseFile.PathIn(Path.Combine(folder, $"tentative-{runtime.NewGuid():N}"), database);
         TentativeDatabase? copy = null;
         try
         {
             LogIndex index;
             databases.RequireRoomToCopy(database);
-            using (var content = await pinner.PinAsync(database, hasInternals: true, stopping).ConfigureAwait(false))
+            using (var content = await pinner.PinAsync(database, hasInternals: true, stopping))
             {
                 if (content is not { Names.Count: 1 } || databases.CreationOf(database) != creation)
                 {
@@ -310,7 +312,7 @@ internal sealed class TentativeCopies(
             }
 
             copy.Replay(writes.Select(write => (write.Command, write.Timeout)), stopping);
-            return slot.Copy = new(copy, index, revision, time.DeadlineAfter(ReuseFactor * time.GetElapsedTime(started)));
+            return slot.Copy = new(copy, index, revision, runtime.Time.DeadlineAfter(ReuseFactor * runtime.Time.GetElapsedTime(started)));
         }
         catch
         {

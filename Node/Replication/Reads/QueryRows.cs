@@ -48,7 +48,7 @@ internal sealed class QueryRows : IDisposable
     public async ValueTask<RowBatch> NextAsync()
     {
         _activity?.WaitsFor = "a reader";
-        using var slot = await _rows.EnterAsync().ConfigureAwait(false);
+        using var slot = await _rows.EnterAsync();
         RowBatch batch;
         _activity?.WaitsFor = null;
         try

@@ -1,4 +1,5 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Writes;
@@ -8,7 +9,6 @@ namespace DistDb.Node.Replication.Reads;
 /// <summary>
 /// Makes a read wait until this node's files have what it must see. Every read for a client passes it first: queries, transactions, backups
 /// and the change feed. Thread safe.
-/// <para>Its methods continue in the caller's context. A node has none; the simulator uses one to decide the order of events.</para>
 /// </summary>
 /// <param name="scheduler">May delay entries on a follower.</param>
 /// <param name="position">What the files have, and what clients may know.</param>
@@ -30,8 +30,6 @@ internal sealed class ReadBarrier(
     TimeProvider time
 )
 {
-    private const ConfigureAwaitOptions InContext = ConfigureAwaitOptions.ContinueOnCapturedContext;
-
     /// <summary>Waits until a read has the given consistency. It always sees the writes that this node has acknowledged.</summary>
     /// <param name="database">The database that is read; null for all. Entries of other databases do not delay the read.</param>
     /// <returns>Null, or why the read is not possible.</returns>
@@ -51,27 +49,21 @@ internal sealed class ReadBarrier(
         if (scheduler.EndDelay(database) is var (delayed, until))
         {
             using var timeout = deadline.Earlier(until).CancelAfter(cancellationToken);
-            await position
-                .WaitForAsync(database, delayed, timeout.Token)
-                .ConfigureAwait(InContext | ConfigureAwaitOptions.SuppressThrowing);
+            await position.WaitForAsync(database, delayed, timeout.Token).SuppressThrowing();
         }
 
         var isTooOld = !consistency.IsStrong && consistency.StalenessMax is { } max && !(staleness() <= max);
         var (isStrong, acknowledged) = (consistency.IsStrong || isTooOld, position.AcknowledgedOf(database));
         var minIndex = LogIndex.Max(consistency.MinIndex, acknowledged);
         deadline = isStrong || minIndex > acknowledged ? deadline.Earlier(time.DeadlineAfter(waitMax)) : deadline;
-        if (
-            isStrong
-            && !health.Current.IsTrusted
-            && await WaitUntilTrustedAsync(deadline, cancellationToken).ConfigureAwait(InContext) is { } doubt
-        )
+        if (isStrong && !health.Current.IsTrusted && await WaitUntilTrustedAsync(deadline, cancellationToken) is { } doubt)
         {
             return doubt;
         }
 
         var failure =
             isStrong || minIndex > position.AppliedOf(database)
-                ? await ReachAsync(database, minIndex, isStrong, deadline, cancellationToken).ConfigureAwait(InContext)
+                ? await ReachAsync(database, minIndex, isStrong, deadline, cancellationToken)
                 : null;
         return failure is not null && isTooOld
             ? failure with
@@ -103,11 +95,11 @@ internal sealed class ReadBarrier(
         {
             if (isStrong)
             {
-                wanted = LogIndex.Max(wanted, await readIndex(timeout.Token).ConfigureAwait(InContext));
+                wanted = LogIndex.Max(wanted, await readIndex(timeout.Token));
                 isConfirmed = true;
             }
 
-            await position.WaitForAsync(lane, wanted, timeout.Token).ConfigureAwait(InContext);
+            await position.WaitForAsync(lane, wanted, timeout.Token);
             return null;
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
@@ -132,7 +124,7 @@ internal sealed class ReadBarrier(
         using var timeout = deadline.CancelAfter(cancellationToken, availability.Stopped);
         try
         {
-            await health.WaitForAsync(h => h.IsTrusted || !h.CanServe, timeout.Token).ConfigureAwait(InContext);
+            await health.WaitForAsync(h => h.IsTrusted || !h.CanServe, timeout.Token);
             return health.Current.CanServe ? null : availability.Unavailable();
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)

@@ -59,7 +59,7 @@ internal sealed partial class ReadRecorder(WriteService writer, TimeProvider tim
 
     private async Task SendAsync(List<RecordedRead> lot)
     {
-        var result = await writer.SubmitAsync(new RecordReadsOperation(lot), Caller.Node, CancellationToken.None).ConfigureAwait(false);
+        var result = await writer.SubmitAsync(new RecordReadsOperation(lot), Caller.Node, CancellationToken.None);
         int lostCount;
         lock (_lock)
         {

@@ -5,6 +5,7 @@ using DistDb.Node.Database;
 using DistDb.Node.Database.Changes;
 using DistDb.Node.Database.Reads;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Platform;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Monitoring;
@@ -27,7 +28,7 @@ internal sealed class ReadService(
     DamagePolicy damage,
     TentativeCopies copies,
     NodeAvailability availability,
-    TimeProvider time,
+    NodeRuntime runtime,
     RequestMeter meter,
     RunningReads running,
     Authority authority
@@ -55,7 +56,7 @@ internal sealed class ReadService(
     {
         if (limits.Caller.Client is null)
         {
-            return await QueryAsync(database, statement, consistency, limits, read: null, cancellationToken).ConfigureAwait(false);
+            return await QueryAsync(database, statement, consistency, limits, read: null, cancellationToken);
         }
 
         if (authority.Check(limits.Caller, database, limits.AsOf) is { } refusal)
@@ -68,7 +69,7 @@ internal sealed class ReadService(
         QueryResult? result = null;
         try
         {
-            return result = await QueryAsync(database, statement, consistency, limits, read, read.Stopped).ConfigureAwait(false);
+            return result = await QueryAsync(database, statement, consistency, limits, read, read.Stopped);
         }
         catch (OperationCanceledException) when (read.IsCancelled)
         {
@@ -98,9 +99,9 @@ internal sealed class ReadService(
     {
         using var span = NodeTracing.Start("query");
         read?.WaitsFor = "its node to catch up";
-        var started = time.GetTimestamp();
-        var deadline = time.DeadlineAfter(limits.Time);
-        if (await barrier.WaitAsync(database, consistency, deadline, cancellationToken).ConfigureAwait(false) is { } failure)
+        var started = runtime.Time.GetTimestamp();
+        var deadline = runtime.Time.DeadlineAfter(limits.Time);
+        if (await barrier.WaitAsync(database, consistency, deadline, cancellationToken) is { } failure)
         {
             return new QueryResult.NotDone(failure);
         }
@@ -109,7 +110,7 @@ internal sealed class ReadService(
         var id = authority.IdOf(database);
         read?.Database = id;
         var (copy, index, uncopied) = consistency.IsTentative
-            ? await copies.LeaseAsync(database, consistency.MinIndex, deadline, cancellationToken).ConfigureAwait(false)
+            ? await copies.LeaseAsync(database, consistency.MinIndex, deadline, cancellationToken)
             : (null, position.AppliedOf(database), null);
         if (uncopied is not null)
         {
@@ -118,14 +119,13 @@ internal sealed class ReadService(
 
         read?.WaitsFor = null;
         var (outcome, lease) = await ReadAsync<ReadOutcome>(
-                database,
-                copy,
-                readers => readers.QueryAsync(statement, limits with { Time = deadline.Remaining }, cancellationToken),
-                refused => new ReadOutcome.Failed(refused),
-                goesOn: begun => begun is ReadOutcome.RowsBegun,
-                cancellationToken
-            )
-            .ConfigureAwait(false);
+            database,
+            copy,
+            readers => readers.QueryAsync(statement, limits with { Time = deadline.Remaining }, cancellationToken),
+            refused => new ReadOutcome.Failed(refused),
+            goesOn: begun => begun is ReadOutcome.RowsBegun,
+            cancellationToken
+        );
         var refusal = authority.Check(limits.Caller, database, limits.AsOf ?? id?.Creation);
         if (refusal is not null || outcome is null || !health.Current.CanServe)
         {
@@ -171,10 +171,10 @@ internal sealed class ReadService(
             return null;
         }
 
-        using var timeout = time.DeadlineAfter(_logEndTimeout).CancelAfter(cancellationToken);
+        using var timeout = runtime.Time.DeadlineAfter(_logEndTimeout).CancelAfter(cancellationToken);
         try
         {
-            var end = await raft.ReadIndexAsync(timeout.Token).ConfigureAwait(false);
+            var end = await raft.ReadIndexAsync(timeout.Token);
             return from.Index <= end.Value
                 ? null
                 : new(
@@ -201,27 +201,26 @@ internal sealed class ReadService(
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
     public async Task<ChangesResult> ReadChangesAsync(string database, ChangePosition after, CancellationToken cancellationToken)
     {
-        var deadline = time.DeadlineAfter(requestTimeout);
-        if (await barrier.WaitAsync(database, default, deadline, cancellationToken).ConfigureAwait(false) is { } refusal)
+        var deadline = runtime.Time.DeadlineAfter(requestTimeout);
+        if (await barrier.WaitAsync(database, default, deadline, cancellationToken) is { } refusal)
         {
             return new ChangesResult.NotDone(refusal);
         }
 
         var (result, _) = await ReadAsync<ChangesResult>(
-                database,
-                copy: null,
-                async readers =>
-                {
-                    var reading = await readers.ReadChangesAsync(after, ChangesBytesAtOnce, cancellationToken).ConfigureAwait(false);
-                    return reading.IsOff && changesBytesMax == 0 ? new ChangesResult.NotDone(ChangesOff())
-                        : reading.GoneUpTo is { } oldest ? new ChangesResult.Gone(oldest, ChangesGone(database, oldest, reading.IsOff))
-                        : new ChangesResult.Read(reading.Pieces);
-                },
-                failure => failure.Code == FailureCode.Timeout ? new ChangesResult.NotDone(failure) : new ChangesResult.NoDatabase(failure),
-                goesOn: _ => false,
-                cancellationToken
-            )
-            .ConfigureAwait(false);
+            database,
+            copy: null,
+            async readers =>
+            {
+                var reading = await readers.ReadChangesAsync(after, ChangesBytesAtOnce, cancellationToken);
+                return reading.IsOff && changesBytesMax == 0 ? new ChangesResult.NotDone(ChangesOff())
+                    : reading.GoneUpTo is { } oldest ? new ChangesResult.Gone(oldest, ChangesGone(database, oldest, reading.IsOff))
+                    : new ChangesResult.Read(reading.Pieces);
+            },
+            failure => failure.Code == FailureCode.Timeout ? new ChangesResult.NotDone(failure) : new ChangesResult.NoDatabase(failure),
+            goesOn: _ => false,
+            cancellationToken
+        );
         return result is null || !health.Current.CanServe ? new ChangesResult.NotDone(availability.Unavailable()) : result;
     }
 
@@ -229,21 +228,20 @@ internal sealed class ReadService(
     /// <returns>The description, or why the statement cannot be compiled or the database cannot be read.</returns>
     public async Task<ReadOutcome> DescribeAsync(string database, string sql, ReadLimits limits, CancellationToken cancellationToken)
     {
-        var deadline = time.DeadlineAfter(limits.Time);
-        if (await barrier.WaitAsync(database, default, deadline, cancellationToken).ConfigureAwait(false) is { } behind)
+        var deadline = runtime.Time.DeadlineAfter(limits.Time);
+        if (await barrier.WaitAsync(database, default, deadline, cancellationToken) is { } behind)
         {
             return new ReadOutcome.Failed(behind);
         }
 
         var (outcome, _) = await ReadAsync<ReadOutcome>(
-                database,
-                copy: null,
-                readers => readers.DescribeAsync(sql, limits with { Time = deadline.Remaining }, cancellationToken),
-                refused => new ReadOutcome.Failed(refused),
-                goesOn: _ => false,
-                cancellationToken
-            )
-            .ConfigureAwait(false);
+            database,
+            copy: null,
+            readers => readers.DescribeAsync(sql, limits with { Time = deadline.Remaining }, cancellationToken),
+            refused => new ReadOutcome.Failed(refused),
+            goesOn: _ => false,
+            cancellationToken
+        );
         return outcome ?? new ReadOutcome.Failed(availability.Unavailable());
     }
 
@@ -259,21 +257,19 @@ internal sealed class ReadService(
         DatabaseLease? lease = null;
         try
         {
-            if (await barrier.WaitAsync(database, default, deadline, cancellationToken).ConfigureAwait(false) is { } behind)
+            if (await barrier.WaitAsync(database, default, deadline, cancellationToken) is { } behind)
             {
                 return (null, null, behind);
             }
 
-            lease = await databases.LeaseAsync(database, cancellationToken).ConfigureAwait(false);
+            lease = await databases.LeaseAsync(database, cancellationToken);
             if (lease is null)
             {
                 return (null, null, DatabaseSet.NoSuchDatabase(database));
             }
 
             // The new connection loads the schema, which can take as long as a query.
-            using var slot = await lease
-                .Readers.EnterAsync(onlyCompiles: false, share, deadline.Remaining, cancellationToken)
-                .ConfigureAwait(false);
+            using var slot = await lease.Readers.EnterAsync(onlyCompiles: false, share, deadline.Remaining, cancellationToken);
             if (slot is null)
             {
                 return (null, null, lease.Readers.Busy);
@@ -326,23 +322,25 @@ internal sealed class ReadService(
                 return new ReadOutcome.Failed(availability.Unavailable());
             }
 
-            using var slot = await lease
-                .Readers.EnterAsync(describes || WriteSyntax.IsWrite(statement.Sql), memory.Share, deadline.Remaining, cancellationToken)
-                .ConfigureAwait(false);
+            using var slot = await lease.Readers.EnterAsync(
+                describes || WriteSyntax.IsWrite(statement.Sql),
+                memory.Share,
+                deadline.Remaining,
+                cancellationToken
+            );
             if (slot is null)
             {
                 return new ReadOutcome.Failed(lease.Readers.Busy);
             }
 
             // Not on the caller's thread, which may have to serve other requests.
-            return await Task.Run(
-                    () =>
-                        describes
-                            ? snapshot.Describe(statement.Sql)
-                            : snapshot.Query(statement, new(deadline.Remaining) { Memory = memory }, cancellationToken),
-                    cancellationToken
-                )
-                .ConfigureAwait(false);
+            return await runtime.Run(
+                () =>
+                    describes
+                        ? snapshot.Describe(statement.Sql)
+                        : snapshot.Query(statement, new(deadline.Remaining) { Memory = memory }, cancellationToken),
+                cancellationToken
+            );
         }
         catch (StorageFailedException e) when (lease.IsOver || !health.Current.CanServe || e.IsDamage)
         {
@@ -399,13 +397,13 @@ internal sealed class ReadService(
             var isHandedOn = false;
             try
             {
-                lease = copy ?? await databases.LeaseAsync(database, cancellationToken).ConfigureAwait(false);
+                lease = copy ?? await databases.LeaseAsync(database, cancellationToken);
                 if (lease is null)
                 {
                     return (refuse(DatabaseSet.NoSuchDatabase(database)), null);
                 }
 
-                var outcome = await read(lease.Readers).ConfigureAwait(false);
+                var outcome = await read(lease.Readers);
                 isHandedOn = goesOn(outcome);
                 return (outcome, isHandedOn ? lease : null);
             }
@@ -463,7 +461,7 @@ internal sealed class ReadService(
             }
 
             var reason = $"A query found damage. {databases.DescribeDamage(e)}";
-            health.Update(h => h.MustBeReplaced(reason, time.GetUtcNow()));
+            health.Update(h => h.MustBeReplaced(reason, runtime.Time.GetUtcNow()));
             scheduler.Repair(new(reason, databases.NameOf(e.Path)));
         }
 

@@ -1,6 +1,6 @@
 using System.Globalization;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Platform;
+using DistDb.Node.Disk;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Storage;

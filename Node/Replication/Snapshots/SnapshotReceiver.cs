@@ -19,7 +19,7 @@ internal sealed class SnapshotReceiver(
     Func<NodeId, long> partCountOf,
     Action<ReceivedSnapshot> received,
     Action<string> problem,
-    TimeProvider time,
+    NodeRuntime runtime,
     NodeInstruments? instruments = null
 ) : IDisposable
 {
@@ -64,7 +64,7 @@ internal sealed class SnapshotReceiver(
     }
 
     // Monotonic, not the time of day.
-    private long NowMs => time.GetTickMs();
+    private long NowMs => runtime.Time.GetTickMs();
 
     /// <summary>
     /// Requests a snapshot, for a repair or because the leader's log lacks what this node needs. Called repeatedly until one is installed.
@@ -253,7 +253,7 @@ internal sealed class SnapshotReceiver(
         }
 
         // Hashing a large file would block the connection's thread.
-        ThreadPool.QueueUserWorkItem(_ => Check(transfer));
+        runtime.Post(() => Check(transfer));
     }
 
     private void Check(Transfer transfer)

@@ -1,4 +1,3 @@
-using System.Security.Cryptography;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Comparison;
 using DistDb.Node.Database.Files;
@@ -36,7 +35,7 @@ internal sealed class SnapshotSender(
     Action<NodeId, PeerMessage> send,
     Action<string> problem,
     long keptLogBytes,
-    TimeProvider time,
+    NodeRuntime runtime,
     NodeInstruments? instruments = null
 ) : IDisposable
 {
@@ -59,7 +58,7 @@ internal sealed class SnapshotSender(
     private int _generation;
 
     // A peer repeats its request every second.
-    private readonly LogThrottle _throttle = new(time);
+    private readonly LogThrottle _throttle = new(runtime.Time);
 
     /// <summary>
     /// The log must keep all entries after this one while a peer may need them; null if there is no such peer. A snapshot that would keep
@@ -114,7 +113,7 @@ internal sealed class SnapshotSender(
 
         try
         {
-            snapshot ??= await Task.Run(() => MakeAsync(database)).ConfigureAwait(false);
+            snapshot ??= await runtime.Run(() => MakeAsync(database));
             send(
                 to,
                 new SnapshotOffer(snapshot.Id, snapshot.Index, snapshot.Term, snapshot.CreatedIn, snapshot.Parts, snapshot.Sha256)
@@ -154,7 +153,7 @@ internal sealed class SnapshotSender(
         var isLast = false;
         try
         {
-            (bytes, isLast) = await ReadChunkAsync(request).ConfigureAwait(false);
+            (bytes, isLast) = await runtime.Run(() => ReadChunk(request));
         }
         catch (IOException) when (Find(s => s.Id == request.Id) is null)
         {
@@ -172,7 +171,7 @@ internal sealed class SnapshotSender(
         }
     }
 
-    private async Task<(ReadOnlyMemory<byte> Bytes, bool IsLast)> ReadChunkAsync(SnapshotChunkRequest request)
+    private (ReadOnlyMemory<byte> Bytes, bool IsLast) ReadChunk(SnapshotChunkRequest request)
     {
         if (Find(s => s.Id == request.Id) is { } snapshot && request.Offset >= 0 && request.Offset < snapshot.ByteCount)
         {
@@ -183,10 +182,9 @@ internal sealed class SnapshotSender(
                 var wanted = buffer.AsMemory(count, (int)Math.Min(buffer.Length - count, snapshot.Parts[part].ByteCount - offset));
                 using var file = File.OpenHandle(
                     DatabaseFile.PathIn(snapshot.Folder, snapshot.Parts[part].Name),
-                    share: FileShare.Read | FileShare.Delete,
-                    options: FileOptions.Asynchronous
+                    share: FileShare.Read | FileShare.Delete
                 );
-                var read = await RandomAccess.ReadAsync(file, wanted, offset).ConfigureAwait(false);
+                var read = RandomAccess.Read(file, wanted.Span, offset);
                 count += read > 0 ? read : throw new EndOfStreamException($"{snapshot.Folder} was truncated.");
             }
 
@@ -202,7 +200,7 @@ internal sealed class SnapshotSender(
         List<Snapshot> discarded;
         lock (_lock)
         {
-            Discard(s => time.GetTickMs() - s.UsedAtMs > _keptUnused.TotalMilliseconds);
+            Discard(s => runtime.Time.GetTickMs() - s.UsedAtMs > _keptUnused.TotalMilliseconds);
             discarded = [.. _discarded];
             _discarded.Clear();
         }
@@ -237,7 +235,7 @@ internal sealed class SnapshotSender(
         lock (_lock)
         {
             var snapshot = _current.Find(isIt);
-            snapshot?.UsedAtMs = time.GetTickMs();
+            snapshot?.UsedAtMs = runtime.Time.GetTickMs();
             return snapshot;
         }
     }
@@ -249,14 +247,14 @@ internal sealed class SnapshotSender(
             _makingFrom = database is null ? position.Applied : _makingFrom;
         }
 
-        var started = time.GetTimestamp();
-        var id = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8));
+        var started = runtime.Time.GetTimestamp();
+        var id = runtime.NextRandom();
         var path = Path.Combine(folder, $"outgoing-{id:x16}");
         try
         {
             var generation = Volatile.Read(ref _generation);
             databases.RequireRoomToCopy(database);
-            using var content = await pin(database).ConfigureAwait(false);
+            using var content = await pin(database);
             var snapshot = Copy(content, id, path, database);
             lock (_lock)
             {
@@ -266,11 +264,11 @@ internal sealed class SnapshotSender(
                 }
 
                 Discard(s => s.Database == database);
-                snapshot.UsedAtMs = time.GetTickMs();
+                snapshot.UsedAtMs = runtime.Time.GetTickMs();
                 _current.Add(snapshot);
             }
 
-            instruments?.SnapshotMade(time.GetElapsedTime(started));
+            instruments?.SnapshotMade(runtime.Time.GetElapsedTime(started));
             return snapshot;
         }
         catch

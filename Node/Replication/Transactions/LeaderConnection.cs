@@ -1,3 +1,4 @@
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Transport;
@@ -10,14 +11,19 @@ namespace DistDb.Node.Replication.Transactions;
 /// </summary>
 /// <param name="resendInterval">A request without a response is sent again after this time.</param>
 /// <param name="send">Sends a request to the leader, which may be this node.</param>
-internal sealed class LeaderConnection(TimeSpan resendInterval, NodeState state, TimeProvider time, Action<NodeId, TransactionRequest> send)
+internal sealed class LeaderConnection(
+    TimeSpan resendInterval,
+    NodeState state,
+    NodeRuntime runtime,
+    Action<NodeId, TransactionRequest> send
+)
 {
     // The leader enforces the client's time limit. This much later, no response will come.
     private static readonly TimeSpan _grace = TimeSpan.FromSeconds(1);
 
     private readonly Lock _lock = new();
     private readonly Dictionary<Guid, Call> _calls = [];
-    private TaskCompletionSource _leaderChanged = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private TaskCompletionSource _leaderChanged = runtime.NewCompletion();
     private Leadership? _leadership;
 
     /// <summary>Returns the leader; waits until it is known.</summary>
@@ -46,7 +52,7 @@ internal sealed class LeaderConnection(TimeSpan resendInterval, NodeState state,
 
             try
             {
-                await changed.WaitAsync(deadline.Remaining, time, cancellationToken).ConfigureAwait(false);
+                await changed.WaitAsync(deadline.Remaining, runtime.Time, cancellationToken);
             }
             catch (TimeoutException)
             {
@@ -60,7 +66,15 @@ internal sealed class LeaderConnection(TimeSpan resendInterval, NodeState state,
     /// </summary>
     public Task<TransactionReply?> SendAsync(NodeId leader, TransactionRequest request)
     {
-        var call = new Call(leader, request, time.DeadlineAfter(TimeSpan.FromMilliseconds(request.RemainingMs) + _grace), time.GetTickMs());
+        var call = new Call(
+            leader,
+            request,
+            runtime.Time.DeadlineAfter(TimeSpan.FromMilliseconds(request.RemainingMs) + _grace),
+            runtime.Time.GetTickMs()
+        )
+        {
+            Completion = runtime.NewCompletion<TransactionReply?>(),
+        };
         lock (_lock)
         {
             if (state.IsStopping || !IsCurrent(call))
@@ -109,7 +123,7 @@ internal sealed class LeaderConnection(TimeSpan resendInterval, NodeState state,
         {
             _leadership = leadership;
             changed = _leaderChanged;
-            _leaderChanged = new(TaskCreationOptions.RunContinuationsAsynchronously);
+            _leaderChanged = runtime.NewCompletion();
         }
 
         changed.TrySetResult();
@@ -120,7 +134,7 @@ internal sealed class LeaderConnection(TimeSpan resendInterval, NodeState state,
     public void Sweep()
     {
         GiveUp(call => call.Deadline.HasPassed);
-        var now = time.GetTickMs();
+        var now = runtime.Time.GetTickMs();
         List<Call> due;
         lock (_lock)
         {
@@ -175,6 +189,6 @@ internal sealed class LeaderConnection(TimeSpan resendInterval, NodeState state,
 
         public long SentAtMs { get; set; } = nowMs;
 
-        public TaskCompletionSource<TransactionReply?> Completion { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        public required TaskCompletionSource<TransactionReply?> Completion { get; init; }
     }
 }

@@ -28,7 +28,7 @@ internal sealed class Transaction : IDisposable
     private readonly TransactionRegistry _owner;
     private readonly LeaderConnection _desk;
     private readonly TransactionOptions _options;
-    private readonly Guid _id = Guid.NewGuid();
+    private readonly Guid _id;
 
     // Counts the savepoints and reads, which are dropped at the end: an ended transaction is kept for minutes. Also the lock for itself.
     private readonly MemoryReservation _memory;
@@ -56,9 +56,9 @@ internal sealed class Transaction : IDisposable
     private readonly long _begunAt;
     private volatile Progress _progress;
 
-    internal Transaction(TransactionRegistry owner, LeaderConnection desk, TransactionOptions options)
+    internal Transaction(TransactionRegistry owner, LeaderConnection desk, TransactionOptions options, Guid id)
     {
-        _owner = owner;
+        (_owner, _id) = (owner, id);
         _desk = desk;
         _options = options;
         _asOf = options.AsOf;
@@ -66,6 +66,9 @@ internal sealed class Transaction : IDisposable
         _begunAt = owner.Time.GetTimestamp();
         _progress = new("BEGIN", ActivityItem.Idle, _begunAt);
     }
+
+    /// <summary>Identifies it in the cluster.</summary>
+    public Guid Id => _id;
 
     /// <summary>The transaction's options.</summary>
     public TransactionOptions Options => _options;
@@ -121,16 +124,14 @@ internal sealed class Transaction : IDisposable
             }
 
             Enter(ActivityItem.Running, "BEGIN");
-            var outcome = await SendAsync(null, deadline, cancellationToken).ConfigureAwait(false);
+            var outcome = await SendAsync(null, deadline, cancellationToken);
             Enter(ActivityItem.Idle, "BEGIN");
             return outcome.Failure;
         }
 
         if (
             _options.MinIndex > _owner.AppliedOf(_options.Database)
-            && await _owner
-                .Barrier.WaitAsync(_options.Database, new(MinIndex: _options.MinIndex), deadline, cancellationToken)
-                .ConfigureAwait(false)
+            && await _owner.Barrier.WaitAsync(_options.Database, new(MinIndex: _options.MinIndex), deadline, cancellationToken)
                 is { } behind
         )
         {
@@ -138,9 +139,7 @@ internal sealed class Transaction : IDisposable
         }
 
         Bind();
-        return _options.Mode == TransactionMode.ReadOnly
-            ? await OpenSnapshotAsync(deadline, cancellationToken).ConfigureAwait(false)
-            : null;
+        return _options.Mode == TransactionMode.ReadOnly ? await OpenSnapshotAsync(deadline, cancellationToken) : null;
     }
 
     /// <summary>Begins the transaction without a statement.</summary>
@@ -166,7 +165,7 @@ internal sealed class Transaction : IDisposable
 
         var shown = ActivityItem.Shorten(statement.Sql);
         var started = Enter(ActivityItem.Running, shown);
-        var outcome = await ExecuteAsync(statement, limit, memory, cancellationToken).ConfigureAwait(false);
+        var outcome = await ExecuteAsync(statement, limit, memory, cancellationToken);
         var time = _owner.Time.GetElapsedTime(started, Enter(ActivityItem.Idle, IsOver ? "" : shown));
         _database ??= outcome.Failure is null ? _owner.Authority.IdOf(_options.Database) : null;
         if (_database is { } database)
@@ -264,11 +263,10 @@ internal sealed class Transaction : IDisposable
         }
 
         var outcome =
-            _leader is not null || _options.BeginsOnLeader ? await SendAsync(statement, deadline, cancellationToken).ConfigureAwait(false)
+            _leader is not null || _options.BeginsOnLeader ? await SendAsync(statement, deadline, cancellationToken)
             // A client that creates a savepoint is about to write.
-            : control is not null || IsFirstWrite(statement)
-                ? await UpgradeAsync(statement, deadline, cancellationToken).ConfigureAwait(false)
-            : await ExecuteOnSnapshotAsync(statement, memory, deadline, cancellationToken).ConfigureAwait(false);
+            : control is not null || IsFirstWrite(statement) ? await UpgradeAsync(statement, deadline, cancellationToken)
+            : await ExecuteOnSnapshotAsync(statement, memory, deadline, cancellationToken);
         if (control is not null && outcome.Failure is null)
         {
             _ = ApplySavepoint(control);
@@ -303,13 +301,13 @@ internal sealed class Transaction : IDisposable
         CancellationToken cancellationToken
     )
     {
-        if (_reading is null && await OpenSnapshotAsync(deadline, cancellationToken).ConfigureAwait(false) is { } refusal)
+        if (_reading is null && await OpenSnapshotAsync(deadline, cancellationToken) is { } refusal)
         {
             return new(null, refusal, IsOver: true);
         }
 
         var outcome = _reading is { } reading
-            ? await ReadAsync(reading, statement, describes: false, memory, deadline, cancellationToken).ConfigureAwait(false)
+            ? await ReadAsync(reading, statement, describes: false, memory, deadline, cancellationToken)
             : new ReadOutcome.Failed(Lost());
         switch (outcome)
         {
@@ -323,7 +321,7 @@ internal sealed class Transaction : IDisposable
                     new(FailureCode.Forbidden, "attempt to write a readonly database: the transaction is read-only.", SqliteErrors.ReadOnly)
                 );
             case ReadOutcome.NotARead:
-                return await UpgradeAsync(statement, deadline, cancellationToken).ConfigureAwait(false);
+                return await UpgradeAsync(statement, deadline, cancellationToken);
             case ReadOutcome.Failed { Failure: { Code: FailureCode.TransactionLost } lost }:
                 return new(null, Lose(lost), IsOver: true);
             case ReadOutcome.Failed { Failure.Code: FailureCode.SqlError }
@@ -331,7 +329,7 @@ internal sealed class Transaction : IDisposable
                     && _reads.Count == 0
                     && _writeRefusal is null:
                 // The statement may use a table that this node does not have yet.
-                return await UpgradeAsync(statement, deadline, cancellationToken).ConfigureAwait(false);
+                return await UpgradeAsync(statement, deadline, cancellationToken);
             case ReadOutcome.Failed { Failure: var failure }:
                 return Remember(statement, new(null, failure));
             default:
@@ -356,7 +354,7 @@ internal sealed class Transaction : IDisposable
         var deadline = _owner.Time.DeadlineAfter(limit);
         if (_leader is not null && !IsOver)
         {
-            var outcome = await SendAsync(statement, deadline, cancellationToken, describes: true).ConfigureAwait(false);
+            var outcome = await SendAsync(statement, deadline, cancellationToken, describes: true);
             return outcome.Failure is { } failure
                 ? new ReadOutcome.Failed(failure)
                 : new ReadOutcome.Described(StatementDescription.From(outcome.Result!));
@@ -366,7 +364,7 @@ internal sealed class Transaction : IDisposable
             _reading is { } reading
                 ? ReadAsync(reading, statement, describes: true, memory, deadline, cancellationToken)
                 : _owner.Reads.DescribeAsync(_options.Database, statement.Sql, new(limit) { Memory = memory }, cancellationToken)
-        ).ConfigureAwait(false);
+        );
         return Authorize() is { } ended ? new ReadOutcome.Failed(ended) : described;
     }
 
@@ -408,7 +406,7 @@ internal sealed class Transaction : IDisposable
 
         // The leader compares the results, executes the statements again, and also records their changes.
         limit += _options.MayTakeLong ? CommitTimeFactor * _leaderTime : TimeSpan.Zero;
-        var result = await _owner.CommitAsync(commit, limit, cancellationToken).ConfigureAwait(false);
+        var result = await _owner.CommitAsync(commit, limit, cancellationToken);
         switch (result)
         {
             case WriteResult.NotDone { Failure.Code: FailureCode.Constraint }:
@@ -539,9 +537,7 @@ internal sealed class Transaction : IDisposable
         End = mayTakeLong && left > TimeSpan.Zero ? deadline.Plus(left) : End;
         try
         {
-            return await _owner
-                .Reads.ReadAsync(reading.Snapshot, reading.Lease, statement, describes, memory, deadline, cancellationToken)
-                .ConfigureAwait(false);
+            return await _owner.Reads.ReadAsync(reading.Snapshot, reading.Lease, statement, describes, memory, deadline, cancellationToken);
         }
         finally
         {
@@ -554,9 +550,12 @@ internal sealed class Transaction : IDisposable
     private async Task<Failure?> OpenSnapshotAsync(Deadline deadline, CancellationToken cancellationToken)
     {
         Bind();
-        var (snapshot, lease, refusal) = await _owner
-            .Reads.OpenSnapshotAsync(_options.Database, _memory.Share, deadline, cancellationToken)
-            .ConfigureAwait(false);
+        var (snapshot, lease, refusal) = await _owner.Reads.OpenSnapshotAsync(
+            _options.Database,
+            _memory.Share,
+            deadline,
+            cancellationToken
+        );
         if (refusal is not null)
         {
             return Lose(refusal);
@@ -615,7 +614,7 @@ internal sealed class Transaction : IDisposable
                         return Over(TokenRoles.Refusal("Writing", TokenRole.Write, _options.Role));
                     }
 
-                    if (await _desk.LeaderAsync(deadline, cancellationToken).ConfigureAwait(false) is not { } leader)
+                    if (await _desk.LeaderAsync(deadline, cancellationToken) is not { } leader)
                     {
                         return Over(_owner.NoLeader());
                     }
@@ -656,7 +655,7 @@ internal sealed class Transaction : IDisposable
                     Via = Via,
                 };
                 var started = _owner.Time.GetTimestamp();
-                var reply = await _desk.SendAsync(_leader.Value.Leader, request).WaitAsync(cancellationToken).ConfigureAwait(false);
+                var reply = await _desk.SendAsync(_leader.Value.Leader, request).WaitAsync(cancellationToken);
                 _leaderTime += statement is null ? TimeSpan.Zero : _owner.Time.GetElapsedTime(started);
                 if (reply is null && _number == 0 && !IsOver && !deadline.HasPassed)
                 {

@@ -1,9 +1,9 @@
-using System.Security.Cryptography;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Disk;
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Monitoring;
@@ -28,7 +28,7 @@ internal sealed class TransactionManager(
     Authority authority,
     TransactionLimits limits,
     NodeInstruments instruments,
-    TimeProvider time,
+    NodeRuntime runtime,
     Action<NodeId, TransactionReply> send
 )
 {
@@ -42,7 +42,7 @@ internal sealed class TransactionManager(
     private readonly Dictionary<Guid, LeaderTransaction> _all = [];
 
     private readonly Dictionary<string, DatabaseTransactions> _byDatabase = [];
-    private readonly ConflictQueues _conflicts = new(time);
+    private readonly ConflictQueues _conflicts = new(runtime.Time);
 
     // What the current event does once it has released the lock, because that wakes other threads.
     private List<Action>? _afterwards;
@@ -179,7 +179,7 @@ internal sealed class TransactionManager(
     {
         lock (_lock)
         {
-            _all.GetValueOrDefault(id)?.CommitDeadline = time.DeadlineAfter(remaining);
+            _all.GetValueOrDefault(id)?.CommitDeadline = runtime.Time.DeadlineAfter(remaining);
         }
     }
 
@@ -191,7 +191,7 @@ internal sealed class TransactionManager(
         {
             if (_all.TryGetValue(commit.Interactive!.Transaction, out var transaction))
             {
-                (transaction.CommitDeadline, transaction.Idle) = (null, time.DeadlineAfter(limits.Idle));
+                (transaction.CommitDeadline, transaction.Idle) = (null, runtime.Time.DeadlineAfter(limits.Idle));
                 NoteFailure(transaction, failure);
                 if (_conflicts.Leave(transaction))
                 {
@@ -370,7 +370,7 @@ internal sealed class TransactionManager(
             return;
         }
 
-        var (outcome, started) = (new StepOutcome(null, Interrupted, IsOver: true), time.GetTimestamp());
+        var (outcome, started) = (new StepOutcome(null, Interrupted, IsOver: true), runtime.Time.GetTimestamp());
         try
         {
             outcome = Execute(transaction, request, hasTurn, execution.Token);
@@ -380,7 +380,7 @@ internal sealed class TransactionManager(
             Change(() =>
             {
                 (transaction.Execution, transaction.IsPostponed) = (null, outcome.IsPostponed);
-                transaction.Spent += time.GetElapsedTime(started);
+                transaction.Spent += runtime.Time.GetElapsedTime(started);
                 NoteFailure(transaction, outcome.Failure);
                 if (!transaction.IsOver && transaction.Request == request && !outcome.IsPostponed)
                 {
@@ -450,7 +450,7 @@ internal sealed class TransactionManager(
 
         transaction.Number = request.Number;
         transaction.Request = request;
-        transaction.RequestDeadline = time.DeadlineAfter(TimeSpan.FromMilliseconds(request.RemainingMs));
+        transaction.RequestDeadline = runtime.Time.DeadlineAfter(TimeSpan.FromMilliseconds(request.RemainingMs));
         transaction.Reply = null;
         if (!transaction.TryReserve(request.Statement is null ? 0 : WriteSize.Of([request.Statement])))
         {
@@ -535,7 +535,7 @@ internal sealed class TransactionManager(
         if (start.MayTakeLong)
         {
             // Its statements have their own limits, so only the time between them counts.
-            transaction.End = time.DeadlineAfter(left);
+            transaction.End = runtime.Time.DeadlineAfter(left);
         }
 
         return interruption.IsCancellationRequested ? new(null, Interrupted, IsOver: true) : outcome;
@@ -544,7 +544,7 @@ internal sealed class TransactionManager(
     private InteractiveTransaction Begin(LeaderTransaction transaction)
     {
         var start = transaction.Start;
-        var context = new TransactionContext(transaction.Id, NextTimeMs(), BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8)));
+        var context = new TransactionContext(transaction.Id, NextTimeMs(), runtime.NextRandom());
         var content = new InteractiveTransaction(context, start.WithoutForeignKeys)
         {
             IsConcurrent = start.IsConcurrent,
@@ -556,7 +556,7 @@ internal sealed class TransactionManager(
             content.AddRead(read);
         }
 
-        transaction.End = time.DeadlineAfter(limits.Timeout);
+        transaction.End = runtime.Time.DeadlineAfter(limits.Timeout);
         return transaction.Content = content;
     }
 
@@ -571,7 +571,10 @@ internal sealed class TransactionManager(
         var reply = new TransactionReply(_term!.Value, transaction.Id, transaction.Number, isOver, result, failure);
         transaction.Request = null;
         transaction.Reply = reply;
-        (transaction.Idle, transaction.Pause) = (time.DeadlineAfter(limits.Idle), time.DeadlineAfter(ConflictQueues.PauseMax));
+        (transaction.Idle, transaction.Pause) = (
+            runtime.Time.DeadlineAfter(limits.Idle),
+            runtime.Time.DeadlineAfter(ConflictQueues.PauseMax)
+        );
         if (isOver)
         {
             End(transaction, failure);

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Monitoring;
 using DistDb.Node.Replication.Reads;
@@ -21,17 +22,17 @@ internal sealed class TransactionRegistry(
     Authority authority,
     NodeAvailability availability,
     StatementStatistics statistics,
-    TimeProvider time
+    NodeRuntime runtime
 )
 {
-    private readonly ConcurrentDictionary<Transaction, byte> _transactions = [];
+    private readonly ConcurrentDictionary<Guid, Transaction> _transactions = [];
     private readonly SharedLimit _limit = new(limits.CountMax);
 
     /// <summary>Settings.</summary>
     public TransactionLimits Limits => limits;
 
     /// <summary>The clock.</summary>
-    public TimeProvider Time => time;
+    public TimeProvider Time => runtime.Time;
 
     /// <summary>Serves transactions that have not written yet.</summary>
     public ReadService Reads => reads;
@@ -46,10 +47,10 @@ internal sealed class TransactionRegistry(
     public Authority Authority => authority;
 
     /// <summary>The open transactions.</summary>
-    public IEnumerable<ActivityItem> List() => _transactions.Keys.Select(t => t.Describe(self)).OfType<ActivityItem>();
+    public IEnumerable<ActivityItem> List() => _transactions.Values.Select(t => t.Describe(self)).OfType<ActivityItem>();
 
     /// <summary>Rolls a transaction back. False if it has ended, or is being committed.</summary>
-    public bool Cancel(string id) => _transactions.Keys.FirstOrDefault(t => t.ActivityIdOn(self) == id)?.TryCancel() == true;
+    public bool Cancel(string id) => _transactions.Values.FirstOrDefault(t => t.ActivityIdOn(self) == id)?.TryCancel() == true;
 
     /// <inheritdoc cref="ReplicaPosition.AppliedOf"/>
     public LogIndex AppliedOf(string database) => position.AppliedOf(database);
@@ -81,8 +82,8 @@ internal sealed class TransactionRegistry(
             return null;
         }
 
-        var opened = new Transaction(this, leaderCalls, transaction);
-        _transactions.TryAdd(opened, 0);
+        var opened = new Transaction(this, leaderCalls, transaction, runtime.NewGuid());
+        _transactions.TryAdd(opened.Id, opened);
         return opened;
     }
 
@@ -93,7 +94,7 @@ internal sealed class TransactionRegistry(
     /// <summary>Removes a transaction that has ended.</summary>
     public void Forget(Transaction transaction)
     {
-        if (_transactions.TryRemove(transaction, out _))
+        if (_transactions.TryRemove(transaction.Id, out _))
         {
             _limit.GiveBack(transaction.Options.Token?.Share);
         }
@@ -111,7 +112,7 @@ internal sealed class TransactionRegistry(
     /// <summary>Ends transactions that are past their deadline or whose token has ended. Called every few dozen milliseconds.</summary>
     public void Sweep()
     {
-        foreach (var (transaction, _) in _transactions)
+        foreach (var (_, transaction) in _transactions)
         {
             if (authority.Check(transaction.Options.Caller) is { } refusal)
             {
@@ -119,12 +120,12 @@ internal sealed class TransactionRegistry(
             }
         }
 
-        foreach (var (transaction, _) in _transactions.Where(t => t.Key.IsAbandoned))
+        foreach (var (_, transaction) in _transactions.Where(t => t.Value.IsAbandoned))
         {
             transaction.Lose(TransactionManager.IdleTooLong(limits));
         }
 
-        foreach (var transaction in _transactions.Keys.Where(t => t.IsReading && (t.Idle.HasPassed || t.End.HasPassed)))
+        foreach (var transaction in _transactions.Values.Where(t => t.IsReading && (t.Idle.HasPassed || t.End.HasPassed)))
         {
             transaction.Lose(
                 new(

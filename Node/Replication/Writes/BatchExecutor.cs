@@ -4,6 +4,7 @@ using DistDb.Node.Database;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Disk;
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
@@ -55,8 +56,8 @@ internal sealed class BatchExecutor(
     /// <summary>Statements may run on top of an entry that took at most this long.</summary>
     private static readonly TimeSpan _repeatableMax = TimeSpan.FromMilliseconds(100);
 
-    private readonly TimeProvider _time = options.TimeProvider;
-    private readonly EntrySeeds _seeds = new();
+    private readonly TimeProvider _time = options.Runtime.Time;
+    private readonly EntrySeeds _seeds = new(options.Runtime);
     private readonly Func<DiskRoom?> _followerRoom = () => disks.FollowerRoom;
 
     /// <summary>Proposes a configuration.</summary>
@@ -78,7 +79,10 @@ internal sealed class BatchExecutor(
     /// <param name="term">The term in which this node leads.</param>
     public void Form(Worker worker, Term term)
     {
-        LogCommand command = new BootstrapCommand(Guid.NewGuid(), databases.Library.Fingerprint) { SchemaPolicy = options.SchemaPolicy };
+        LogCommand command = new BootstrapCommand(options.Runtime.NewGuid(), databases.Library.Fingerprint)
+        {
+            SchemaPolicy = options.SchemaPolicy,
+        };
         var scope = EntryScope.All;
         if (options.StartsFromBackup && applied.Rules.Phase == ClusterPhase.Unformed)
         {
@@ -185,7 +189,6 @@ internal sealed class BatchExecutor(
         }
 
         var (started, assumedIndex) = (_time.GetTimestamp(), transaction.Context.Index);
-        options.Writes.DelayApplying(TimeSpan.Zero);
         transaction.Renumber(entry.Index.Value);
         databases.Commit(transaction);
         applied.Count(batch.Succeeded.Count);
@@ -568,20 +571,20 @@ internal sealed class BatchExecutor(
             return;
         }
 
-        _ = raft.ReadIndexAsync(stopped)
-            .ContinueWith(
-                confirmed =>
-                {
-                    if (confirmed.IsCompletedSuccessfully && raft.Leadership.Leads(batch.Term))
-                    {
-                        AnswerUnlogged(batch, index => new(index));
-                    }
-                },
-                CancellationToken.None,
-                TaskContinuationOptions.None,
-                TaskScheduler.Default
-            )
-            .LogFailureAsync(logger, "Answering writes without a log entry");
+        _ = AnswerAsync().LogFailureAsync(logger, "Answering writes without a log entry");
+
+        async Task AnswerAsync()
+        {
+            var confirmed = raft.ReadIndexAsync(stopped);
+
+            // A single node confirms at once, but the worker must end its step first.
+            await Task.Yield();
+            await confirmed.SuppressThrowing();
+            if (confirmed.IsCompletedSuccessfully && raft.Leadership.Leads(batch.Term))
+            {
+                AnswerUnlogged(batch, index => new(index));
+            }
+        }
     }
 
     /// <param name="batch">The batch.</param>

@@ -31,7 +31,7 @@ internal sealed class DatabaseReplacer(
     HealthMonitor health,
     IWriteEvents events,
     RepairTask? unfinished,
-    TimeProvider time,
+    NodeRuntime runtime,
     CancellationToken stopped
 )
 {
@@ -95,7 +95,7 @@ internal sealed class DatabaseReplacer(
 
         try
         {
-            isNeeded = isNeeded && raft.MayInstallAsync(snapshot).WaitAsync(stopped).GetAwaiter().GetResult();
+            isNeeded = isNeeded && runtime.Wait(raft.MayInstallAsync(snapshot), stopped);
         }
         catch (OperationCanceledException)
         {
@@ -125,7 +125,7 @@ internal sealed class DatabaseReplacer(
 
             try
             {
-                raft.InstallSnapshotAsync(snapshot).Wait(stopped);
+                runtime.Wait(raft.InstallSnapshotAsync(snapshot), stopped);
             }
             catch (OperationCanceledException)
             {
@@ -217,7 +217,7 @@ internal sealed class DatabaseReplacer(
         // Not the last applied entry: an entry that changes no data is not recorded in any file, so no copy might ever include it.
         // Operations that the cluster's file has are not executed again for a single database.
         var reached = Repair?.MinIndex ?? new(databases.FindLastIndex());
-        var repair = DatabaseQuarantine.Begin(folder, time.GetUtcNow(), reason, LogIndex.Max(reached, log.BaseIndex), database);
+        var repair = DatabaseQuarantine.Begin(folder, runtime.Time.GetUtcNow(), reason, LogIndex.Max(reached, log.BaseIndex), database);
         Volatile.Write(ref _repair, repair);
         databases.MoveAside(repair.QuarantineFolder, repair.Database);
         events.MovedAside(repair);

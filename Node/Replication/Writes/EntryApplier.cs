@@ -2,6 +2,7 @@ using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Disk;
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Storage;
@@ -24,8 +25,7 @@ internal sealed class EntryApplier(
     HealthMonitor health,
     NodeInstruments instruments,
     IWriteEvents events,
-    TimeProvider time,
-    WriteOptions options
+    NodeRuntime runtime
 )
 {
     /// <summary>No further entry joins a commit after this time, because readers see none of its entries before it.</summary>
@@ -64,8 +64,7 @@ internal sealed class EntryApplier(
     /// <see cref="OnMismatch"/>.</exception>
     public void Replay(Worker worker, IReadOnlyList<LaneEntry> entries)
     {
-        options.DelayApplying(time.GetElapsedTime(entries[0].DispatchedAt));
-        var (run, started) = (new Run(entries[0].Scope, worker.Interruption), time.GetTimestamp());
+        var (run, started) = (new Run(entries[0].Scope, worker.Interruption), runtime.Time.GetTimestamp());
 
         // The entry that begins the last series of consecutive ones. If it overtakes those of other lanes, the whole commit does.
         var (count, lastSeries) = (0, entries[0].Index);
@@ -87,7 +86,7 @@ internal sealed class EntryApplier(
                 && run.Own.Count == 0
                 && (run.Transaction is null || databases.MayShareCommit(run.Transaction, entries[count].Index.Value))
                 && !position.IsAwaited(entry.Index, run.Scope.Lane)
-                && time.GetElapsedTime(started) <= _sharedTimeMax
+                && runtime.Time.GetElapsedTime(started) <= _sharedTimeMax
             );
 
             Open(worker, run, entry, isFromLog: true);
@@ -125,8 +124,7 @@ internal sealed class EntryApplier(
     /// <exception cref="ReplayMismatchException">SQLite rejected the commit. The caller rolls back.</exception>
     public void Commit(Worker worker, OpenEntry entry)
     {
-        var started = time.GetTimestamp();
-        options.DelayApplying(entry.IsFromLog ? TimeSpan.MaxValue : TimeSpan.Zero);
+        var started = runtime.Time.GetTimestamp();
         if (entry.Transaction is { } transaction)
         {
             var growthBytes = log.Disk.GrowthBytes;
@@ -137,7 +135,7 @@ internal sealed class EntryApplier(
         foreach (var (i, (writeCount, duration)) in entry.Replayed.Index())
         {
             applied.Count(writeCount);
-            instruments.EntryApplied(i + 1 < entry.Replayed.Count ? duration : duration + time.GetElapsedTime(started));
+            instruments.EntryApplied(i + 1 < entry.Replayed.Count ? duration : duration + runtime.Time.GetElapsedTime(started));
         }
 
         scheduler.Applied(worker, entry);
@@ -166,7 +164,13 @@ internal sealed class EntryApplier(
             return;
         }
 
-        var divergence = new Divergence(new(e.Entry), e.Effect, e.Message, time.GetUtcNow(), IsOfCommit: e.CommitFailure is not null)
+        var divergence = new Divergence(
+            new(e.Entry),
+            e.Effect,
+            e.Message,
+            runtime.Time.GetUtcNow(),
+            IsOfCommit: e.CommitFailure is not null
+        )
         {
             Database = databases.NameOf(e.Path),
         };
@@ -253,7 +257,7 @@ internal sealed class EntryApplier(
     /// <summary>Executes an entry as recorded, after the open ones. Does nothing if its file has it.</summary>
     private void Execute(Run run, Entry entry, LogCommand? command)
     {
-        var started = time.GetTimestamp();
+        var started = runtime.Time.GetTimestamp();
         var batch = command as WriteBatch;
         // An entry without writes has no time, so it keeps that of its file.
         var context = batch is null ? new(entry.Index.Value, databases.ClusterTimeMs, 0) : EntryContext.Of(entry.Index.Value, batch);
@@ -278,7 +282,7 @@ internal sealed class EntryApplier(
                 break;
         }
 
-        run.Entries.Add((batch?.Writes.Count ?? 0, time.GetElapsedTime(started)));
+        run.Entries.Add((batch?.Writes.Count ?? 0, runtime.Time.GetElapsedTime(started)));
     }
 
     private void ReplayWrites(Run run, EntryTransaction transaction, IReadOnlyList<LoggedWrite> writes)

@@ -24,7 +24,7 @@ internal sealed class EntryClock(NodeId self, MemberDirectory directory, IPeerTr
             // A leader has connected to a majority, but some nodes may not have reported since.
             if (transport.IdentityOf(voter) is { } identity)
             {
-                _clocks.Receive(voter, identity.ClockMs, time.GetTickMs() - identity.GetAgeMs());
+                _clocks.Receive(voter, identity.ClockMs, time.GetTickMs() - (long)time.GetElapsedTime(identity.ReadAt).TotalMilliseconds);
             }
         }
 

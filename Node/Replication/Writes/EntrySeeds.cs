@@ -1,5 +1,5 @@
 using System.Runtime.InteropServices;
-using System.Security.Cryptography;
+using DistDb.Node.Platform;
 
 namespace DistDb.Node.Replication.Writes;
 
@@ -7,7 +7,7 @@ namespace DistDb.Node.Replication.Writes;
 /// Unpredictable seeds for the random numbers of log entries. They are generated in advance, because each call of the generator delays a
 /// write measurably. Thread safe.
 /// </summary>
-internal sealed class EntrySeeds
+internal sealed class EntrySeeds(NodeRuntime runtime)
 {
     private readonly ulong[] _seeds = new ulong[256];
     private readonly Lock _lock = new();
@@ -18,7 +18,7 @@ internal sealed class EntrySeeds
         using var turn = _lock.EnterScope();
         if (_count == 0)
         {
-            RandomNumberGenerator.Fill(MemoryMarshal.AsBytes(_seeds.AsSpan()));
+            runtime.FillRandom(MemoryMarshal.AsBytes(_seeds.AsSpan()));
             _count = _seeds.Length;
         }
 

@@ -4,8 +4,7 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>A committed entry that waits in its lanes. Its data stays in the log.</summary>
-/// <param name="DispatchedAt">When it was found to be committed, as a timestamp.</param>
-internal readonly record struct LaneEntry(LogIndex Index, Term Term, EntryScope Scope, long DispatchedAt);
+internal readonly record struct LaneEntry(LogIndex Index, Term Term, EntryScope Scope);
 
 /// <summary>The committed entries that a lane has not applied and answered yet.</summary>
 /// <param name="IsSlow">Whether the first of them takes so long that the lane's clients would time out.</param>

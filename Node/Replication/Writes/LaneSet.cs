@@ -91,7 +91,7 @@ internal sealed class LaneSet
         foreach (var lane in scope is null ? [] : Of(scope))
         {
             // Its own scope is shared by all its entries, of which there may be millions.
-            lane.Backlog.Enqueue(new(entry.Index, entry.Term, lane.Scope == scope ? lane.Scope : scope!, _time.GetTimestamp()));
+            lane.Backlog.Enqueue(new(entry.Index, entry.Term, lane.Scope == scope ? lane.Scope : scope!));
             lane.Last = entry.Index;
             Touch(lane);
             if (lane.Backlog.Count == 1)

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using DistDb.Node.Commands;
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Monitoring;
@@ -23,7 +24,7 @@ namespace DistDb.Node.Replication.Writes;
 /// <para>No write overtakes a queued one, whose client has not waited: each copy names the last queued write to its database, and the
 /// leader accepts the copy only after that write.</para>
 /// </summary>
-internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions options, TimeProvider time)
+internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions options, NodeRuntime runtime)
 {
     // The leader enforces the client's time limit. This much later, no response will come.
     private static readonly TimeSpan _verdictGrace = TimeSpan.FromSeconds(1);
@@ -138,8 +139,9 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
             lane.Count++;
             pending = new(command, lane, bytes, deadline, resultBytesMax, NodeTracing.Current)
             {
-                AddedAtMs = time.GetTickMs(),
+                AddedAtMs = runtime.Time.GetTickMs(),
                 Abandoned = abandoned,
+                Completion = runtime.NewCompletion<WriteResult>(),
             };
             _pending.Add(command.Id.Sequence, pending);
             if (isQueued)
@@ -167,7 +169,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         return
         [
             .. writes.Select(write =>
-                ActivityItem.Of(write.Command, TimeSpan.FromMilliseconds(time.GetTickMs() - write.AddedAtMs)) with
+                ActivityItem.Of(write.Command, TimeSpan.FromMilliseconds(runtime.Time.GetTickMs() - write.AddedAtMs)) with
                 {
                     State = write.Obstacle is null ? ActivityItem.Committing : ActivityItem.Waiting,
                     WaitsFor = write.Obstacle ?? "the leader, a majority, and then its own node",
@@ -299,10 +301,10 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         lock (_lock)
         {
             _backlogs = backlogs;
-            _leaderKnownAtMs = _leadership?.Leader is null ? _leaderKnownAtMs : time.GetTickMs();
+            _leaderKnownAtMs = _leadership?.Leader is null ? _leaderKnownAtMs : runtime.Time.GetTickMs();
         }
 
-        var now = time.GetTickMs();
+        var now = runtime.Time.GetTickMs();
         var resendMs = (long)options.ResendInterval.TotalMilliseconds;
 
         // A large write takes longer to execute and replicate. While it is in transit, the transport drops its repetitions.
@@ -333,7 +335,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         var end = pending.Deadline;
         if (_leadership?.Leader is null)
         {
-            end = end.Earlier(new Deadline(time, Math.Max(_leaderKnownAtMs, pending.AddedAtMs)).Plus(LeaderlessMax));
+            end = end.Earlier(new Deadline(runtime.Time, Math.Max(_leaderKnownAtMs, pending.AddedAtMs)).Plus(LeaderlessMax));
         }
 
         return isSettled ? end.HasPassed || pending.IsOvertaken : end.Plus(_verdictGrace).HasPassed && !MayBeInBacklog(pending);
@@ -476,7 +478,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
 
         pending.Lane.HeldBack.Remove(pending.Command.Id.Sequence);
         SetSentTerm(pending, term);
-        pending.SentAtMs = time.GetTickMs();
+        pending.SentAtMs = runtime.Time.GetTickMs();
         while (_oldest < _nextSequence && !_pending.ContainsKey(_oldest))
         {
             _oldest++;
@@ -699,7 +701,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
 
         public long ResultBytesMax { get; } = resultBytesMax;
 
-        public TaskCompletionSource<WriteResult> Completion { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        public required TaskCompletionSource<WriteResult> Completion { get; init; }
 
         /// <summary>The term that the last copy was addressed to; zero if none was sent.</summary>
         public Term SentTerm { get; set; }

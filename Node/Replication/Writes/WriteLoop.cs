@@ -19,9 +19,10 @@ namespace DistDb.Node.Replication.Writes;
 /// <summary>The only threads that write the databases. Each performs the steps that the <see cref="WriteScheduler"/> gives it.</summary>
 internal sealed class WriteLoop : ILaneHost, IDisposable
 {
-    /// <summary>Steps also wait for the disk, so even a small machine runs several at once.</summary>
-    private static readonly int _parallelMax = Math.Max(4, Environment.ProcessorCount);
+    /// <summary>Steps also wait for the disk, so even a small machine runs this many at once.</summary>
+    private const int ParallelMin = 4;
 
+    private readonly NodeRuntime _runtime;
     private readonly DatabaseSet _databases;
     private readonly RaftStorage _log;
     private readonly RaftLoop _raft;
@@ -35,7 +36,7 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
     private readonly EntryApplier _entries;
     private readonly DatabaseReplacer _replacer;
     private readonly CancellationTokenSource _stopped = new();
-    private readonly TaskCompletionSource _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource _ended;
     private int _workerCount;
     private Exception? _failure;
 
@@ -71,14 +72,14 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
             applied,
             replayed
         );
-        _disks = disks;
-        var time = options.TimeProvider;
+        (_disks, _runtime, _ended) = (disks, options.Runtime, options.Runtime.NewCompletion());
+        var time = options.Runtime.Time;
         Authority = new(applied, databases, time);
         _queue = new(options.Writes, time, pending.Dropped);
         var checkpoints = new CheckpointSchedule(options.Log, changedMax: 2 * databases.Options.OpenDatabasesMax, log.Disk, time);
-        Scheduler = new(_queue, pending, position, health, log, checkpoints, this, _parallelMax, time);
+        Scheduler = new(_queue, pending, position, health, log, checkpoints, this, Math.Max(ParallelMin, _runtime.ProcessorCount), time);
         _responder = new(folder.Node, transport, pending, events);
-        _transactions = new(databases, _queue, Scheduler, applied, Authority, options.Transactions, instruments, time, _responder.Reply)
+        _transactions = new(databases, _queue, Scheduler, applied, Authority, options.Transactions, instruments, _runtime, _responder.Reply)
         {
             OriginOf = node => node == folder.Node ? default : OriginState.Of(node, transport, raft, options.Transactions),
             NextTimeMs = () => clock.Next(databases.LastTimeMs),
@@ -104,7 +105,7 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
             logger,
             _stopped.Token
         );
-        _entries = new(databases, log, Scheduler, pending, position, applied, replayed, health, instruments, events, time, options.Writes);
+        _entries = new(databases, log, Scheduler, pending, position, applied, replayed, health, instruments, events, _runtime);
         _replacer = new(
             folder,
             databases,
@@ -118,7 +119,7 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
             health,
             events,
             repair,
-            time,
+            _runtime,
             _stopped.Token
         );
         if (databases.IsOpen)
@@ -244,14 +245,14 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
     void ILaneHost.StartWorker()
     {
         Interlocked.Increment(ref _workerCount);
-        new Thread(Work, StatementLimits.WriterStackBytes) { Name = "distdb writes", IsBackground = true }.Start();
+        _ = _runtime.StartThread("distdb writes", Work, StatementLimits.WriterStackBytes);
     }
 
     private void Work()
     {
         try
         {
-            var signal = HostSystem.Current.CreateWakeSignal();
+            var signal = _runtime.CreateSignal();
             var worker = new Worker(signal.Set);
 
             // Steps that can be refused or repeated have their own scopes. The others, such as a commit, can only wait.
@@ -267,6 +268,7 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
                 }
                 else
                 {
+                    _runtime.AllowPreemption();
                     PerformOrRepair(worker, step);
                 }
             }

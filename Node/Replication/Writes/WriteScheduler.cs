@@ -10,7 +10,7 @@ namespace DistDb.Node.Replication.Writes;
 
 /// <summary>
 /// Decides when the entries of each <see cref="Lane"/> are executed, answered, committed or rolled back, and when workers do other work or
-/// sleep. It has no thread, disk or network, so the simulator runs it. docs/architecture.md has the table of its priorities.
+/// sleep. It has no thread, disk or network. docs/architecture.md has the table of its priorities.
 /// <para>Any thread may report events. Only workers call <see cref="Next"/>, and report what their steps did. A lane has at most one
 /// worker and one open entry, and only the log decides whether that is applied (ADR 1).</para>
 /// </summary>

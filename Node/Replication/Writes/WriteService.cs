@@ -93,14 +93,14 @@ internal sealed class WriteService(
             memory is null
                 ? pending.SubmitAsync(write, deadline, resultBytesMax, isQueued, abandoned).WaitAsync(cancellationToken)
                 : SubmitAsync(write, deadline, memory, abandoned, cancellationToken)
-        ).ConfigureAwait(false);
+        );
         if (result is WriteResult.Done { Index: var index } && index > position.AcknowledgedOf(write.Lane))
         {
             // The write was done earlier, under the same idempotency key, but this node is behind: the client must be able to read it here.
             using var timeoutSource = deadline.CancelAfter(cancellationToken);
             try
             {
-                await position.WaitForAsync(write.Lane, index, timeoutSource.Token).ConfigureAwait(false);
+                await position.WaitForAsync(write.Lane, index, timeoutSource.Token);
             }
             catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
             {
@@ -117,7 +117,7 @@ internal sealed class WriteService(
         if (result is WriteResult.NotDone { Failure.Code: FailureCode.NotMaster } && writes.Applied.Rules.Master == self)
         {
             // This node may have missed a change of the master. It must catch up before it names the master.
-            await barrier.CatchUpAsync(DatabaseName.Cluster, deadline, cancellationToken).ConfigureAwait(false);
+            await barrier.CatchUpAsync(DatabaseName.Cluster, deadline, cancellationToken);
         }
 
         if (write.IdempotencyKey is not null && result is WriteResult.NotDone { Failure: { Code: FailureCode.DiskFull } full })
@@ -160,8 +160,7 @@ internal sealed class WriteService(
                 time.DeadlineAfter(requestTimeout),
                 abandoned: CancellationToken.None
             )
-            .WaitAsync(cancellationToken)
-            .ConfigureAwait(false);
+            .WaitAsync(cancellationToken);
 
     /// <summary>
     /// Memory for a small result is reserved in advance, if there is any. If a result is larger, the leader rolls the write back and
@@ -180,8 +179,7 @@ internal sealed class WriteService(
         {
             var result = await pending
                 .SubmitAsync(write, deadline, Math.Min(setApart, resultBytesMax), isQueued: false, abandoned)
-                .WaitAsync(cancellationToken)
-                .ConfigureAwait(false);
+                .WaitAsync(cancellationToken);
             if (result is not WriteResult.NotDone { Failure.ResultBytes: { } needed })
             {
                 // The request keeps only what the result needs, because it may execute many more writes.

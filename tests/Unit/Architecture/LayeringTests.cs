@@ -70,7 +70,16 @@ public sealed partial class LayeringTests
             "Node/Archive",
             "Node/Telemetry",
         ],
-        ["Node/Recovery"] = ["Node/Platform", "Node/Raft", "Node/Commands", "Node/Storage", "Node/Database", "Node/Replication"],
+        ["Node/Recovery"] =
+        [
+            "Node/Platform",
+            "Node/Disk",
+            "Node/Raft",
+            "Node/Commands",
+            "Node/Storage",
+            "Node/Database",
+            "Node/Replication",
+        ],
         ["Node/Backups"] =
         [
             "Node/Platform",
@@ -111,11 +120,12 @@ public sealed partial class LayeringTests
         ],
         // From Storage only the cluster secret's file, from Archive the parts that
         // work without a node, from Database the functions that open separate files, from Backups only the readers,
-        // from Telemetry only the histogram.
+        // from Telemetry only the histogram, from Disk only the syncs.
         ["Tools"] =
         [
             "Node/Api",
             "Node/Platform",
+            "Node/Disk",
             "Node/Commands",
             "Node/Storage",
             "Node/Telemetry",
@@ -214,14 +224,23 @@ public sealed partial class LayeringTests
             .Should()
             .BeEmpty();
 
-    /// <summary>Not a list of banned symbols, because that would apply to the whole assembly.</summary>
+    /// <summary>
+    /// Such calls would make a simulation differ from run to run (ADR 43). Not a list of banned symbols, because that would apply to the
+    /// whole assembly.
+    /// </summary>
     [Fact]
-    public void Replication_uses_only_the_injected_clock() =>
+    public void The_replica_gets_threads_clocks_and_random_numbers_only_from_its_runtime() =>
         SourceFiles()
-            .Where(file => LayerOf(file.Folder) == "Node/Replication" && Path.GetFileName(file.Path) != "ReplicationOptions.cs")
-            .SelectMany(file => OtherClocks().Matches(File.ReadAllText(file.Path)).Select(m => $"{Path.GetFileName(file.Path)}: {m}"))
+            .Where(file => LayerOf(file.Folder) is "Node/Replication" or "Node/Database" or "Node/Storage" or "Node/Disk")
+            // The cluster secret belongs to the transport.
+            .Where(file => !Path.GetFileName(file.Path).StartsWith("ClusterSecret", StringComparison.Ordinal))
+            .SelectMany(file =>
+                CallsAroundRuntime()
+                    .Matches(Comments().Replace(File.ReadAllText(file.Path), ""))
+                    .Select(m => $"{Path.GetFileName(file.Path)}: {m}")
+            )
             .Should()
-            .BeEmpty();
+            .BeEquivalentTo(["DatabaseOptions.cs: Environment.ProcessorCount"], "only a default may depend on the machine");
 
     /// <summary>A file that grows around the account could fill the disk. See ADR 40.</summary>
     [Fact]
@@ -342,10 +361,14 @@ public sealed partial class LayeringTests
     private static partial Regex PlatformCalls();
 
     [GeneratedRegex(
-        @"Environment\.TickCount|Stopwatch|DateTime(Offset)?\.(Utc)?Now|TimeProvider\.System"
-            + @"|(Task\.Delay|new PeriodicTimer|new CancellationTokenSource)\((?!\)|.*\b_?time\b)"
+        @"Environment\.(TickCount|ProcessorCount)|Stopwatch|DateTime(Offset)?\.(Utc)?Now|TimeProvider\.System|new Timer\b"
+            + @"|(Task\.Delay|new PeriodicTimer|new CancellationTokenSource)\((?!\)|.*\b(_?time|Time)\b)"
+            + @"|Guid\.(NewGuid|CreateVersion7)|Random\.Shared|new Random\(\)|RandomNumberGenerator"
+            + @"|new Thread\b|Thread\.Sleep|ThreadPool|Task\.(Run|Factory|WaitA(ll|ny))|Parallel\.|ContinueWith|CancelAsync\(\)|CreateWakeSignal"
+            + @"|ConfigureAwait|RunContinuationsAsynchronously|new TaskCompletionSource|GetAwaiter|\.Wait\(\)|WaitOne|Monitor\.Wait"
+            + @"|(RandomAccess|File)\.\w+Async|FileOptions\.Asynchronous|\.Sync(File|Folder)\((?<!Runtime\.Sync\(.*|RuntimeOf\(.*)"
     )]
-    private static partial Regex OtherClocks();
+    private static partial Regex CallsAroundRuntime();
 
     [GeneratedRegex(
         @"FileMode\.(Create|OpenOrCreate|Append)(?<!CountedFile\(.*)|\bFile\.(Create|Copy|OpenWrite|Write|Append)"

@@ -3,6 +3,7 @@ using DistDb.Node.Database;
 using DistDb.Node.Database.Reads;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Disk;
+using DistDb.Tests.Support;
 using DistDb.Tests.Support.Sql;
 using static DistDb.Tests.Support.Sql.TestDatabase;
 
@@ -20,7 +21,7 @@ public sealed class DiskRoomTests : IDisposable
 
     public DiskRoomTests()
     {
-        _disk = DiskAccount.Open(Folder, "node 7", TimeProvider.System, () => ((32 * MiB) - UsedBytes - _otherBytes, 32 * MiB));
+        _disk = DiskAccount.Open(Folder, "node 7", new MeasuredRuntime(() => ((32 * MiB) - UsedBytes - _otherBytes, 32 * MiB)));
         _database.Restart();
         _database.Do("CREATE TABLE t (b)");
     }

@@ -1,4 +1,5 @@
 using DistDb.Node.Database;
+using DistDb.Node.Platform;
 
 namespace DistDb.Tests.Unit.Database;
 
@@ -13,7 +14,7 @@ public sealed class ReaderThreadsTests
         foreach (var share in (string[])["a", "b", "c", "d", "e", "f"])
         {
             var count = 0;
-            while (await threads.EnterAsync(share, TimeSpan.Zero, default) is not null)
+            while (await threads.EnterAsync(share, TimeSpan.Zero, NodeRuntime.Machine, default) is not null)
             {
                 count++;
             }
@@ -57,5 +58,5 @@ public sealed class ReaderThreadsTests
         ReaderThreads threads,
         string share,
         CancellationToken cancellationToken = default
-    ) => threads.EnterAsync(share, Timeout.InfiniteTimeSpan, cancellationToken).AsTask();
+    ) => threads.EnterAsync(share, Timeout.InfiniteTimeSpan, NodeRuntime.Machine, cancellationToken).AsTask();
 }

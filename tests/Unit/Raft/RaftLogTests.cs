@@ -1,5 +1,5 @@
 using DistDb.Node.Raft;
-using DistDb.Tests.Simulator;
+using DistDb.Tests.RaftSimulator;
 using static DistDb.Tests.Unit.Raft.TestNode;
 
 namespace DistDb.Tests.Unit.Raft;

@@ -1,5 +1,5 @@
 using DistDb.Node.Raft;
-using DistDb.Tests.Simulator;
+using DistDb.Tests.RaftSimulator;
 
 namespace DistDb.Tests.Unit.Raft;
 

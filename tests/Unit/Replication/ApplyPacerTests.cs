@@ -1,3 +1,4 @@
+using DistDb.Node.Platform;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Writes;
 using DistDb.Tests.Support;
@@ -6,7 +7,7 @@ namespace DistDb.Tests.Unit.Replication;
 
 public sealed class ApplyPacerTests
 {
-    private readonly ReplicaPosition _applied = new();
+    private readonly ReplicaPosition _applied = new(NodeRuntime.Machine);
     private readonly ManualTime _time = new();
     private readonly ApplyPacer _pacer;
     private bool _hasOwnWrites;

@@ -1,3 +1,4 @@
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Integrity;
@@ -19,10 +20,10 @@ public sealed class DivergenceResolverTests
         Enumerable.Range(0, 4).Select(n => new Member(new(n), IsVoter: n < 3, LogId: 1, Address: ""))
     );
 
-    private readonly ReplicaPosition _applied = new();
+    private readonly ReplicaPosition _applied = new(NodeRuntime.Machine);
     private readonly LocalReplayResults _own;
     private readonly List<(NodeId To, ReplayVote Opinion)> _sent = [];
-    private readonly HealthMonitor _health = new(new ReplicaHealth());
+    private readonly HealthMonitor _health = new(new ReplicaHealth(), NodeRuntime.Machine);
     private readonly DivergenceResolver _opinions;
 
     public DivergenceResolverTests()

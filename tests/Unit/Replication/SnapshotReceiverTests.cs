@@ -284,7 +284,7 @@ public sealed class SnapshotReceiverTests : IDisposable
     }
 
     private SnapshotReceiver Open() =>
-        new(_folder.FullName, (_, message) => _sent.Enqueue(message), _ => _partCount, _received.Add, _problems.Add, _time);
+        new(_folder.FullName, (_, message) => _sent.Enqueue(message), _ => _partCount, _received.Add, _problems.Add, new(_time));
 
     private SnapshotOffer Offer(ulong id) =>
         new(

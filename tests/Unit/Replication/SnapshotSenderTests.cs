@@ -4,6 +4,7 @@ using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Comparison;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Snapshots;
@@ -23,7 +24,7 @@ public sealed class SnapshotSenderTests : IDisposable
     private readonly DirectoryInfo _snapshots;
     private readonly ConcurrentQueue<PeerMessage> _sent = new();
     private readonly ConcurrentQueue<string> _problems = new();
-    private readonly ReplicaPosition _position = new();
+    private readonly ReplicaPosition _position = new(NodeRuntime.Machine);
     private readonly DatabaseSet _databases;
     private readonly SnapshotSender _outbox;
     private LogIndex _logBase;
@@ -45,7 +46,7 @@ public sealed class SnapshotSenderTests : IDisposable
             (_, message) => _sent.Enqueue(message),
             _problems.Enqueue,
             KeptLogBytes,
-            TimeProvider.System
+            NodeRuntime.Machine
         );
     }
 

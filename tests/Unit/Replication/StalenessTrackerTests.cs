@@ -1,3 +1,4 @@
+using DistDb.Node.Platform;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Reads;
 using DistDb.Tests.Support;
@@ -7,7 +8,7 @@ namespace DistDb.Tests.Unit.Replication;
 public sealed class StalenessTrackerTests
 {
     private readonly ManualTime _time = new();
-    private readonly ReplicaPosition _applied = new();
+    private readonly ReplicaPosition _applied = new(NodeRuntime.Machine);
     private readonly StalenessTracker _tracker;
 
     public StalenessTrackerTests()

@@ -18,7 +18,7 @@ public sealed class WriteExpiryTests
     private readonly PendingWrites _pending;
 
     public WriteExpiryTests() =>
-        _pending = new(new(1), 1, new(), _time)
+        _pending = new(new(1), 1, new(), new(_time))
         {
             Forward = (_, copy) => _sent.Add(copy),
             DescribeQuorum = () => "",

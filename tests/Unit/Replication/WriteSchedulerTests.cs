@@ -1,6 +1,7 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Disk;
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Consensus;
@@ -9,7 +10,7 @@ using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Snapshots;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Transport;
-using DistDb.Tests.Simulator;
+using DistDb.Tests.RaftSimulator;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Unit.Replication;
@@ -22,8 +23,8 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
     private static readonly ReceivedSnapshot _snapshot = new("", new(100), _term);
 
     private readonly ManualTime _time = new();
-    private readonly ReplicaPosition _position = new();
-    private readonly HealthMonitor _health = new(new());
+    private readonly ReplicaPosition _position = new(NodeRuntime.Machine);
+    private readonly HealthMonitor _health = new(new(), NodeRuntime.Machine);
     private readonly MemoryLogStore _log = new();
     private readonly Dictionary<(LogIndex, Term), EntryScope?> _scopes = [];
     private readonly PendingWrites _pending;
@@ -38,7 +39,7 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
     public WriteSchedulerTests()
     {
         (_first, _second) = (new(() => _wakeCount++), new(() => _wakeCount++));
-        _pending = new(_self, 1, new(), _time) { Forward = Forward, DescribeQuorum = () => "" };
+        _pending = new(_self, 1, new(), new(_time)) { Forward = Forward, DescribeQuorum = () => "" };
         _queue = new(new(), _time, _pending.Dropped);
         var checkpoints = new CheckpointSchedule(new() { CheckpointEntries = 100 }, changedMax: 50, DiskAccount.None, _time);
         _scheduler = new(_queue, _pending, _position, _health, _log, checkpoints, this, parallelMax: 1, _time);

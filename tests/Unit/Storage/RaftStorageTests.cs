@@ -490,7 +490,7 @@ public sealed class RaftStorageTests : IDisposable
     public void Shrinking_returns_the_space_of_replaced_entries_and_keeps_the_content()
     {
         _storage.Dispose();
-        using var disk = DiskAccount.Open(_folder.FullName, "node 1", TimeProvider.System, () => (60 << 20, 64 << 20));
+        using var disk = DiskAccount.Open(_folder.FullName, "node 1", new MeasuredRuntime(() => (60 << 20, 64 << 20)));
         _storage = Open();
         Fill(count: 8, term: 1, bytes: 2 << 20);
         _storage.Append(new(new(2), new NodeId(2)), [Entry(1, 2, "a"), Configuration(2, voters: 5) with { Term = new(2) }]);

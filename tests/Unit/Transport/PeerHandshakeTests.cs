@@ -29,8 +29,8 @@ public sealed class PeerHandshakeTests
     {
         var (dialer, acceptor) = Introduced();
         dialer.ReadVerdict(acceptor.CreateVerdict(AdmissionResult.Welcome));
-        dialer.Peer.Should().BeEquivalentTo(_zero with { ReadAtMs = dialer.Peer!.ReadAtMs });
-        acceptor.Peer.Should().BeEquivalentTo(_one with { ReadAtMs = acceptor.Peer!.ReadAtMs });
+        dialer.Peer.Should().BeEquivalentTo(_zero with { ReadAt = dialer.Peer!.ReadAt });
+        acceptor.Peer.Should().BeEquivalentTo(_one with { ReadAt = acceptor.Peer!.ReadAt });
         dialer.DeriveSessionKey().Should().Equal(acceptor.DeriveSessionKey());
     }
 
@@ -78,7 +78,7 @@ public sealed class PeerHandshakeTests
 
         var read = PeerIdentity.Read(ref reader);
 
-        read.Should().BeEquivalentTo(_one with { ReadAtMs = read.ReadAtMs });
+        read.Should().BeEquivalentTo(_one with { ReadAt = read.ReadAt });
         PeerIdentity.Incompatibility(_zero, read).Should().BeNull();
     }
 

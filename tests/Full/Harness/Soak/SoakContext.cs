@@ -1,5 +1,5 @@
 using System.Collections.Concurrent;
-using DistDb.Tests.Harness.Linearizability;
+using DistDb.Tests.Checkers.Linearizability;
 using DistDb.Tests.Harness.Soak.Clients;
 
 namespace DistDb.Tests.Harness.Soak;

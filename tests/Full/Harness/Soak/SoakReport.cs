@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text;
-using DistDb.Tests.Harness.Linearizability;
+using DistDb.Tests.Checkers.Linearizability;
 using DistDb.Tests.Harness.Soak.Clients;
 
 namespace DistDb.Tests.Harness.Soak;

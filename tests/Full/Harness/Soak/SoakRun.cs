@@ -1,5 +1,5 @@
 using System.Diagnostics;
-using DistDb.Tests.Harness.Serializability;
+using DistDb.Tests.Checkers.Serializability;
 using DistDb.Tests.Harness.Soak.Clients;
 using DistDb.Tests.Harness.Soak.Workloads;
 using DistDb.Tests.Support;
@@ -247,7 +247,7 @@ internal sealed class SoakRun : IAsyncDisposable
         var done = DoneCount();
         await _arena.Cluster.WaitUntilAsync("clients write again", () => DoneCount() > done + 100 || !_findings.IsEmpty);
 
-        int DoneCount() => _statistics.Counts.Where(c => c.Key.Outcome == Linearizability.Outcome.Done).Sum(c => c.Value);
+        int DoneCount() => _statistics.Counts.Where(c => c.Key.Outcome == Checkers.Linearizability.Outcome.Done).Sum(c => c.Value);
     }
 
     private async Task CompareAsync()

@@ -3,6 +3,7 @@ using DistDb.Node.Api.Sessions;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Writes;
+using DistDb.Tests.Scenarios;
 
 namespace DistDb.Tests.Integration.Api;
 
@@ -14,12 +15,12 @@ public sealed class StreamStoreTests
     private static readonly StoredToken _greedy = new("greedy", TokenRole.Read, [], 0, null, new byte[32]);
     private static readonly StoredToken _other = new("other", TokenRole.Read, [], 0, null, Enumerable.Repeat((byte)1, 32).ToArray());
 
-    [Theory]
+    [ScenarioTheory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task Token_with_the_most_streams_loses_its_own(bool hasLostTransactions)
     {
-        await using var cluster = await InProcessCluster.StartAsync(size: 1);
+        await using var cluster = await ScenarioCluster.StartAsync(size: 1);
         using var store = new StreamStore(cluster[0], StreamsMax);
         using var earlier = Open(_other);
         store.Keep(earlier);
@@ -48,10 +49,10 @@ public sealed class StreamStoreTests
         HranaStream Open(StoredToken token) => new(cluster[0], store, DatabaseName.Main, token, Baton.Initial);
     }
 
-    [Fact]
+    [Scenario]
     public async Task Stream_with_a_live_transaction_is_kept()
     {
-        await using var cluster = await InProcessCluster.StartAsync(size: 1);
+        await using var cluster = await ScenarioCluster.StartAsync(size: 1);
         using var store = new StreamStore(cluster[0], streamsMax: 1);
         using var busy = new HranaStream(cluster[0], store, DatabaseName.Main, _greedy, Baton.Initial);
         using var idle = new HranaStream(cluster[0], store, DatabaseName.Main, _greedy, Baton.Initial);
@@ -64,10 +65,10 @@ public sealed class StreamStoreTests
         IsKept(store, idle).Should().BeFalse();
     }
 
-    [Fact]
+    [Scenario]
     public async Task Token_cannot_use_all_space_for_stored_sql()
     {
-        await using var cluster = await InProcessCluster.StartAsync(size: 1);
+        await using var cluster = await ScenarioCluster.StartAsync(size: 1);
         using var store = new StreamStore(cluster[0], storedCharsMax: 80);
         using (var first = Open(_greedy))
         using (var second = Open(_greedy))
@@ -85,10 +86,10 @@ public sealed class StreamStoreTests
         static int Fill(HranaStream stream) => Enumerable.Range(0, 20).Count(id => stream.StoreSql(id, "SELECT 1") is null);
     }
 
-    [Fact]
+    [Scenario]
     public async Task Token_with_many_ended_transactions_loses_its_oldest()
     {
-        await using var cluster = await InProcessCluster.StartAsync(size: 1);
+        await using var cluster = await ScenarioCluster.StartAsync(size: 1);
         using var store = new StreamStore(cluster[0], endedMax: 3);
         HttpTransaction[] all = [.. new[] { _other, _greedy, _greedy, _greedy, _greedy }.Select(Keep)];
         using var open = all[1].Transaction;
@@ -116,6 +117,6 @@ public sealed class StreamStoreTests
     {
         using var memory = new MemoryBudget(1 << 20).Open();
         var request = new HranaRequest(new(stream.Token), client, null, memory, CancellationToken.None);
-        return (await stream.ExecuteAsync(new HranaStatement(InProcessCluster.Sql(sql), WantRows: true), request)).Failure;
+        return (await stream.ExecuteAsync(new HranaStatement(ScenarioCluster.Sql(sql), WantRows: true), request)).Failure;
     }
 }

@@ -214,7 +214,7 @@ public sealed class StatementLimitTests : IDisposable
     [Fact]
     public void Allocations_fail_when_the_time_is_over()
     {
-        StatementLimits limits = new(share: null);
+        StatementLimits limits = new(share: null, TimeProvider.System);
         limits.Set(TimeSpan.Zero, CancellationToken.None, new());
         limits.Arm();
         try

@@ -1,6 +1,6 @@
 using System.Diagnostics;
-using DistDb.Tests.Harness.Linearizability;
-using DistDb.Tests.Harness.Linearizability.Models;
+using DistDb.Tests.Checkers.Linearizability;
+using DistDb.Tests.Checkers.Linearizability.Models;
 
 namespace DistDb.Tests.Integration.Harness;
 

@@ -1,4 +1,4 @@
-using DistDb.Tests.Simulator;
+using DistDb.Tests.RaftSimulator;
 
 namespace DistDb.Tests.Integration.Harness;
 
@@ -24,7 +24,6 @@ public sealed class SabotageTests
     [InlineData(nameof(Sabotage.VoterForgetsAndVotes), "Learners hold only committed entries")]
     [InlineData(nameof(Sabotage.AbstainersCounted), "Committed entries stay on a majority's disks")]
     [InlineData(nameof(Sabotage.LostLogsCounted), "Leader completeness")]
-    [InlineData(nameof(Sabotage.UncomparedContentCopied), "Damaged content is not copied")]
     public void Deliberate_faults_are_detected(string sabotage, string property)
     {
         const int SeedsMax = 2000;
@@ -34,6 +33,6 @@ public sealed class SabotageTests
             .FirstOrDefault(f => f is not null && f.InnerException!.Message.StartsWith(property, StringComparison.Ordinal));
 
         found.Should().NotBeNull();
-        found!.Message.Should().Contain($"simulate --seed {found.Seed} --trace").And.Contain($"step {found.Step}");
+        found!.Message.Should().Contain($"simulate raft --seed {found.Seed} --trace").And.Contain($"step {found.Step}");
     }
 }

@@ -1,5 +1,5 @@
-using DistDb.Tests.Harness.Linearizability;
-using DistDb.Tests.Harness.Serializability;
+using DistDb.Tests.Checkers.Linearizability;
+using DistDb.Tests.Checkers.Serializability;
 
 namespace DistDb.Tests.Integration.Harness;
 

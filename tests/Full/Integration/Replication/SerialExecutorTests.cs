@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using DistDb.Node.Platform;
 using DistDb.Node.Replication.Consensus;
 
 namespace DistDb.Tests.Integration.Replication;
@@ -20,9 +21,9 @@ public sealed class SerialExecutorTests : IDisposable
                 _inbox.Drain([]).ForEach(action => action());
                 return _dueAt;
             },
-            TimeProvider.System
+            NodeRuntime.Machine
         );
-        _running = LoopThread.Start("executor", _executor.Run);
+        _running = NodeRuntime.Machine.StartThread("executor", _executor.Run);
     }
 
     public void Dispose() => _executor.Stop();
@@ -57,7 +58,7 @@ public sealed class SerialExecutorTests : IDisposable
             }
         }
 
-        await Task.WhenAll(Enumerable.Range(0, 3).Select(roundsMax => LoopThread.Start("caller", () => Submit(roundsMax))));
+        await Task.WhenAll(Enumerable.Range(0, 3).Select(roundsMax => NodeRuntime.Machine.StartThread("caller", () => Submit(roundsMax))));
 
         count.Should().Be(3 * Each);
     }

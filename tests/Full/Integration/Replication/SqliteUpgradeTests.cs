@@ -3,8 +3,9 @@ using DistDb.Node.Raft;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
+using DistDb.Tests.Scenarios;
 using DistDb.Tests.Support;
-using static DistDb.Tests.Integration.InProcessCluster;
+using static DistDb.Tests.Scenarios.ScenarioCluster;
 
 namespace DistDb.Tests.Integration.Replication;
 
@@ -17,7 +18,7 @@ public sealed class SqliteUpgradeTests
         SqliteLibraries = [SqliteLibrary.Bundled, Prerequisites.InstalledSqlite],
     };
 
-    [Fact]
+    [Scenario]
     public async Task Rolling_SQLite_upgrades_do_not_interrupt_writes()
     {
         var upgraded = new bool[3];
@@ -80,7 +81,7 @@ public sealed class SqliteUpgradeTests
         await cluster.CheckAsync();
     }
 
-    [Fact]
+    [Scenario]
     public async Task SQLite_is_not_upgraded_if_rows_would_violate_a_constraint()
     {
         var upgraded = false;
@@ -103,7 +104,7 @@ public sealed class SqliteUpgradeTests
         await DoAsync(cluster, "DELETE FROM p WHERE v = 1.0");
     }
 
-    private static async Task DoAsync(InProcessCluster cluster, string sql) =>
+    private static async Task DoAsync(ScenarioCluster cluster, string sql) =>
         (await cluster[0].WriteAsync("main", [Sql(sql)], false, null, default)).Should().BeOfType<WriteResult.Done>();
 
     private static Task<List<string>> TextsAsync(ClusterNode node) => RowsAsync(node, "SELECT t FROM r ORDER BY v");

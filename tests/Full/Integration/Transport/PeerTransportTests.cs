@@ -32,7 +32,7 @@ public sealed class PeerTransportTests : IAsyncDisposable
         one.SetPeers([zero]);
         await zero.TalkWithAsync(one);
         zero.Transport.IdentityOf(one.Id)!.LogId.Should().Be(one.LogId);
-        zero.Transport.StateOf(one.Id).LastContact.Should().NotBeNull();
+        zero.Transport.StateOf(one.Id).Silence.Should().NotBeNull();
         zero.Transport.NonMembers.Should().BeEmpty();
     }
 

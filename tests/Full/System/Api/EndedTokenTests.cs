@@ -198,7 +198,7 @@ public sealed class EndedTokenTests(EndedTokenTests.Fixture fixture) : IClassFix
                     Replication = new()
                     {
                         RequestTimeout = hour,
-                        TimeProvider = Clock,
+                        Runtime = new(Clock),
                         Transactions = new() { Idle = hour, Timeout = hour },
                     },
                 }

@@ -61,12 +61,14 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
     [Fact]
     public async Task Stream_reads_its_writes_on_a_node_that_lags()
     {
-        await using var cluster = await ProcessCluster.StartAsync(2, "--apply-delay", "500ms");
+        await using var cluster = await ProcessCluster.StartAsync(2);
         (await cluster.Master.ExecAsync("CREATE TABLE t (a)")).IsOk.Should().BeTrue();
         await cluster.ConvergeAsync();
         var leader = await cluster.FindLeaderAsync();
         var stream = new HranaClient(leader);
-        await ExecuteAsync(stream, "INSERT INTO t VALUES ('own')");
+
+        // Followers begin the slow write when the leader has finished it.
+        await ExecuteAsync(stream, $"INSERT INTO t SELECT 'own' WHERE ({HranaTests.Slow}) > 0");
 
         stream.Node = cluster.Nodes.First(node => node != leader);
 

@@ -7,15 +7,23 @@ namespace DistDb.Tests.System.Api;
 /// <summary>Hrana over HTTP, and native transactions, at the protocol level. tests/run.sh libsql runs real client libraries.</summary>
 public sealed class HranaTests(ApiCluster api) : IClassFixture<ApiCluster>
 {
+    /// <summary>A query that takes about a quarter of a second.</summary>
+    internal const string Slow = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 1000000) SELECT count(*) FROM n";
+
     private static readonly HttpClient _http = new();
 
     [Fact]
     public async Task Write_through_a_node_that_does_not_know_the_database_yet_succeeds()
     {
-        await using var cluster = await ProcessCluster.StartAsync(2, "--apply-delay", "500ms");
+        await using var cluster = await ProcessCluster.StartAsync(2);
         var leader = await cluster.FindLeaderAsync();
         (await leader.PostAsync("/cluster/promote", $$"""{"id":{{leader.Id}}}""")).IsOk.Should().BeTrue();
         await cluster.ConvergeAsync();
+
+        // Followers execute the slow write after the leader. The drop waits for it, and the creation for the drop.
+        (await leader.PostAsync("""{"command":"create_db","database":"old"}""")).IsOk.Should().BeTrue();
+        (await leader.PostAsync($$"""{"command":"exec","database":"old","query":"CREATE TABLE t AS {{Slow}}"}""")).IsOk.Should().BeTrue();
+        (await leader.PostAsync("""{"command":"drop_db","database":"old"}""")).IsOk.Should().BeTrue();
         (await leader.PostAsync("""{"command":"create_db","database":"shop"}""")).IsOk.Should().BeTrue();
         (await leader.PostAsync("""{"command":"exec","database":"shop","query":"CREATE TABLE t(a)"}""")).IsOk.Should().BeTrue();
 

@@ -1,7 +1,7 @@
 using System.Data;
 using System.Diagnostics;
-using DistDb.Tests.Harness.Linearizability;
-using DistDb.Tests.Harness.Serializability;
+using DistDb.Tests.Checkers.Linearizability;
+using DistDb.Tests.Checkers.Serializability;
 using DistDb.Tests.Support;
 using Npgsql;
 

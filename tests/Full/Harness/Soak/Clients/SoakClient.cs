@@ -1,4 +1,4 @@
-using DistDb.Tests.Harness.Linearizability;
+using DistDb.Tests.Checkers.Linearizability;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Harness.Soak.Clients;

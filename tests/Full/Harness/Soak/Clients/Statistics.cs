@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
-using DistDb.Tests.Harness.Linearizability;
+using DistDb.Tests.Checkers.Linearizability;
 
 namespace DistDb.Tests.Harness.Soak.Clients;
 

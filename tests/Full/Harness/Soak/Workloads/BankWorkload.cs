@@ -1,5 +1,5 @@
-using DistDb.Tests.Harness.Linearizability;
-using DistDb.Tests.Harness.Linearizability.Models;
+using DistDb.Tests.Checkers.Linearizability;
+using DistDb.Tests.Checkers.Linearizability.Models;
 using DistDb.Tests.Harness.Soak.Clients;
 using DistDb.Tests.Support;
 

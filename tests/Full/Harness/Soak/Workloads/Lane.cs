@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
-using DistDb.Tests.Harness.Linearizability;
+using DistDb.Tests.Checkers.Linearizability;
 using DistDb.Tests.Harness.Soak.Clients;
 
 namespace DistDb.Tests.Harness.Soak.Workloads;

@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
-using DistDb.Tests.Harness.Linearizability;
-using DistDb.Tests.Harness.Serializability;
+using DistDb.Tests.Checkers.Linearizability;
+using DistDb.Tests.Checkers.Serializability;
 using DistDb.Tests.Harness.Soak.Clients;
 
 namespace DistDb.Tests.Harness.Soak.Workloads;

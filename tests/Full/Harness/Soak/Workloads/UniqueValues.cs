@@ -1,4 +1,4 @@
-using DistDb.Tests.Harness.Linearizability;
+using DistDb.Tests.Checkers.Linearizability;
 
 namespace DistDb.Tests.Harness.Soak.Workloads;
 

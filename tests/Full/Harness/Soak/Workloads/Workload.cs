@@ -1,4 +1,4 @@
-using DistDb.Tests.Harness.Linearizability;
+using DistDb.Tests.Checkers.Linearizability;
 using DistDb.Tests.Harness.Soak.Clients;
 using DistDb.Tests.Support;
 

@@ -1,0 +1,10 @@
+using DistDb.Node.Platform;
+
+namespace DistDb.Node.Disk;
+
+/// <summary>Makes created, renamed and deleted files of a folder survive a power failure. Syncing a file does not sync its name.</summary>
+internal static class FolderSync
+{
+    /// <inheritdoc cref="HostSystem.SyncFolder"/>
+    public static void Flush(string folder) => DiskAccount.RuntimeOf(folder).Sync(folder, () => HostSystem.Current.SyncFolder(folder));
+}

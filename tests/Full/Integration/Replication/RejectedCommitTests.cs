@@ -1,0 +1,48 @@
+using DistDb.Node.Database;
+using DistDb.Node.Replication.Writes;
+using DistDb.Tests.Scenarios;
+using DistDb.Tests.Support;
+
+namespace DistDb.Tests.Integration.Replication;
+
+/// <summary>An extension can fail during the commit, when the entry is already in the log.</summary>
+public sealed class RejectedCommitTests : IAsyncLifetime
+{
+    private readonly DirectoryInfo _extensions = Directory.CreateTempSubdirectory("distdb-module-");
+
+    public async ValueTask InitializeAsync() => await TestModule.CompileAsync(_extensions.FullName);
+
+    public ValueTask DisposeAsync()
+    {
+        _extensions.Delete(recursive: true);
+        return ValueTask.CompletedTask;
+    }
+
+    [ScenarioTheory]
+    [InlineData(1)]
+    [InlineData(3)]
+    public async Task Commits_rejected_by_SQLite_on_all_nodes_undo_only_writes_to_that_database(int size)
+    {
+        await using var cluster = await ScenarioCluster.StartAsync(
+            _ => ScenarioCluster.Options with { Raft = new(), Maintenance = new() },
+            size,
+            new() { Extensions = SqliteExtensions.Read(_extensions.FullName) }
+        );
+        int[] nodes = [.. Enumerable.Range(0, size)];
+        await DoAsync("CREATE VIRTUAL TABLE f USING tally");
+        (await WriteAsync("INSERT INTO f VALUES (-1)"))
+            .Should()
+            .BeOfType<WriteResult.NotDone>()
+            .Which.Failure.Detail.Should()
+            .Contain("rejected the commit")
+            .And.Contain("Nothing was changed");
+
+        await cluster.UntilAsync(() => nodes.All(node => cluster[node].Repair == null), "the nodes agree on what the entry does");
+        (await cluster.InsertAsync(size - 1, "after")).Should().BeOfType<WriteResult.Done>();
+        await DoAsync("INSERT INTO f VALUES (1)");
+        await cluster.CheckAsync();
+
+        async Task DoAsync(string sql) => (await WriteAsync(sql)).Should().BeOfType<WriteResult.Done>();
+        Task<WriteResult> WriteAsync(string sql) => cluster[0].WriteAsync("main", [ScenarioCluster.Sql(sql)], false, null, default);
+    }
+}

@@ -1,0 +1,83 @@
+using DistDb.Node.Archive;
+using DistDb.Node.Database;
+using DistDb.Node.Database.Files;
+using DistDb.Node.Database.Reads;
+
+namespace DistDb.Tests.Scenarios;
+
+/// <summary>The archive of a node's log.</summary>
+public sealed class ArchiveTests : IDisposable
+{
+    private readonly DirectoryInfo _place = Directory.CreateTempSubdirectory("distdb-archive-");
+
+    private string Folder => Path.Combine(_place.FullName, "archive");
+
+    public void Dispose() => _place.Delete(recursive: true);
+
+    [Scenario]
+    public async Task The_log_is_archived_before_compaction_and_can_restore_a_database()
+    {
+        File.WriteAllText(Folder, "a file in the folder's place");
+        await using var cluster = await ScenarioCluster.StartAsync(node =>
+            ScenarioCluster.Options with
+            {
+                Log = ScenarioCluster.Options.Log with
+                {
+                    TailEntriesMax = 10,
+                    Archive = node == 1 ? new(Folder, TimeSpan.FromMilliseconds(100)) : null,
+                },
+            }
+        );
+        await InsertAsync(cluster, "first", 30);
+        await cluster.UntilAsync(() => cluster[2].FirstLogIndex.Value > 1, "a node without an archive cuts its log");
+        await cluster.UntilAsync(
+            () =>
+                cluster.Messages.Any(m =>
+                    m.Contains("archive", StringComparison.Ordinal) && m.Contains("cannot be written", StringComparison.Ordinal)
+                ),
+            "it is said"
+        );
+        cluster[1].FirstLogIndex.Value.Should().Be(1);
+        cluster[1].ArchivedIndex!.Value.Value.Should().Be(0);
+        var (backups, failure) = await cluster[1].Transfers.BackUpAsync("main", isStrong: true, _place.FullName, default);
+        failure.Should().BeNull();
+
+        File.Delete(Folder);
+        await InsertAsync(cluster, "second", 15);
+        var point = cluster[0].AcknowledgedIndex;
+        await InsertAsync(cluster, "third", 15);
+        await cluster.UntilAsync(() => cluster[1].ArchivedIndex >= point, "it is archived now");
+        await cluster.CrashAsync(1);
+        await cluster.StartAsync(1);
+        await InsertAsync(cluster, "fourth", 30);
+        await cluster.UntilAsync(() => cluster[1].ArchivedIndex >= cluster[0].AcknowledgedIndex, "it goes on after a restart");
+        for (var more = 0; cluster[1].FirstLogIndex.Value == 1; more++)
+        {
+            more.Should().BeLessThan(20, "the log is cut behind what is archived");
+            await InsertAsync(cluster, $"more-{more}", 15);
+        }
+
+        var source = DatabaseFile.PathIn(_place.FullName, "main");
+        (await TokensAsync(PointInTimeTarget.At(point.Value))).Should().Be(45);
+        (await TokensAsync(PointInTimeTarget.At(backups[0].Index))).Should().Be(30);
+        (await TokensAsync(PointInTimeTarget.Last)).Should().BeGreaterThanOrEqualTo(90);
+        await cluster.CheckAsync();
+
+        async Task<long> TokensAsync(PointInTimeTarget target)
+        {
+            var path = Path.Combine(_place.FullName, $"{Guid.NewGuid():n}.db");
+            PointInTime.Rebuild(source, [Folder], target, path, SqliteExtensions.None, null, null, default);
+            using var pool = new ReadPool(path, new());
+            var outcome = await pool.QueryAsync(ScenarioCluster.Sql("SELECT count(*) FROM w"), new(TimeSpan.FromMinutes(1)), default);
+            return outcome.Should().BeOfType<ReadOutcome.RowsRead>().Subject.Rows.Rows[0][0].Integer;
+        }
+    }
+
+    private static async Task InsertAsync(ScenarioCluster cluster, string prefix, int count)
+    {
+        for (var i = 0; i < count; i++)
+        {
+            await cluster.InsertAsync(0, $"{prefix}-{i}");
+        }
+    }
+}

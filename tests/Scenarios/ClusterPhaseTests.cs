@@ -1,0 +1,77 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Database.Files;
+using DistDb.Node.Replication.Writes;
+
+namespace DistDb.Tests.Scenarios;
+
+/// <summary>The steps by which a new cluster gets the databases of a backup.</summary>
+public sealed class ClusterPhaseTests : IDisposable
+{
+    private readonly DirectoryInfo _files = Directory.CreateTempSubdirectory("distdb-phase-");
+
+    public void Dispose() => _files.Delete(recursive: true);
+
+    [Scenario]
+    public async Task Partial_restore_is_hidden_after_a_crash_and_a_complete_one_cannot_be_repeated()
+    {
+        await using var cluster = await ScenarioCluster.FormAsync(_ => ScenarioCluster.Options with { StartsFromBackup = true });
+        await FluentActions.Awaiting(() => LoadAsync(cluster, "main", "first", "missing")).Should().ThrowAsync<FileNotFoundException>();
+        for (var node = 0; node < cluster.Size; node++)
+        {
+            await cluster.CrashAsync(node);
+            await cluster.StartAsync(node);
+        }
+
+        await cluster.ElectAsync(0);
+        await cluster.UntilAsync(() => cluster[1].IsUpToDate && cluster[0].IsUpToDate, "the nodes have caught up");
+        cluster[1].Databases.Should().Contain("first");
+        cluster[1].IsReady.Should().BeFalse();
+        (await cluster.InsertAsync(1, "early"))
+            .Should()
+            .BeOfType<WriteResult.NotDone>()
+            .Which.Failure.Code.Should()
+            .Be(FailureCode.NotReady);
+        (await cluster[1].Transfers.BackUpAsync("main", isStrong: true, _files.FullName, default))
+            .Failure!.Code.Should()
+            .Be(FailureCode.NotReady);
+
+        (await LoadAsync(cluster, "main", "second")).Should().BeNull();
+        await cluster.UntilAsync(() => cluster[1].IsReady, "the restore is complete");
+        (await cluster.InsertAsync(1, "kept")).Should().BeOfType<WriteResult.Done>();
+
+        (await LoadAsync(cluster, "main"))!.Code.Should().Be(FailureCode.Conflict);
+        cluster[0].Databases.Should().Equal("history_query", "main", "second");
+        (await cluster.TokensAsync(0, isStrong: true)).Should().Equal("kept");
+    }
+
+    [Scenario]
+    public async Task Leader_rejects_the_restore_in_an_existing_cluster()
+    {
+        await using var cluster = await ScenarioCluster.StartAsync();
+        await cluster.InsertAsync(0, "kept");
+
+        (await LoadAsync(cluster, "main"))!.Code.Should().Be(FailureCode.Conflict);
+
+        (await cluster.TokensAsync(0)).Should().Equal("kept");
+    }
+
+    private Task<Failure?> LoadAsync(ScenarioCluster cluster, params string[] names)
+    {
+        // Each attempt consumes its files.
+        Array.ForEach([.. names.Where(name => name != "missing")], CreateFile);
+        BackupDescription[] backups = [.. names.Select(name => new BackupDescription(name, 1, 0, null, true))];
+        return cluster[0].Transfers.LoadClusterAsync(backups, _files.FullName, default);
+    }
+
+    private void CreateFile(string name)
+    {
+        var path = DatabaseFile.PathIn(_files.FullName, name);
+        using (var connection = PlainSqlite.Open(path))
+        {
+            PlainSqlite.Run(connection, "CREATE TABLE w(token TEXT NOT NULL, k INTEGER UNIQUE)");
+        }
+
+        ImportedFile.Prepare(path, foreignKeys: true, SqliteExtensions.None, [], default).Should().BeNull();
+    }
+}

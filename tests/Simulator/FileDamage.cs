@@ -1,0 +1,98 @@
+using DistDb.Node.Database.Files;
+using DistDb.Tests.Support;
+
+namespace DistDb.Tests.Simulator;
+
+/// <summary>
+/// Deletes and changes the files of nodes while they are down. Changes affect only the table <c>canary</c>, so the clients of the other
+/// tables must never see a wrong value, and a change that has spread is easy to recognize.
+/// </summary>
+internal sealed class FileDamage(RandomCluster cluster, Nemesis nemesis)
+{
+    /// <summary>Changes the canary, with another effect on a node that has a second one.</summary>
+    public const string Touch = "UPDATE canary SET n = n + 1";
+
+    /// <summary>Returns <see cref="Note"/> once, unless the file was changed.</summary>
+    public const string Look = "SELECT note FROM canary";
+
+    /// <summary>The text of a sound canary.</summary>
+    public const string Note = "the canary sings";
+
+    /// <summary>Creates the canary.</summary>
+    public static IReadOnlyList<string> Schema { get; } =
+    ["CREATE TABLE canary(n INTEGER NOT NULL, note TEXT NOT NULL)", $"INSERT INTO canary VALUES (0, '{Note}')"];
+
+    /// <summary>Deletes a node's whole folder, with its log and outbox.</summary>
+    public Task LoseFolderAsync(SimulatedMachine machine)
+    {
+        cluster.LoseOutbox(machine);
+        return DamageAsync(machine, "lost folder", () => Directory.Delete(machine.Folder.Path, recursive: true));
+    }
+
+    /// <summary>Deletes all databases of a node.</summary>
+    public Task LoseDatabasesAsync(SimulatedMachine machine) =>
+        DamageAsync(machine, "lost databases", () => Directory.Delete(machine.Folder.DatabasesPath, recursive: true));
+
+    /// <summary>Deletes one database of a node.</summary>
+    public Task LoseAsync(SimulatedMachine machine, string database) =>
+        DamageAsync(machine, $"lost file {database}", () => DatabaseFile.Delete(machine.Folder.DatabasePath(database)));
+
+    /// <summary>Changes one database of a node, in a way that the next write, the next comparison, or SQLite finds.</summary>
+    public Task ChangeAsync(SimulatedMachine machine, string database)
+    {
+        var path = machine.Folder.DatabasePath(database);
+        return cluster.Random.Next(4) switch
+        {
+            0 => ChangeValueAsync(machine, database),
+            1 => DamageAsync(machine, $"overwritten page in {database}", () => Execute(path, Look, then: Overwrite)),
+            _ => DamageAsync(machine, $"added row in {database}", () => Execute(path, "INSERT INTO canary VALUES (0, 'a cuckoo')")),
+        };
+
+        void Overwrite()
+        {
+            cluster.HasDamagedFiles = true;
+            FilePages.Overwrite(path, Note);
+        }
+    }
+
+    /// <summary>Changes one database of a node in a way that only a comparison finds.</summary>
+    public Task ChangeValueAsync(SimulatedMachine machine, string database) =>
+        DamageAsync(machine, $"changed value in {database}", () =>
+            Execute(machine.Folder.DatabasePath(database), "UPDATE canary SET note = 'the canary is dead'")
+        );
+
+    /// <summary>Does nothing if the file has no canary: it may be under repair, or a power failure has undone the canary's creation.</summary>
+    /// <param name="path">The file.</param>
+    /// <param name="sql">The statement.</param>
+    /// <param name="then">Runs when the file is closed, and contains its write-ahead log.</param>
+    private static void Execute(string path, string sql, Action? then = null)
+    {
+        if (!File.Exists(path))
+        {
+            return;
+        }
+
+        using (var connection = PlainSqlite.Open(path))
+        {
+            if (PlainSqlite.Texts(connection, "SELECT name FROM sqlite_schema WHERE name = 'canary'").Count == 0)
+            {
+                return;
+            }
+
+            PlainSqlite.Run(connection, sql);
+        }
+
+        then?.Invoke();
+    }
+
+    private async Task DamageAsync(SimulatedMachine machine, string name, Action damage)
+    {
+        machine.Kill();
+        machine.Disk.Hangs = false;
+        await machine.ChangeFilesAsync(() =>
+        {
+            nemesis.Report(name, machine);
+            damage();
+        });
+    }
+}

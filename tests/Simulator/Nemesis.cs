@@ -1,0 +1,151 @@
+using DistDb.Node.Raft;
+
+namespace DistDb.Tests.Simulator;
+
+/// <summary>Causes the faults of processes, links, disks and clocks, and ends them. For those of files, see <see cref="FileDamage"/>.</summary>
+internal sealed class Nemesis
+{
+    private readonly RandomCluster _cluster;
+    private readonly List<(string Name, Func<SimulatedMachine, Task> Cause)> _faults;
+    private readonly Dictionary<int, IDisposable> _losses = [];
+
+    public Nemesis(RandomCluster cluster)
+    {
+        _cluster = cluster;
+        (string, Func<SimulatedMachine, Task>)[] all =
+        [
+            ("kill", Do(machine => machine.Kill())),
+            ("kill and restart", machine => RestartAsync(machine, losesPower: false)),
+            ("power failure", machine => RestartAsync(machine, losesPower: true)),
+            ("power failure of all", _ => Task.WhenAll(cluster.Members.Select(machine => RestartAsync(machine, losesPower: true)))),
+            ("kill at a sync", Do(machine => machine.KillAtSync(Random.Next(1, 20), losesPower: Random.Next(2) == 0))),
+            ("orderly stop", Do(machine => _ = machine.StopAsync(drains: true))),
+            ("partition", Do(machine => Block(machine, cluster.Members, isOutgoing: true, isIncoming: true))),
+            ("partition of one link", Do(machine => Block(machine, [Random.Pick(cluster.Members)], isOutgoing: true, isIncoming: true))),
+            ("partition of outgoing messages", Do(machine => Block(machine, cluster.Members, isOutgoing: true, isIncoming: false))),
+            ("partition of incoming messages", Do(machine => Block(machine, cluster.Members, isOutgoing: false, isIncoming: true))),
+            ("lost messages", Do(LoseMessages)),
+            ("slow links", Do(machine => cluster.Network.LatencyMax[machine.Id] = TimeSpan.FromMilliseconds(Random.Pick(20, 100, 800)))),
+            ("slow disk", Do(machine => machine.Disk.SyncTimeMax = TimeSpan.FromMilliseconds(Random.Pick(20, 200, 2000)))),
+            ("hanging disk", Do(machine => machine.Disk.Hangs = machine.Node is not null)),
+            ("slow processor", Do(machine => machine.Process?.Runtime.SliceTimeMax = TimeSpan.FromMilliseconds(Random.Pick(5, 50)))),
+            ("full disk", Do(machine => machine.Disk.Fill(cluster.Settings.DiskBytes / Random.Pick(8, 16, 40, 1000) ?? 0))),
+            // After a jump of 24 hours, the cluster would forget its idempotency keys.
+            ("wrong clock", Do(machine => machine.Clock.Offset = TimeSpan.FromMinutes(Random.Next(-120, 120)))),
+        ];
+
+        // With all kinds in each run, the nodes would rarely be healthy enough for the rare ones to matter.
+        _faults = [.. Random.Shuffled(all).Take(Random.Next(2, all.Length))];
+
+        static Func<SimulatedMachine, Task> Do(Action<SimulatedMachine> cause) =>
+            machine =>
+            {
+                cause(machine);
+                return Task.CompletedTask;
+            };
+    }
+
+    private Random Random => _cluster.Random;
+
+    /// <summary>A random member, with a preference for the leader.</summary>
+    public SimulatedMachine DrawVictim() =>
+        (Random.Next(3) == 0 ? _cluster.Members.FirstOrDefault(machine => machine.Node?.Role == Role.Leader) : null)
+        ?? Random.Pick(_cluster.Members);
+
+    /// <summary>Causes a random fault, or ends those of a random machine.</summary>
+    public Task StepAsync()
+    {
+        if (Random.Next(3) == 0)
+        {
+            return HealAsync([Random.Pick(_cluster.Members)]);
+        }
+
+        var (name, cause) = Random.Pick(_faults);
+        var victim = DrawVictim();
+        Report(name, victim);
+        return cause(victim);
+    }
+
+    /// <summary>Makes a machine useless to the others in one of several ways, until it is healed.</summary>
+    public void Break(SimulatedMachine machine)
+    {
+        switch (Random.Next(4))
+        {
+            case 0:
+                machine.Kill(losesPower: Random.Next(2) == 0);
+                break;
+            case 1:
+                Report("partition", machine);
+                Block(machine, _cluster.Members, isOutgoing: true, isIncoming: true);
+                break;
+            case 2:
+                Report("hanging disk", machine);
+                machine.Disk.Hangs = machine.Node is not null;
+                break;
+            default:
+                // Its earlier faults remain.
+                break;
+        }
+    }
+
+    /// <summary>Ends the faults of some machines and of the links between them, and starts their nodes.</summary>
+    public Task HealAsync(IReadOnlyList<SimulatedMachine> machines)
+    {
+        var ids = machines.Select(machine => machine.Id).ToHashSet();
+        _cluster.Timeline.Add("heal", $"node {string.Join(", ", ids)}");
+
+        // A single machine has no links of its own, so all its links are meant.
+        _cluster.Network.Blocked.RemoveWhere(link =>
+            ids.Count == 1 ? ids.Contains(link.From) || ids.Contains(link.To) : ids.Contains(link.From) && ids.Contains(link.To)
+        );
+        foreach (var machine in machines)
+        {
+            _cluster.Network.LatencyMax.Remove(machine.Id);
+            _losses.GetValueOrDefault(machine.Id)?.Dispose();
+            machine.KillAtSync(count: null);
+            machine.Clock.Offset = TimeSpan.Zero;
+            machine.Disk.Heal();
+            machine.Process?.Runtime.SliceTimeMax = SimulatedRuntime.UsualSliceTimeMax;
+        }
+
+        return Task.WhenAll(machines.Select(StartAsync));
+    }
+
+    /// <summary>Records a fault.</summary>
+    public void Report(string fault, SimulatedMachine victim)
+    {
+        _cluster.Count($"fault: {fault}");
+        _cluster.Timeline.Add("fault", $"{fault}, node {victim.Id}");
+    }
+
+    private Task RestartAsync(SimulatedMachine machine, bool losesPower)
+    {
+        machine.Kill(losesPower);
+        return StartAsync(machine);
+    }
+
+    /// <summary>A stop or start would wait for a hanging disk, and with it all further faults.</summary>
+    private Task StartAsync(SimulatedMachine machine)
+    {
+        machine.Disk.Hangs = false;
+        return _cluster.StartAsync(machine);
+    }
+
+    private void Block(SimulatedMachine machine, IEnumerable<SimulatedMachine> others, bool isOutgoing, bool isIncoming)
+    {
+        foreach (var other in others)
+        {
+            _cluster.Network.Blocked.UnionWith(isOutgoing ? [(machine.Id, other.Id)] : []);
+            _cluster.Network.Blocked.UnionWith(isIncoming ? [(other.Id, machine.Id)] : []);
+        }
+    }
+
+    private void LoseMessages(SimulatedMachine machine)
+    {
+        var percent = Random.Pick(5, 30);
+        _losses.GetValueOrDefault(machine.Id)?.Dispose();
+        _losses[machine.Id] = _cluster.Network.Drop(letter =>
+            (letter.From == machine.Id || letter.To == machine.Id) && Random.Next(100) < percent
+        );
+    }
+}

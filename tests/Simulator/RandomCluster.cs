@@ -1,0 +1,251 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Raft;
+using DistDb.Node.Replication;
+using DistDb.Node.Replication.Reads;
+using DistDb.Node.Replication.Writes;
+using DistDb.Tests.Support.Sql;
+
+namespace DistDb.Tests.Simulator;
+
+/// <summary>The cluster of a <see cref="Simulation"/>: how its nodes are started, and how clients reach them.</summary>
+internal sealed class RandomCluster : SimulatedCluster
+{
+    /// <summary>The errors that a valid request may get because of a fault or a limit.</summary>
+    private static readonly FailureCode[] _usualErrors =
+    [
+        FailureCode.Timeout,
+        FailureCode.Overloaded,
+        FailureCode.NoQuorum,
+        FailureCode.OutcomeUnknown,
+        FailureCode.Repairing,
+        FailureCode.NotReady,
+        FailureCode.DiskFull,
+        FailureCode.Cancelled,
+    ];
+
+    private readonly SortedDictionary<int, ClusterSettings> _members = [];
+    private long _lastNumber;
+
+    public RandomCluster(SimulationSettings settings)
+    {
+        (Settings, Network.Checker) = (settings, new());
+        while (Machines.Count < settings.VoterCount)
+        {
+            Add(SettingsFor(settings.VoterCount));
+        }
+    }
+
+    /// <summary>Raised with a node whose outbox no longer counts, because its folder is lost or it leaves the cluster.</summary>
+    public event Action<int>? OutboxLost;
+
+    /// <summary>The databases that exist throughout. Each has the tables of all workloads.</summary>
+    public static IReadOnlyList<string> Databases { get; } = ["main", "a", "b"];
+
+    /// <summary>The clients are applications that contain a node, so they need no token.</summary>
+    public static Caller Client { get; } = new(ClientAddress.Application, Token: null);
+
+    public SimulationSettings Settings { get; }
+
+    public Random Random => Loop.Random;
+
+    public TimeSpan RequestTimeout => Settings.Replication.RequestTimeout;
+
+    /// <summary>An entry at which all tables exist.</summary>
+    public LogIndex SetUpAt { get; set; }
+
+    /// <summary>Whether a page of a file was overwritten, so that statements may report damage.</summary>
+    public bool HasDamagedFiles { get; set; }
+
+    /// <summary>The machines of the nodes that belong to the cluster, or are joining it.</summary>
+    public IReadOnlyList<SimulatedMachine> Members => [.. _members.Keys.Select(id => Machines[id])];
+
+    /// <summary>The members that are no read replicas.</summary>
+    public IReadOnlyList<SimulatedMachine> Voters => [.. Members.Where(machine => !_members[machine.Id].IsReadReplica)];
+
+    /// <summary>See <see cref="SimulationResult.Counts"/>.</summary>
+    public SortedDictionary<string, int> Counts { get; } = new(StringComparer.Ordinal);
+
+    /// <summary>A statement without parameters.</summary>
+    public static Statement Sql(string sql) => TestDatabase.Sql(sql);
+
+    /// <summary>A client's write, which is a transaction if it has several statements.</summary>
+    public static WriteCommand Write(string database, params IReadOnlyList<string> statements) =>
+        new()
+        {
+            Database = database,
+            Statements = [.. statements.Select(Sql)],
+            IsTransaction = statements.Count > 1,
+            Caller = Client,
+        };
+
+    /// <summary>A client's operation.</summary>
+    public static WriteCommand Write(Operation operation) => new() { Operation = operation, Caller = Client };
+
+    /// <summary>A number that no other client gets.</summary>
+    public long NextNumber() => ++_lastNumber;
+
+    /// <summary>Counts an occurrence.</summary>
+    public void Count(string what) => Counts[what] = Counts.GetValueOrDefault(what) + 1;
+
+    /// <summary>Waits for a random time.</summary>
+    public Task PauseAsync(double secondsMax) => Loop.DelayAsync(Loop.Draw(TimeSpan.FromSeconds(secondsMax)));
+
+    /// <summary>Adds the machine of a node that will join the cluster.</summary>
+    public SimulatedMachine AddJoining(bool isReadReplica) =>
+        Add(
+            new(new Dictionary<NodeId, Uri> { [new(Machines.Count)] = AddressOf(Machines.Count) })
+            {
+                IsJoining = true,
+                IsReadReplica = isReadReplica,
+                Upstream = isReadReplica && Random.Next(2) == 0 ? new(Random.Pick(Members).Id) : null,
+            }
+        );
+
+    /// <summary>Takes note that a node was removed, so that it is not started again.</summary>
+    public void Remove(SimulatedMachine machine) => _members.Remove(machine.Id);
+
+    /// <summary>Raises <see cref="OutboxLost"/>.</summary>
+    public void LoseOutbox(SimulatedMachine machine) => OutboxLost?.Invoke(machine.Id);
+
+    /// <summary>Starts a member's process, unless it runs.</summary>
+    public async Task StartAsync(SimulatedMachine machine)
+    {
+        await machine.Ended;
+        var options = Settings.Replication;
+        if (Settings.Archives && machine.Id == 0)
+        {
+            options = options with { Log = options.Log with { Archive = new(Path.Combine(Folder, "archive"), TimeSpan.FromSeconds(3)) } };
+        }
+
+        if (_members.TryGetValue(machine.Id, out var settings))
+        {
+            await machine.StartAsync(settings, options, Settings.CreateDatabaseOptions());
+        }
+    }
+
+    /// <summary>The process of a random member that runs. Waits until there is one.</summary>
+    /// <param name="isWanted">Selects the machines; null for all.</param>
+    public async Task<SimulatedProcess> DrawProcessAsync(Func<SimulatedMachine, bool>? isWanted = null)
+    {
+        while (true)
+        {
+            if (Members.Where(machine => machine.Node is not null && isWanted?.Invoke(machine) != false).ToList() is { Count: > 0 } running)
+            {
+                return Random.Pick(running).Process!;
+            }
+
+            await PauseAsync(0.2);
+        }
+    }
+
+    /// <summary>Sends a write to a process.</summary>
+    /// <param name="process">The process.</param>
+    /// <param name="write">The write.</param>
+    /// <param name="expected">The errors that it may get besides the usual ones.</param>
+    /// <returns>Null if the process was killed.</returns>
+    public async Task<WriteResult?> WriteAsync(SimulatedProcess process, WriteCommand write, params FailureCode[] expected) =>
+        Judge(process, write, await process.RequestAsync(node => node.Writes.WriteAsync(write, RequestTimeout, null, default)), expected);
+
+    /// <summary>Sends a write with a new idempotency key to random nodes, until one of them reports success.</summary>
+    public async Task<WriteResult.Done> PersistAsync(WriteCommand write)
+    {
+        write = write.Operation is null ? write with { IdempotencyKey = $"write-{NextNumber()}" } : write;
+        while (true)
+        {
+            if (await WriteAsync(await DrawProcessAsync(), write) is WriteResult.Done done)
+            {
+                return done;
+            }
+
+            await PauseAsync(0.2);
+        }
+    }
+
+    /// <summary>Sends a query to a process, and reads all its rows.</summary>
+    /// <returns>Null if it has failed with a usual error, or the process was killed.</returns>
+    /// <exception cref="FindingException">It has failed with another error.</exception>
+    public async Task<QueryResult.Done?> QueryAsync(SimulatedProcess process, string database, string sql, ReadConsistency consistency)
+    {
+        var result = await process.RequestAsync(node => ReadAsync(node, database, sql, consistency));
+        Judge(process, sql, (result as QueryResult.NotDone)?.Failure);
+        return result as QueryResult.Done;
+    }
+
+    /// <summary>Sends a strong query to random nodes, until one of them answers it.</summary>
+    public async Task<QueryResult.Done> QueryUntilDoneAsync(string database, string sql)
+    {
+        while (true)
+        {
+            if (await QueryAsync(await DrawProcessAsync(), database, sql, new(IsStrong: true)) is { } done)
+            {
+                return done;
+            }
+
+            await PauseAsync(0.2);
+        }
+    }
+
+    /// <summary>Runs a query, and reads all its rows.</summary>
+    public async Task<QueryResult> ReadAsync(ClusterNode node, string database, string sql, ReadConsistency consistency)
+    {
+        node.RecordRead(ClientAddress.Application, token: null, database, sql);
+        var result = await node.Reads.QueryAsync(database, Sql(sql), consistency, new(RequestTimeout) { Caller = Client }, default);
+        if (result is not QueryResult.Begun(var index, var first, var rest))
+        {
+            return result;
+        }
+
+        using (rest)
+        {
+            var rows = first.Rows.ToList();
+            while (await rest.NextAsync() is var batch)
+            {
+                if (batch.Failure is { } failure)
+                {
+                    return new QueryResult.NotDone(failure);
+                }
+
+                rows.AddRange(batch.Rows);
+                if (batch.IsLast)
+                {
+                    break;
+                }
+            }
+
+            return new QueryResult.Done(index, first with { Rows = rows });
+        }
+    }
+
+    /// <summary>Records the result of a write, and returns it.</summary>
+    /// <inheritdoc cref="Judge(SimulatedProcess, string, Failure?, FailureCode[])" path="/exception"/>
+    public WriteResult? Judge(SimulatedProcess process, WriteCommand write, WriteResult? result, params FailureCode[] expected)
+    {
+        var request = write.Operation?.ToString() ?? $"{write.Database}: {string.Join("; ", write.Statements.Select(s => s.Sql))}";
+        Judge(process, request, (result as WriteResult.NotDone)?.Failure, expected);
+        return result;
+    }
+
+    /// <summary>Records the end of a request.</summary>
+    /// <exception cref="FindingException">The error is neither usual nor expected.</exception>
+    public void Judge(SimulatedProcess process, string request, Failure? failure, params FailureCode[] expected)
+    {
+        var answer = process.IsKilled ? "no answer" : failure?.Code.ToString() ?? "ok";
+        Count($"answer: {answer}");
+        Timeline.AddDetail([(byte)(failure?.Code ?? 0)], () => ("client", $"at node {process.Id}, {request}: {answer} {failure?.Detail}"));
+        var isOfDamage =
+            HasDamagedFiles && failure is { Code: FailureCode.SqlError } && failure.Detail.Contains("is damaged", StringComparison.Ordinal);
+        if (failure is not null && !process.IsKilled && !isOfDamage && !_usualErrors.Concat(expected).Contains(failure.Code))
+        {
+            throw new FindingException($"Node {process.Id} has answered {failure.Code} to {request}: {failure.Detail}");
+        }
+    }
+
+    private SimulatedMachine Add(ClusterSettings settings)
+    {
+        var machine = AddMachine(clockRate: Random.Pick(1, 1, 0.9, 1.1));
+        machine.Disk.CapacityBytes = Settings.DiskBytes ?? machine.Disk.CapacityBytes;
+        machine.Disk.Synced = new();
+        _members[machine.Id] = settings;
+        return machine;
+    }
+}

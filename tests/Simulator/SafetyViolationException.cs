@@ -1,4 +1,0 @@
-namespace DistDb.Tests.Simulator;
-
-/// <summary>A guarantee of Raft or of the write path was violated.</summary>
-internal sealed class SafetyViolationException(string property, string detail) : Exception($"{property}: {detail}");

@@ -1,0 +1,66 @@
+namespace DistDb.Tests.Simulator;
+
+/// <summary>A clock in the virtual time of an <see cref="EventLoop"/>.</summary>
+/// <param name="loop">The loop, which also runs the timers.</param>
+/// <param name="rate">How fast it runs; 1 is correct.</param>
+internal sealed class SimulatedClock(EventLoop loop, double rate = 1) : TimeProvider
+{
+    private static readonly DateTimeOffset _start = new(2026, 1, 1, 0, 0, 0, TimeSpan.Zero);
+
+    /// <summary>A machine has usually run for a while, and nodes take the timestamp 0 for "long ago".</summary>
+    private static readonly TimeSpan _uptime = TimeSpan.FromHours(1);
+
+    /// <summary>How wrong the time of day is. It does not affect timestamps and timers.</summary>
+    public TimeSpan Offset { get; set; }
+
+    public override long TimestampFrequency => TimeSpan.TicksPerSecond;
+
+    public override long GetTimestamp() => (_uptime + (loop.Now * rate)).Ticks;
+
+    public override DateTimeOffset GetUtcNow() => _start + (loop.Now * rate) + Offset;
+
+    public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
+    {
+        var timer = new VirtualTimer(loop, this, () => callback(state));
+        timer.Change(dueTime, period);
+        return timer;
+    }
+
+    /// <summary>The virtual time after which this clock has advanced by a duration.</summary>
+    public TimeSpan ToVirtual(TimeSpan duration) => (duration / rate) + TimeSpan.FromTicks(1);
+
+    private sealed class VirtualTimer(EventLoop loop, SimulatedClock clock, Action callback) : ITimer
+    {
+        private EventLoop.Event? _due;
+        private bool _isDisposed;
+
+        public bool Change(TimeSpan dueTime, TimeSpan period)
+        {
+            _due?.Cancel();
+            _due = _isDisposed || dueTime == Timeout.InfiniteTimeSpan ? null : loop.Schedule(clock.ToVirtual(dueTime), Fire);
+            return !_isDisposed;
+
+            void Fire()
+            {
+                if (period > TimeSpan.Zero)
+                {
+                    Change(period, period);
+                }
+
+                callback();
+            }
+        }
+
+        public void Dispose()
+        {
+            _isDisposed = true;
+            _due?.Cancel();
+        }
+
+        public ValueTask DisposeAsync()
+        {
+            Dispose();
+            return ValueTask.CompletedTask;
+        }
+    }
+}

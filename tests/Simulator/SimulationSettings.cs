@@ -1,0 +1,72 @@
+using DistDb.Node.Database;
+using DistDb.Node.Replication;
+
+namespace DistDb.Tests.Simulator;
+
+/// <summary>The cluster of a seed. Each limit is often tiny, so that the code for large loads runs with a few clients.</summary>
+internal sealed record SimulationSettings
+{
+    /// <summary>The voters that form the cluster.</summary>
+    public required int VoterCount { get; init; }
+
+    /// <summary>The size of each disk; null for one that is never full.</summary>
+    public required long? DiskBytes { get; init; }
+
+    /// <summary>Whether node 0 archives its log.</summary>
+    public required bool Archives { get; init; }
+
+    /// <summary>Multiplies the pauses of the clients. A quiet cluster has other rare cases than a busy one, and is cheaper.</summary>
+    public required int PauseFactor { get; init; }
+
+    public required ReplicationOptions Replication { get; init; }
+
+    public required int ReaderCount { get; init; }
+
+    public required int OpenDatabasesMax { get; init; }
+
+    public static SimulationSettings Draw(Random random) =>
+        new()
+        {
+            VoterCount = random.Pick(2, 3, 3, 3, 3, 5),
+            DiskBytes = random.Pick<long?>(null, null, 128 << 20),
+            Archives = random.Next(5) == 0,
+            PauseFactor = random.Pick(1, 3, 3, 10),
+            ReaderCount = random.Pick(1, 4),
+            OpenDatabasesMax = random.Pick(2, 1000, 1000),
+            Replication = new()
+            {
+                RequestTimeout = TimeSpan.FromSeconds(random.Pick(2, 2, 10)),
+                InboxMessagesMax = random.Pick(16, 65_536, 65_536),
+                Raft = new() { AppendBytesMax = random.Pick(200, 256 << 10), InflightMessagesMax = random.Pick(1, 4, 64) },
+                Log = new() { TailEntriesMax = random.Pick(5, 20, 100, 10_000), CheckpointEntries = random.Pick(10, 1000) },
+                Transactions = new() { Idle = TimeSpan.FromSeconds(random.Pick(1, 5)), CountMax = random.Pick(2, 1000, 1000) },
+                Offline = new() { BatchWritesMax = random.Pick(2, 512), ContinuesAfterConflict = random.Next(2) == 0 },
+                Writes = new()
+                {
+                    PendingWritesMax = random.Pick(6, 10_000, 10_000),
+                    ForwardedBytesMax = random.Pick(2000, 4 << 20),
+                    BatchWritesMax = random.Pick(1, 3, 1024),
+                    HistoryRowsMax = random.Pick(0, 20, 100_000),
+                    ChangesBytesMax = random.Pick(4096, 16 << 20, 16 << 20),
+                    RecordsReads = random.Next(3) == 0,
+                },
+                Maintenance = new()
+                {
+                    VerifyInterval = TimeSpan.FromSeconds(random.Pick(0, 5, 3600, 3600)),
+                    AnalyzeInterval = TimeSpan.FromSeconds(random.Pick(5, 3600)),
+                    MasterSilenceMax = TimeSpan.FromSeconds(random.Pick(2, 30)),
+                },
+            },
+        };
+
+    /// <summary>Creates the options of a process. They contain its shared limits, so processes must not share them.</summary>
+    public DatabaseOptions CreateDatabaseOptions() =>
+        new()
+        {
+            ReaderCount = ReaderCount,
+            OpenDatabasesMax = OpenDatabasesMax,
+
+            // The default depends on the machine, and other simulations in this process would count too.
+            FileHandlesMax = long.MaxValue,
+        };
+}

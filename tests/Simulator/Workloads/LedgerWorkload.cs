@@ -1,0 +1,208 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Database.Changes;
+using DistDb.Node.Replication.Reads;
+using DistDb.Node.Replication.Writes;
+using DistDb.Tests.Checkers.Linearizability;
+
+namespace DistDb.Tests.Simulator.Workloads;
+
+/// <summary>
+/// Plain, queued and offline writes of unique numbers into one table, and a client that follows its changes. Each acknowledged number must
+/// be there once, and no refused one. Queued and offline writes keep their order, and the feed has that of the table.
+/// </summary>
+internal sealed class LedgerWorkload : Workload
+{
+    private readonly string _database;
+    private readonly Dictionary<long, Outcome> _outcomes = [];
+
+    // Numbers that must be in this order, as far as they are there.
+    private readonly List<List<long>> _sequences = [];
+
+    // For each node, the offline writes that it has acknowledged.
+    private readonly Dictionary<int, List<long>> _offline = [];
+
+    // What the feed has delivered. A new part begins after changes were gone.
+    private readonly List<List<long>> _feed =
+    [
+        [],
+    ];
+    private ChangePosition? _position;
+
+    public LedgerWorkload(RandomCluster cluster)
+        : base(cluster)
+    {
+        _database = Random.Pick(RandomCluster.Databases);
+        cluster.OutboxLost += node =>
+        {
+            _offline.Remove(node, out var numbers);
+            numbers?.ForEach(number => _outcomes[number] = Outcome.Unknown);
+        };
+    }
+
+    public override IReadOnlyList<string> Schema =>
+        ["CREATE TABLE ledger(number INTEGER NOT NULL)", "CREATE TABLE names(name PRIMARY KEY) WITHOUT ROWID"];
+
+    public override IEnumerable<Task> Start(CancellationToken stop) =>
+        [
+            RepeatAsync(WriteAsync, 0.2, stop),
+            RepeatAsync(QueueAsync, 1, stop),
+            RepeatAsync(WriteOfflineAsync, 0.3, stop),
+            RepeatAsync(ResolveConflictsAsync, 2, stop),
+            RepeatAsync(FollowAsync, 0.5, stop),
+        ];
+
+    public override async Task CheckAsync()
+    {
+        while (Cluster.Running.Any(node => node.Offline.Outbox.Totals is not { WaitingCount: 0, ConflictCount: 0 }))
+        {
+            await ResolveConflictsAsync();
+            await Cluster.PauseAsync(0.5);
+        }
+
+        var found = await Cluster.QueryUntilDoneAsync(_database, "SELECT number FROM ledger ORDER BY rowid");
+        List<long> rows = [.. found.Rows.Rows.Select(row => row[0].Integer)];
+        var counts = rows.CountBy(number => number).ToDictionary();
+        foreach (var (number, outcome) in _outcomes)
+        {
+            var count = counts.GetValueOrDefault(number);
+            var isRight = (outcome, count) is (Outcome.Done, 1) or (Outcome.NotDone, 0) or (Outcome.Unknown, <= 1);
+            Require(isRight, $"The write of {number} was answered as {outcome}, but is in {_database} {count} times.");
+        }
+
+        foreach (var sequence in _sequences)
+        {
+            Require(
+                sequence.Intersect(rows).SequenceEqual(rows.Intersect(sequence)),
+                $"The writes {string.Join(", ", sequence)} were reordered."
+            );
+        }
+
+        // One read returns a limited number of changes.
+        while (!await FollowAsync(until: found.Index.Value))
+        {
+            await Cluster.PauseAsync(0.1);
+        }
+
+        foreach (var part in _feed.Where(part => part.Count > 0))
+        {
+            var first = part == _feed[0] ? 0 : rows.IndexOf(part[0]);
+            var expected = part == _feed[^1] ? rows.Skip(first) : rows.Skip(first).Take(part.Count);
+            Require(
+                part.SequenceEqual(expected),
+                $"The feed has delivered {string.Join(", ", part)} instead of {string.Join(", ", expected)}."
+            );
+        }
+    }
+
+    private (long Number, WriteCommand Write) Draw()
+    {
+        var number = Cluster.NextNumber();
+        string[] statements = [$"INSERT INTO ledger VALUES ({number})", FileDamage.Touch];
+        return (number, RandomCluster.Write(_database, statements[..Random.Pick(1, 1, 1, 2)]));
+    }
+
+    private async Task WriteAsync()
+    {
+        var (number, write) = Draw();
+        _outcomes[number] = OutcomeOf(await SendAsync(write with { IdempotencyKey = Random.Next(2) == 0 ? $"ledger-{number}" : null }));
+    }
+
+    /// <summary>Sends several writes to one node without waiting in between.</summary>
+    private async Task QueueAsync()
+    {
+        var process = await Cluster.DrawProcessAsync();
+        var writes = Enumerable.Range(0, Random.Next(2, 8)).Select(_ => Draw()).ToList();
+        _sequences.Add([.. writes.Select(queued => queued.Number)]);
+        await Task.WhenAll(
+            writes.Select(async queued =>
+            {
+                var result = await process.RequestAsync(node => node.Writes.QueueAsync(queued.Write, Cluster.RequestTimeout));
+                _outcomes[queued.Number] = OutcomeOf(Cluster.Judge(process, queued.Write, result, FailureCode.Conflict));
+            })
+        );
+    }
+
+    /// <summary>Some of these writes take a name that another node may take too. Those become conflicts.</summary>
+    private async Task WriteOfflineAsync()
+    {
+        var process = await Cluster.DrawProcessAsync(machine => !Cluster.MayStop.Contains(machine.Id));
+        if (!_offline.TryGetValue(process.Id, out var acknowledged))
+        {
+            _sequences.Add(_offline[process.Id] = acknowledged = []);
+        }
+
+        var (number, write) = Draw();
+        var takesName = Random.Next(6) == 0;
+        write = takesName ? RandomCluster.Write(_database, $"INSERT INTO names VALUES ({(int)Cluster.Loop.Now.TotalSeconds / 3})") : write;
+        write = write with { IdempotencyKey = Random.Next(2) == 0 ? $"offline-{number}" : null };
+        var result = await process.RequestAsync(node => node.Offline.Writer.WriteAsync(write, Cluster.RequestTimeout, memory: null));
+
+        // A node that is still catching up may lack the database or its tables.
+        Cluster.Judge(process, write, result, FailureCode.Constraint, FailureCode.NoSuchDatabase, FailureCode.SqlError);
+        if (takesName)
+        {
+            return;
+        }
+
+        var isInOutbox = result is WriteResult.Tentative && _offline.GetValueOrDefault(process.Id) == acknowledged;
+        _outcomes[number] = isInOutbox ? Outcome.Done : OutcomeOf(result);
+        if (isInOutbox)
+        {
+            Cluster.Count("offline write");
+            acknowledged.Add(number);
+            await ReadTentativelyAsync(process, number);
+        }
+    }
+
+    private async Task ReadTentativelyAsync(SimulatedProcess process, long number)
+    {
+        var query = $"SELECT count(*) FROM ledger WHERE number = {number}";
+        if (process.IsRunning && await Cluster.QueryAsync(process, _database, query, new() { IsTentative = true }) is { } found)
+        {
+            var count = found.Rows.Rows[0][0].Integer;
+            Require(count == 1, $"A tentative read on node {process.Id} shows its offline write of {number} {count} times.");
+        }
+    }
+
+    /// <summary>The operator retries or discards the conflicts of a node.</summary>
+    private async Task ResolveConflictsAsync()
+    {
+        var outbox = (await Cluster.DrawProcessAsync()).Node!.Offline.Outbox;
+        foreach (var write in outbox.List(_ => true).SelectMany(queue => queue.Writes).Where(write => write.Conflict is not null))
+        {
+            var sql = write.Command.Statements[0].Sql;
+            Require(sql.Contains("names", StringComparison.Ordinal), $"The offline write {sql} is a conflict: {write.Conflict}");
+            Cluster.Count("offline conflict");
+            _ = Random.Next(3) == 0 ? outbox.Retry(_database, write.Id, retried => retried) : outbox.Discard(_database, write.Id);
+        }
+    }
+
+    private Task FollowAsync() => FollowAsync(until: 0);
+
+    /// <summary>Reads the next changes from a random node.</summary>
+    /// <returns>Whether the node has none left up to an entry.</returns>
+    private async Task<bool> FollowAsync(long until)
+    {
+        var position = _position ??= new(Cluster.SetUpAt.Value);
+        var result = await (await Cluster.DrawProcessAsync()).RequestAsync(async node =>
+            await node.Reads.FindBeyondLogAsync(position, default) is { } beyond ? throw new FindingException(beyond.Failure.Detail)
+            : node.AppliedIndex.Value < Math.Max(until, position.Index) ? new ChangesResult.NotDone(new(FailureCode.NotReady, ""))
+            : await node.Reads.ReadChangesAsync(_database, position, default)
+        );
+        if (result is ChangesResult.Gone { Oldest: var oldest })
+        {
+            _position = new(oldest);
+            _feed.Add([]);
+        }
+
+        foreach (var piece in (result as ChangesResult.Read)?.Pieces ?? [])
+        {
+            Cluster.Count("changes followed");
+            _position = piece.Position;
+            _feed[^1]
+                .AddRange(piece.Read().Where(change => change.Table == "ledger").Select(change => change.Values!.Single().Value.Integer));
+        }
+
+        return result is ChangesResult.Read { Pieces.Count: 0 };
+    }
+}

@@ -1,0 +1,153 @@
+using DistDb.Data.Core;
+using DistDb.Node.Commands;
+using DistDb.Node.Database.Writes;
+using DistDb.Node.Raft;
+using DistDb.Node.Replication;
+using DistDb.Node.Replication.Reads;
+using DistDb.Node.Replication.Transactions;
+using DistDb.Node.Replication.Writes;
+using DistDb.Tests.Checkers.Linearizability;
+using DistDb.Tests.Checkers.Serializability;
+using DistDb.Tests.Support;
+
+namespace DistDb.Tests.Simulator.Workloads;
+
+/// <summary>All kinds of transactions and reads on a few lists in one database. They must be strictly serializable.</summary>
+internal sealed class ListWorkload(RandomCluster cluster) : Workload(cluster)
+{
+    private const int ClientCount = 4;
+
+    private static readonly long[] _keys = [1, 2, 3, 4];
+
+    // A node that starts with an empty folder does not know the database at first.
+    private static readonly FailureCode[] _transactionErrors =
+    [
+        FailureCode.Busy,
+        FailureCode.TransactionLost,
+        FailureCode.TransactionTimeout,
+        FailureCode.NoSuchDatabase,
+    ];
+
+    private readonly string _database = cluster.Random.Pick(RandomCluster.Databases);
+    private readonly List<Operation<ListTransaction>> _history = [];
+
+    // The last acknowledged append, and its entry.
+    private (ListStep.Append Step, LogIndex Index)? _latest;
+
+    public override IReadOnlyList<string> Schema => [ListSql.Schema];
+
+    public override IEnumerable<Task> Start(CancellationToken stop) =>
+        Enumerable.Range(0, ClientCount).Select(client => RepeatAsync(() => StepAsync($"client {client}"), 0.3, stop));
+
+    public override async Task CheckAsync()
+    {
+        var invoked = Now;
+        var last = await Cluster.QueryUntilDoneAsync(_database, ListSql.Read(_keys));
+        _history.Add(new("last look", new(ReadsOf(_keys, last.Rows)), Outcome.Done, invoked, Now));
+        var anomalies = SerializabilityChecker.Check(_history);
+        Require(anomalies.Count == 0, string.Join('\n', anomalies));
+    }
+
+    private static ListStep.Read[] ReadsOf(long[] keys, RowSet rows) =>
+        [.. keys.Zip(rows.Rows[0], (key, column) => ListSql.Parse(key, column.Text))];
+
+    private async Task StepAsync(string client)
+    {
+        var invoked = Now;
+        var (outcome, transaction) = await Random.Pick(WriteAsync, ReadAsync, InteractAsync, InteractAsync)();
+        _history.Add(new(client, transaction, outcome, invoked, Now));
+    }
+
+    private async Task<(Outcome, ListTransaction)> WriteAsync()
+    {
+        var steps = ListSql.Draw(Random, _keys, appendProbability: 1, Cluster.NextNumber);
+        var write = RandomCluster.Write(_database, [.. steps.Select(ListSql.Of)]);
+        var result = await SendAsync(write with { IdempotencyKey = Random.Next(2) == 0 ? $"list-{Cluster.NextNumber()}" : null });
+        _latest = result is WriteResult.Done done ? ((ListStep.Append)steps[^1], done.Index) : _latest;
+        return (OutcomeOf(result), new(steps));
+    }
+
+    /// <summary>A strong read, or one that may be stale but must show the write whose index it names.</summary>
+    private async Task<(Outcome, ListTransaction)> ReadAsync()
+    {
+        var latest = _latest;
+        var consistency = Random.Pick<ReadConsistency>(
+            new(IsStrong: true),
+            new(MinIndex: latest?.Index ?? Cluster.SetUpAt),
+            new(MinIndex: latest?.Index ?? Cluster.SetUpAt, StalenessMax: TimeSpan.FromMilliseconds(200))
+        );
+        if (await Cluster.QueryAsync(await Cluster.DrawProcessAsync(), _database, ListSql.Read(_keys), consistency) is not { } result)
+        {
+            return (Outcome.NotDone, new());
+        }
+
+        var reads = ReadsOf(_keys, result.Rows);
+        Require(
+            latest is not var (append, _) || reads.Any(read => read.Elements.Contains(append.Element)),
+            $"A read with {consistency} lacks the acknowledged write {latest}."
+        );
+        return (Outcome.Done, new(reads) { IsStrict = consistency.IsStrong });
+    }
+
+    private async Task<(Outcome, ListTransaction)> InteractAsync()
+    {
+        var mode = Random.Pick(Enum.GetValues<TransactionMode>());
+        var plan = ListSql.Draw(Random, _keys, appendProbability: mode == TransactionMode.ReadOnly ? 0 : 0.5, Cluster.NextNumber);
+        var process = await Cluster.DrawProcessAsync();
+        List<ListStep> steps = [];
+        var result = await process.RequestAsync(node => RunAsync(node, mode, plan, steps));
+        Cluster.Judge(
+            process,
+            $"{mode} transaction: {string.Join(", ", steps)}",
+            (result as WriteResult.NotDone)?.Failure,
+            _transactionErrors
+        );
+        Cluster.Count($"transaction: {mode}, {OutcomeOf(result)}");
+
+        // Without a write, no majority confirms that the snapshot was current. A killed process may have read files that no longer count.
+        return result is null
+            ? (Outcome.Unknown, new([.. steps.OfType<ListStep.Append>()]))
+            : (OutcomeOf(result), new(steps) { IsStrict = steps.Any(step => step is ListStep.Append) });
+    }
+
+    /// <summary>Runs a transaction, and adds the appends that it sends and the reads that it receives to <paramref name="steps"/>.</summary>
+    private async Task<WriteResult> RunAsync(ClusterNode node, TransactionMode mode, ListStep[] plan, List<ListStep> steps)
+    {
+        var limit = Cluster.RequestTimeout;
+        TransactionOptions options = new()
+        {
+            Database = _database,
+            Mode = mode,
+            Client = ClientAddress.Application,
+            MinIndex = Cluster.SetUpAt,
+        };
+        using var transaction = node.OpenTransaction(options, out var refusal);
+        if ((refusal ?? await transaction!.BeginAsync(limit, isStatementNext: Random.Next(2) == 0, default)) is { } failure)
+        {
+            return new WriteResult.NotDone(failure);
+        }
+
+        foreach (var step in plan)
+        {
+            // Some clients forget their transaction for a while, and some undo a statement that would spoil the list.
+            await Cluster.PauseAsync(Random.Next(50) == 0 ? 3 : 0.01);
+            string[] undone =
+                step is ListStep.Append && Random.Next(8) == 0 ? ["SAVEPOINT s", "DELETE FROM lists", "ROLLBACK TO s", "RELEASE s"] : [];
+            steps.AddRange(step is ListStep.Append ? [step] : []);
+            StepOutcome outcome = default;
+            foreach (var sql in undone.Append(ListSql.Of(step)))
+            {
+                if ((outcome = await transaction!.RunAsync(RandomCluster.Sql(sql), limit, default)).Failure is { } failed)
+                {
+                    return new WriteResult.NotDone(failed);
+                }
+            }
+
+            steps.AddRange(step is ListStep.Read ? ReadsOf([step.Key], outcome.Result!.Rows!) : []);
+        }
+
+        return Random.Next(10) == 0
+            ? new WriteResult.NotDone(new(FailureCode.Cancelled, "The client has rolled it back."))
+            : await transaction!.CommitAsync(limit, default);
+    }
+}

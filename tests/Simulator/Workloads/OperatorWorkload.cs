@@ -1,0 +1,66 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Replication;
+
+namespace DistDb.Tests.Simulator.Workloads;
+
+/// <summary>What an operator does while the clients work. None of it may harm them, or stop a node.</summary>
+internal sealed class OperatorWorkload(RandomCluster cluster) : Workload(cluster)
+{
+    public override IEnumerable<Task> Start(CancellationToken stop) =>
+        [
+            RepeatAsync(LookAsync, 0.5, stop),
+            RepeatAsync(() => Random.Pick(VerifyAsync, PromoteAsync, MigrateAsync, MigrateAsync, SaveQueryAsync)(), 3, stop),
+        ];
+
+    /// <summary>Reads what the status pages show, and sometimes cancels a request.</summary>
+    private async Task LookAsync()
+    {
+        var node = (await Cluster.DrawProcessAsync()).Node!;
+        var activity = node.Activity.List();
+        object?[] status =
+        [
+            node.Counters,
+            node.Queue,
+            node.Storage,
+            node.Staleness,
+            node.Archive,
+            node.Repair,
+            node.SnapshotProgress,
+            node.VerificationProgress,
+            node.BlockedWrites,
+            node.DatabaseBytes,
+            node.Activity.Statistics.List(_ => true).Count(),
+            .. node.Peers.Select(node.ViewOf),
+            .. Enum.GetValues<ReadinessAspect>().Select(node.ProblemWith),
+        ];
+        Cluster.Timeline.AddDetail([], () => ("status", $"node {node.Id}: {string.Join("; ", status.OfType<object>())}"));
+        if (activity.Count > 0 && Random.Next(3) == 0 && node.Activity.Cancel(Random.Pick(activity).Id))
+        {
+            Cluster.Count("cancellation");
+        }
+    }
+
+    private async Task VerifyAsync() =>
+        await (await Cluster.DrawProcessAsync()).RequestAsync(node => node.VerifyAsync(repairs: true, Caller.Node, default));
+
+    private async Task PromoteAsync() =>
+        await SendAsync(
+            RandomCluster.Write(new PromoteOperation(Random.Pick(Cluster.Voters).Id)),
+            FailureCode.Conflict,
+            FailureCode.NoSuchNode
+        );
+
+    private async Task MigrateAsync() =>
+        await SendAsync(
+            RandomCluster.Write(
+                Random.Pick(RandomCluster.Databases),
+                "DROP TABLE IF EXISTS migrated",
+                "CREATE TABLE migrated(a UNIQUE, b DEFAULT CURRENT_TIMESTAMP)",
+                "INSERT INTO migrated(a) VALUES (random()), (random())",
+                "ALTER TABLE migrated ADD COLUMN c"
+            )
+        );
+
+    private async Task SaveQueryAsync() =>
+        await SendAsync(RandomCluster.Write(new SaveQueryOperation(new(Random.Pick(RandomCluster.Databases), "look", FileDamage.Look))));
+}

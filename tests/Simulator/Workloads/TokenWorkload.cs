@@ -1,0 +1,100 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Database.Writes;
+using DistDb.Node.Replication.Reads;
+using DistDb.Node.Replication.Writes;
+
+namespace DistDb.Tests.Simulator.Workloads;
+
+/// <summary>Creates a token, uses it, and revokes it, always with the same name. No node may accept it after the revocation.</summary>
+internal sealed class TokenWorkload(RandomCluster cluster) : Workload(cluster)
+{
+    private int _nameNumber;
+    private Caller? _revoked;
+
+    public override IEnumerable<Task> Start(CancellationToken stop) =>
+        [RepeatAsync(LiveAsync, 1, stop), RepeatAsync(AbuseAsync, 0.5, stop)];
+
+    public override async Task CheckAsync()
+    {
+        var found = await Cluster.QueryUntilDoneAsync("main", "SELECT 1 FROM canary WHERE n < 0");
+        Require(found.Rows.Rows.Count == 0, "A write with a revoked token was executed.");
+    }
+
+    /// <summary>After a step with an unknown outcome, the next token has another name, because the step could still affect it.</summary>
+    private async Task LiveAsync()
+    {
+        // The last admin's token cannot be revoked, so one stays.
+        var name = $"token{_nameNumber}";
+        if (await TryCreateAsync(name, _nameNumber == 0 ? TokenRole.Admin : TokenRole.Write) is not { } caller || _nameNumber == 0)
+        {
+            _nameNumber += _nameNumber > 0 || Cluster.Running.Any(node => node.Tokens is { All.Count: > 0 }) ? 1 : 0;
+            return;
+        }
+
+        // The API accepts a token only when its node knows it.
+        if (await Cluster.DrawProcessAsync() is var process && process.Node!.Tokens?.FindById(caller.TokenId!) is not null)
+        {
+            await Cluster.WriteAsync(process, RandomCluster.Write("main", FileDamage.Touch) with { Caller = caller });
+        }
+
+        var (_, result) = await ChangeAsync(new RevokeTokenOperation(name));
+        if (result is WriteResult.Done)
+        {
+            Cluster.Count("revocation");
+            _revoked = caller;
+        }
+        else
+        {
+            _nameNumber++;
+        }
+    }
+
+    private async Task<Caller?> TryCreateAsync(string name, TokenRole role)
+    {
+        var hash = new byte[32];
+        Random.NextBytes(hash);
+        var (process, result) = await ChangeAsync(new CreateTokenOperation(name, role, [], LifetimeMs: null, hash, MustBeFirst: false));
+        return result is WriteResult.Done && process.Node!.Tokens?.All.FirstOrDefault(token => token.Name == name) is { } created
+            ? StoredToken.CallerOf("192.0.2.1", created)
+            : null;
+    }
+
+    private async Task<(SimulatedProcess, WriteResult?)> ChangeAsync(Operation operation)
+    {
+        var process = await Cluster.DrawProcessAsync();
+        var result = await process.RequestAsync(node => node.ChangeTokensAsync(operation, Caller.Node, default));
+
+        // The first token is created again and again while the outcome is unknown.
+        Cluster.Judge(
+            process,
+            operation.GetType().Name,
+            (result as WriteResult.NotDone)?.Failure,
+            _nameNumber == 0 ? [FailureCode.Conflict] : []
+        );
+        return (process, result);
+    }
+
+    private async Task AbuseAsync()
+    {
+        if (_revoked is not { } caller)
+        {
+            return;
+        }
+
+        var write = RandomCluster.Write("main", "UPDATE canary SET n = -1000000") with { Caller = caller };
+        Require(
+            await SendAsync(write, FailureCode.Unauthorized) is not WriteResult.Done,
+            $"A write with the revoked {caller} has succeeded."
+        );
+        var read = await (await Cluster.DrawProcessAsync()).RequestAsync(node =>
+            node.Reads.QueryAsync(
+                "main",
+                RandomCluster.Sql("SELECT 1"),
+                new(IsStrong: true),
+                new(Cluster.RequestTimeout) { Caller = caller },
+                default
+            )
+        );
+        Require(read is not QueryResult.Done, $"A strong read with the revoked {caller} has succeeded.");
+    }
+}

@@ -1,0 +1,80 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Replication.Writes;
+using DistDb.Tests.Checkers.Linearizability;
+
+namespace DistDb.Tests.Simulator.Workloads;
+
+/// <summary>Some clients of a <see cref="Simulation"/>, and the check of what they have seen.</summary>
+internal abstract class Workload(RandomCluster cluster)
+{
+    /// <summary>The statements that create its tables in each database.</summary>
+    public virtual IReadOnlyList<string> Schema => [];
+
+    protected RandomCluster Cluster => cluster;
+
+    protected Random Random => cluster.Random;
+
+    /// <summary>The time for histories.</summary>
+    protected long Now => cluster.Loop.Now.Ticks;
+
+    /// <summary>Starts the clients. They end soon after the token is cancelled, and may throw a <see cref="FindingException"/>.</summary>
+    public abstract IEnumerable<Task> Start(CancellationToken stop);
+
+    /// <summary>Checks the histories against the data, when the clients have ended and the cluster is healthy.</summary>
+    /// <exception cref="FindingException">A promise was broken.</exception>
+    public virtual Task CheckAsync() => Task.CompletedTask;
+
+    /// <summary>What a client knows about a write from its result, which is null if there was no answer.</summary>
+    protected static Outcome OutcomeOf(WriteResult? result) =>
+        result switch
+        {
+            WriteResult.Done => Outcome.Done,
+            WriteResult.NotDone { Failure.Code: not FailureCode.OutcomeUnknown } => Outcome.NotDone,
+            _ => Outcome.Unknown,
+        };
+
+    /// <exception cref="FindingException">The promise is broken.</exception>
+    protected static void Require(bool isKept, string finding)
+    {
+        if (!isKept)
+        {
+            throw new FindingException(finding);
+        }
+    }
+
+    /// <summary>Runs a client that repeats a step, with random pauses of up to some seconds.</summary>
+    protected async Task RepeatAsync(Func<Task> step, double pauseSecondsMax, CancellationToken stop)
+    {
+        while (!stop.IsCancellationRequested)
+        {
+            await step();
+            await cluster.PauseAsync(Math.Min(5, pauseSecondsMax * cluster.Settings.PauseFactor));
+        }
+    }
+
+    /// <summary>Sends a write to a random node. If it has an idempotency key, it is repeated a few times while its outcome is unknown.</summary>
+    /// <param name="write">The write.</param>
+    /// <param name="expected">The errors that it may get besides the usual ones.</param>
+    /// <returns>Null if the outcome is unknown.</returns>
+    protected async Task<WriteResult?> SendAsync(WriteCommand write, params FailureCode[] expected)
+    {
+        var result = await cluster.WriteAsync(await cluster.DrawProcessAsync(), write, expected);
+        if (OutcomeOf(result) != Outcome.Unknown)
+        {
+            return result;
+        }
+
+        // If a repetition is refused, the first attempt may still have been executed.
+        for (var count = 0; count < 5 && write.IdempotencyKey is not null; count++)
+        {
+            await cluster.PauseAsync(0.5);
+            if (await cluster.WriteAsync(await cluster.DrawProcessAsync(), write, expected) is WriteResult.Done done)
+            {
+                cluster.Count(done.IsDuplicate ? "repeated write, recognized" : "repeated write, executed");
+                return done;
+            }
+        }
+
+        return null;
+    }
+}

@@ -1,0 +1,53 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Database.Writes;
+using DistDb.Node.Raft;
+using DistDb.Node.Replication;
+using DistDb.Node.Replication.Reads;
+using DistDb.Node.Replication.Transactions;
+using DistDb.Node.Replication.Writes;
+
+namespace DistDb.Tests.Support;
+
+/// <summary>Shortcuts for the requests of most tests.</summary>
+internal static class ClusterNodeExtensions
+{
+    /// <summary>Executes a statement without a limit for the memory of its result.</summary>
+    public static Task<StepOutcome> RunAsync(
+        this Transaction transaction,
+        Statement statement,
+        TimeSpan limit,
+        CancellationToken cancellationToken
+    ) => transaction.RunAsync(statement, limit, new MemoryBudget(long.MaxValue).Open(), cancellationToken);
+
+    public static Task<WriteResult> WriteAsync(
+        this ClusterNode node,
+        string database,
+        IReadOnlyList<Statement> statements,
+        bool isTransaction,
+        string? idempotencyKey,
+        CancellationToken cancellationToken
+    ) =>
+        node.Writes.WriteAsync(
+            new WriteCommand
+            {
+                Database = database,
+                Statements = statements,
+                IsTransaction = isTransaction,
+                IdempotencyKey = idempotencyKey,
+                Client = "127.0.0.1",
+            },
+            node.RequestTimeout,
+            memory: null,
+            cancellationToken
+        );
+
+    public static Task<QueryResult> QueryAsync(
+        this ClusterNode node,
+        string database,
+        Statement statement,
+        bool isStrong,
+        LogIndex minIndex,
+        CancellationToken cancellationToken
+    ) => node.Reads.QueryAsync(database, statement, new(isStrong, minIndex), new(node.RequestTimeout), cancellationToken);
+}
