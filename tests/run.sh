@@ -6,8 +6,9 @@
 #
 #   full [--filter TEXT]       the integration and system tests, or those whose names contain the text
 #   large [--filter TEXT]      all C# tests in their large form, with a new seed or DISTDB_TEST_SEED; a filter selects from "full"
-#   simulate, soak, overload, fuzz, fuzz tenants
+#   simulate, simulate raft, soak, overload, fuzz, fuzz tenants
 #                              random search; each has --help
+#   mutations, coverage        whether the simulator finds deliberate bugs, and which lines it reaches
 #   libsql, openapi, console, todo, efcore, aspire, s3, nuget, upgrade, platforms, packages, docker, kubernetes
 #                              other programs, libraries and systems
 #   long [SUITE...]            all of these at their full length, which takes hours, or only the named ones
@@ -20,7 +21,7 @@ declare -A folders=(
   [todo]=console/todo [packages]=packages [upgrade]=upgrade
   [platforms]=platforms [docker]=containers/docker [kubernetes]=containers/kubernetes
 )
-mapfile -t long_suites < <(printf '%s\n' large simulate soak overload fuzz "${!folders[@]}" | sort)
+mapfile -t long_suites < <(printf '%s\n' large simulate mutations coverage soak overload fuzz "${!folders[@]}" | sort)
 
 usage() {
   sed -nE '/^# Usage/,/^set /s/^# ?//p' tests/run.sh
@@ -61,8 +62,9 @@ run_long() { # suite...
     case $suite in
       simulate)
         # Seeds from 1,000,000 on also write log files, and are much slower.
-        phase "simulate" tests/run.sh simulate --from $((RANDOM % 96 * 10000)) --seeds 50000 || true
-        phase "simulate with log files" tests/run.sh simulate --from $((1000000 + RANDOM * 1000)) --seeds 2000 || true
+        phase "simulate" tests/run.sh simulate --from $((RANDOM * 2000)) --seeds 2000 || true
+        phase "simulate raft" tests/run.sh simulate raft --from $((RANDOM % 96 * 10000)) --seeds 50000 || true
+        phase "simulate raft with log files" tests/run.sh simulate raft --from $((1000000 + RANDOM * 1000)) --seeds 2000 || true
         ;;
       fuzz)
         phase "fuzz" tests/run.sh fuzz || true
@@ -102,6 +104,7 @@ case $suite in
     fi
     ;;
   simulate | soak | overload | fuzz) exec dotnet run --project tests/Full -- "$suite" "$@" ;;
+  mutations | coverage) exec "tests/Simulator/$suite.sh" "$@" ;;
   long) run_long "${@:-${long_suites[@]}}" ;;
   -h | --help) usage ;;
   *)

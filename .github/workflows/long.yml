@@ -18,6 +18,8 @@ jobs:
         suites:
           - large
           - simulate
+          - mutations
+          - coverage
           - soak overload fuzz
           - libsql openapi console todo aspire s3 nuget upgrade
           - efcore

@@ -1,0 +1,53 @@
+#!/usr/bin/env bash
+# Tests the simulator: builds the node with one deliberate bug after the other, and requires a seed that fails.
+#
+# Usage: tests/Simulator/mutations.sh [NAME...]
+# SEEDS sets how many seeds may run for each bug (default 500), and FROM the first one (default 0).
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+git ls-files -z --cached --others --exclude-standard | tar --null --ignore-failed-read -cf - -T - | tar -xf - -C "$work"
+cd "$work"
+dotnet build tests/Full -p:BuildConsole=false --verbosity quiet --nologo >build.log || { cat build.log; exit 1; }
+names=" $* "
+missed=0
+
+mutate() { # name, file, code, its replacement
+  [[ $names == "  " || $names == *" $1 "* ]] || return 0
+  local original output
+  original=$(<"Node/$2")
+  [[ $original == *"$3"* ]] || { echo "$1: Node/$2 no longer contains: $3" >&2; exit 1; }
+  printf '%s\n' "${original/"$3"/"$4"}" >"Node/$2"
+  dotnet build Node -p:BuildConsole=false -p:TreatWarningsAsErrors=false --no-restore --verbosity quiet --nologo >build.log ||
+    { cat build.log; exit 1; }
+  printf '%s\n' "$original" >"Node/$2"
+  cp bin/node/Debug/net10.0/DistDb.Node.dll tests/Full/bin/Debug/net10.0/
+  output=$(tests/Full/bin/Debug/net10.0/DistDb.FullTests simulate --from "${FROM:-0}" --seeds "${SEEDS:-500}" --until-failure || true)
+  echo "$1: $(grep -m 1 '^Seed .* has failed' <<<"$output" | cut -c 1-200 || echo 'NOT FOUND')"
+  grep -q '^Seed .* has failed' <<<"$output" || missed=1
+}
+
+# Outages that real clusters once had.
+repair=Replication/Integrity/RepairCoordinator.cs
+mutate waits-for-lost-log $repair 'IsConnectedWithItsLog(v) &&' 'transport.StateOf(v).IsConnected &&'
+mutate waits-for-silent-voter $repair ' && !IsSilent(v)' ''
+mutate waits-for-vote-of-receiver $repair 'canBeCompared &= database is null ||' 'canBeCompared &= true ||'
+
+# Broken rules of Raft, and of the code around its core.
+loop=Replication/Consensus/RaftLoop.cs
+mutate messages-before-write $loop 'in ready.MessagesBeforeSync)' 'in ready.MessagesBeforeSync.Concat(ready.Messages))'
+mutate votes-before-write $loop 'in ready.MessagesBeforeSync)' 'in ready.MessagesBeforeSync.Concat(ready.Messages.OfType<RequestVoteResponse>()))'
+mutate vote-forgotten Replication/Replica.cs 'Log.HardState,' 'Log.HardState with { VotedFor = null },'
+mutate foreign-tail-kept Storage/RaftStorage.cs 'keepsTail: index <= LastIndex && TermAt(index) == term' 'keepsTail: index <= LastIndex'
+mutate uncommitted-applied $loop 'PublishCommit(ready.CommitIndex);' 'PublishCommit(_storage.LastIndex);'
+mutate reads-unconfirmed $loop '_reads.Add(waiter);' 'if (_leadership.IsLeader) waiter.TrySetResult(CommitIndex); else _reads.Add(waiter);'
+mutate log-not-synced Storage/DiskFile.cs 'void Sync() =>' 'void Sync() { } void Unused() =>'
+mutate databases-not-synced Database/Files/DatabaseFile.cs 'FileSync.Sync(log, path + "-wal");' ''
+mutate restart-commits-all Replication/Replica.cs 'LogIndex.Max(committed, Log.BaseIndex)' 'Log.LastIndex'
+mutate installation-forgotten Replication/Replica.cs 'SnapshotInstallation.Recover(folder, Log);' ''
+mutate snapshot-index-wrong Replication/Snapshots/SnapshotSender.cs '(new LogIndex(content.Index),' '(new LogIndex(content.Index + 1),'
+mutate uncompared-content-copied Replication/Integrity/ReplicaHealth.cs '(IsTrusted && isConfirmed) || !canBeCompared' 'true'
+
+exit $missed
