@@ -550,6 +550,9 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
             changes = [.. _changing.Values.Select(change => change.Task)];
         }
 
-        _runtime.Wait(Task.WhenAll(changes));
+        foreach (var change in changes)
+        {
+            _runtime.Wait(change);
+        }
     }
 }

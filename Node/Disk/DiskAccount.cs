@@ -48,7 +48,7 @@ internal sealed class DiskAccount : IDisposable
     public string Folder { get; }
 
     /// <summary>The runtime of the folder's node.</summary>
-    public NodeRuntime Runtime { get; }
+    public NodeRuntime Runtime { get; private set; }
 
     /// <summary>The room as of the last measurement, without what was taken since.</summary>
     public DiskRoom Room
@@ -226,5 +226,11 @@ internal sealed class DiskAccount : IDisposable
     }
 
     /// <summary>Closes the account. The ballast stays, so that the node can start on a full disk.</summary>
-    public void Dispose() => ImmutableInterlocked.Update(ref _open, open => open.Remove(this));
+    public void Dispose()
+    {
+        ImmutableInterlocked.Update(ref _open, open => open.Remove(this));
+
+        // SQLite's list of file systems keeps the account until the process ends. It must not keep the rest of the node.
+        (Runtime, _stopping) = (NodeRuntime.Machine, new(canceled: true));
+    }
 }

@@ -22,26 +22,10 @@ internal sealed partial class ReplicaLoops(
     /// <param name="sweep">The periodic work, called every few dozen milliseconds.</param>
     public async Task RunAsync(Action sweep, CancellationToken stoppingToken)
     {
-        var raft = runtime.StartThread("distdb raft", replica.Raft.Run);
-        var writes = replica.Writes.RunAsync();
-        using var stop = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken);
-        List<Task> all = [raft, writes, SweepAsync(sweep, stop.Token)];
-        if (replica.Archiver is { } archiver)
-        {
-            all.Add(archiver.RunAsync(replica.Raft, stop.Token));
-        }
-
         var removed = replica.Members.Removed;
-        await Task.WhenAny([.. all, removed]);
-
-        // The host stops, a loop failed, or this node must leave the cluster. In each case, everything else must stop too.
-        await runtime.CancelAsync(stop);
-        replica.Writes.Stop();
-        replica.Raft.Stop();
-        replica.State.Stop();
         try
         {
-            await Task.WhenAll(all);
+            await RunUntilAsync(sweep, removed, stoppingToken);
             if (replica.Archiver is { } finished)
             {
                 await finished.FinishAsync();
@@ -99,6 +83,35 @@ internal sealed partial class ReplicaLoops(
         catch (OperationCanceledException)
         {
             LogTransferIncomplete(replica.Pending.Count);
+        }
+    }
+
+    /// <summary>Ends only when all loops have ended, also after a failure, because the files are closed next.</summary>
+    private async Task RunUntilAsync(Action sweep, Task removed, CancellationToken stoppingToken)
+    {
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken);
+        List<Task> all = [];
+        try
+        {
+            // The operating system may refuse a thread.
+            all.Add(runtime.StartThread("distdb raft", replica.Raft.Run));
+            all.Add(replica.Writes.RunAsync());
+            all.Add(SweepAsync(sweep, stop.Token));
+            if (replica.Archiver is { } archiver)
+            {
+                all.Add(archiver.RunAsync(replica.Raft, stop.Token));
+            }
+
+            await Task.WhenAny([.. all, removed]);
+        }
+        finally
+        {
+            // The host stops, a loop failed, or this node must leave the cluster. In each case, everything else must stop too.
+            all.Add(runtime.CancelAsync(stop));
+            replica.Writes.Stop();
+            replica.Raft.Stop();
+            replica.State.Stop();
+            await Task.WhenAll(all);
         }
     }
 

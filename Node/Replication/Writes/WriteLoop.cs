@@ -281,10 +281,12 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
             Interlocked.CompareExchange(ref _failure, wasWaiting ? null : e, null);
             Stop();
         }
-
-        if (Interlocked.Decrement(ref _workerCount) == 0)
+        finally
         {
-            _ = _failure is null ? _ended.TrySetResult() : _ended.TrySetException(_failure);
+            if (Interlocked.Decrement(ref _workerCount) == 0)
+            {
+                _ = _failure is null ? _ended.TrySetResult() : _ended.TrySetException(_failure);
+            }
         }
     }
 
