@@ -61,7 +61,7 @@ internal sealed class FileDamage(RandomCluster cluster, Nemesis nemesis)
             Execute(machine.Folder.DatabasePath(database), "UPDATE canary SET note = 'the canary is dead'")
         );
 
-    /// <summary>Does nothing if the file has no canary: it may be under repair, or a power failure has undone the canary's creation.</summary>
+    /// <summary>Does nothing if the file has no canary, because of a repair or a power failure.</summary>
     /// <param name="path">The file.</param>
     /// <param name="sql">The statement.</param>
     /// <param name="then">Runs when the file is closed, and contains its write-ahead log.</param>
@@ -87,6 +87,7 @@ internal sealed class FileDamage(RandomCluster cluster, Nemesis nemesis)
 
     private async Task DamageAsync(SimulatedMachine machine, string name, Action damage)
     {
+        cluster.HasChangedFiles = true;
         machine.Kill();
         machine.Disk.Hangs = false;
         await machine.ChangeFilesAsync(() =>

@@ -2,7 +2,7 @@ using DistDb.Node.Raft;
 
 namespace DistDb.Tests.Simulator;
 
-/// <summary>Causes the faults of processes, links, disks and clocks, and ends them. For those of files, see <see cref="FileDamage"/>.</summary>
+/// <summary>Causes and ends the faults of processes, links, disks and clocks. For files, see <see cref="FileDamage"/>.</summary>
 internal sealed class Nemesis
 {
     private readonly RandomCluster _cluster;
@@ -21,17 +21,17 @@ internal sealed class Nemesis
             ("kill at a sync", Do(machine => machine.KillAtSync(Random.Next(1, 20), losesPower: Random.Next(2) == 0))),
             ("orderly stop", Do(machine => _ = machine.StopAsync(drains: true))),
             ("partition", Do(machine => Block(machine, cluster.Members, isOutgoing: true, isIncoming: true))),
-            ("partition of one link", Do(machine => Block(machine, [Random.Pick(cluster.Members)], isOutgoing: true, isIncoming: true))),
+            ("partition of one link", Do(machine => CutLink(machine))),
             ("partition of outgoing messages", Do(machine => Block(machine, cluster.Members, isOutgoing: true, isIncoming: false))),
             ("partition of incoming messages", Do(machine => Block(machine, cluster.Members, isOutgoing: false, isIncoming: true))),
             ("lost messages", Do(LoseMessages)),
-            ("slow links", Do(machine => cluster.Network.LatencyMax[machine.Id] = TimeSpan.FromMilliseconds(Random.Pick(20, 100, 800)))),
-            ("slow disk", Do(machine => machine.Disk.SyncTimeMax = TimeSpan.FromMilliseconds(Random.Pick(20, 200, 2000)))),
+            ("slow links", Do(machine => cluster.Network.LatencyMax[machine.Id] = DrawTime(20, 100, 800))),
+            ("slow disk", Do(machine => machine.Disk.SyncTimeMax = DrawTime(20, 200, 2000))),
             ("hanging disk", Do(machine => machine.Disk.Hangs = machine.Node is not null)),
-            ("slow processor", Do(machine => machine.Process?.Runtime.SliceTimeMax = TimeSpan.FromMilliseconds(Random.Pick(5, 50)))),
+            ("slow processor", Do(machine => machine.Process?.Runtime.SliceTimeMax = DrawTime(5, 50))),
             ("full disk", Do(machine => machine.Disk.Fill(cluster.Settings.DiskBytes / Random.Pick(8, 16, 40, 1000) ?? 0))),
             // After a jump of 24 hours, the cluster would forget its idempotency keys.
-            ("wrong clock", Do(machine => machine.Clock.Offset = TimeSpan.FromMinutes(Random.Next(-120, 120)))),
+            ("wrong clock", Do(machine => machine.Clock.Offset = Note(TimeSpan.FromMinutes(Random.Next(-120, 120))))),
         ];
 
         // With all kinds in each run, the nodes would rarely be healthy enough for the rare ones to matter.
@@ -69,7 +69,7 @@ internal sealed class Nemesis
     /// <summary>Makes a machine useless to the others in one of several ways, until it is healed.</summary>
     public void Break(SimulatedMachine machine)
     {
-        switch (Random.Next(4))
+        switch (Random.Next(3))
         {
             case 0:
                 machine.Kill(losesPower: Random.Next(2) == 0);
@@ -78,12 +78,9 @@ internal sealed class Nemesis
                 Report("partition", machine);
                 Block(machine, _cluster.Members, isOutgoing: true, isIncoming: true);
                 break;
-            case 2:
+            default:
                 Report("hanging disk", machine);
                 machine.Disk.Hangs = machine.Node is not null;
-                break;
-            default:
-                // Its earlier faults remain.
                 break;
         }
     }
@@ -116,6 +113,21 @@ internal sealed class Nemesis
     {
         _cluster.Count($"fault: {fault}");
         _cluster.Timeline.Add("fault", $"{fault}, node {victim.Id}");
+    }
+
+    private TimeSpan DrawTime(params int[] milliseconds) => Note(TimeSpan.FromMilliseconds(Random.Pick(milliseconds)));
+
+    private TimeSpan Note(TimeSpan time)
+    {
+        _cluster.Timeline.Add("fault", FormattableString.Invariant($"by {time.TotalSeconds} s"));
+        return time;
+    }
+
+    private void CutLink(SimulatedMachine machine)
+    {
+        var other = Random.Pick([.. _cluster.Members.Except([machine])]);
+        _cluster.Timeline.Add("fault", $"to node {other.Id}");
+        Block(machine, [other], isOutgoing: true, isIncoming: true);
     }
 
     private Task RestartAsync(SimulatedMachine machine, bool losesPower)

@@ -53,6 +53,9 @@ internal sealed class RandomCluster : SimulatedCluster
     /// <summary>An entry at which all tables exist.</summary>
     public LogIndex SetUpAt { get; set; }
 
+    /// <summary>Whether any file was deleted or changed, so that a verification may find something.</summary>
+    public bool HasChangedFiles { get; set; }
+
     /// <summary>Whether a page of a file was overwritten, so that statements may report damage.</summary>
     public bool HasDamagedFiles { get; set; }
 

@@ -6,8 +6,8 @@ namespace DistDb.Tests.Simulator;
 /// <summary>Runs many seeds, or repeats one; see <c>simulate --help</c>.</summary>
 internal static class SimulateCommand
 {
-    /// <summary>One seed in this many runs twice, to find code that goes around the runtime.</summary>
-    private const int RepeatInterval = 10;
+    /// <summary>One seed in this many runs again, to find code that goes around the runtime.</summary>
+    private const int RepeatInterval = 25;
 
     public static int Run(string[] args)
     {
@@ -41,8 +41,18 @@ internal static class SimulateCommand
         var result = await Simulation.RunAsync(options);
         Console.WriteLine(string.Join('\n', result.Timeline.Lines));
         Console.WriteLine(result.Failure is null ? "" : result.DescribeFailure(lineCount: 0));
-        Console.WriteLine($"hash {result.Timeline.Hash:x16}");
+        Console.WriteLine(HashLine(result));
         return result.Failure is null ? 0 : 1;
+    }
+
+    private static string HashLine(SimulationResult result) => $"hash {result.Timeline.Hash:x16}";
+
+    /// <summary>Uses another process, because its hash codes for strings differ, and can change the order of a collection.</summary>
+    private static async Task<bool> RepeatsAsync(SimulationResult result)
+    {
+        ProcessStartInfo start = new(Environment.ProcessPath!, result.Options.Arguments) { RedirectStandardOutput = true };
+        using var process = Process.Start(start)!;
+        return (await process.StandardOutput.ReadToEndAsync()).Contains(HashLine(result), StringComparison.Ordinal);
     }
 
     private static async Task<int> RunManyAsync(SimulationOptions first, int count, bool stopsAtFailure)
@@ -58,7 +68,7 @@ internal static class SimulateCommand
                 failedCount++;
                 Console.WriteLine(result.DescribeFailure());
             }
-            else if (options.Seed % RepeatInterval == 0 && (await Simulation.RunAsync(options)).Timeline.Hash != result.Timeline.Hash)
+            else if (options.Seed % RepeatInterval == 0 && !await RepeatsAsync(result))
             {
                 failedCount++;
                 Console.WriteLine(

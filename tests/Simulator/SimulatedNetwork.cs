@@ -1,4 +1,5 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Raft;
 using DistDb.Node.Transport;
 
 namespace DistDb.Tests.Simulator;
@@ -140,7 +141,7 @@ internal sealed class SimulatedNetwork
     {
         var writer = new WireWriter();
         PeerMessageCodec.Write(writer, letter.Message);
-        _timeline.AddDetail(writer.Written.Span, () => ($"{letter.From} > {letter.To}", $"{letter.Raft ?? (object)letter.Message}"));
+        _timeline.AddDetail(writer.Written.Span, () => ($"{letter.From} > {letter.To}", Describe(letter)));
 
         var key = (letter.From, letter.To, letter.Message.IsBulky);
         var wire = _wires.GetValueOrDefault(key) ?? (_wires[key] = new());
@@ -151,6 +152,11 @@ internal sealed class SimulatedNetwork
             ScheduleNext(wire);
         }
     }
+
+    private static string Describe(Letter letter) =>
+        letter.Raft is AppendEntries append
+            ? $"{append}".Replace($"{append.Entries}", $"{append.Entries.Count}", StringComparison.Ordinal)
+            : $"{letter.Raft ?? (object)letter.Message}";
 
     /// <summary>The next message waits until the receiver has handled this one, as it does for the thread of a real connection.</summary>
     private void ScheduleNext(Wire wire)

@@ -92,7 +92,7 @@ internal sealed class SimulatedTransport(SimulatedNetwork network, EventLoop loo
         }
     }
 
-    /// <summary>A joining node knows the addresses of all nodes. Others connect to their peers, and to nodes that connect to them.</summary>
+    /// <summary>A joining node knows all addresses. Others connect to their peers, and to nodes that connect to them.</summary>
     private bool Wants(SimulatedTransport other) =>
         Needs(other.Id) || (other._links.GetValueOrDefault(self)?.Target == this && other.Needs(self));
 

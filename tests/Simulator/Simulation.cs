@@ -42,7 +42,7 @@ internal sealed class Simulation
     private Random Random => _cluster.Random;
 
     /// <summary>The longest that a bare majority may need to write each database. A known fault takes ten seconds.</summary>
-    private TimeSpan PauseMax => TimeSpan.FromSeconds(_options.HasKnownFaults ? 8 : 30);
+    private TimeSpan PauseMax => TimeSpan.FromSeconds(_options.HasKnownFaults ? 8 : 15);
 
     /// <summary>Runs a seed. It does not throw.</summary>
     public static async Task<SimulationResult> RunAsync(SimulationOptions options)
@@ -57,6 +57,7 @@ internal sealed class Simulation
                 cluster.Timeline.IsDetailed = options.IsDetailed;
                 await new Simulation(options, cluster).RunAsync();
                 await cluster.DisposeAsync();
+                cluster.ThrowIfAnyNodeFailed();
             });
         }
         catch (Exception e) when (cluster is not null)
@@ -71,13 +72,15 @@ internal sealed class Simulation
 
     private async Task RunAsync()
     {
-        _cluster.Timeline.Add("run", $"{string.Join(", ", _workloads.Select(workload => workload.GetType().Name))}; {_cluster.Settings}");
+        _cluster.Timeline.Add("run", $"{string.Join(", ", _workloads.Select(workload => workload.GetType().Name))}");
+        _cluster.Timeline.Add("run", $"{_cluster.Settings.VoterCount} voters, a log of {_cluster.Settings.Replication.Log.TailEntriesMax}");
+        _cluster.Timeline.AddDetail([], () => ("run", $"{_cluster.Settings}"));
         await SetUpAsync();
         using var stop = new CancellationTokenSource();
         var clients = Task.WhenAll(_workloads.SelectMany(workload => workload.Start(stop.Token)).Select(FailFastAsync));
         for (var count = Random.Next(1, 4); count > 0; count--)
         {
-            await Random.Pick(FaultsAsync, FaultsAsync, FaultsAsync, LagAsync, DamageAsync, JoinAsync, LeaveAsync)();
+            await Random.Pick(FaultsAsync, FaultsAsync, FaultsAsync, LagAsync, LagAsync, DamageAsync, DamageAsync, JoinAsync, LeaveAsync)();
             await RecoverAsync();
         }
 
@@ -90,7 +93,6 @@ internal sealed class Simulation
         }
 
         await CompareReplicasAsync();
-        _cluster.ThrowIfAnyNodeFailed();
     }
 
     private async Task SetUpAsync()
@@ -133,12 +135,12 @@ internal sealed class Simulation
         var voters = Random.Shuffled(_cluster.Voters);
         voters[0].Kill();
         await _cluster.PauseAsync(6);
-        foreach (var restarted in voters.Skip(1).Where(_ => Random.Next(2) == 0))
+        foreach (var restarted in voters.Skip(1).Where(_ => Random.Next(3) > 0))
         {
             restarted.Kill();
         }
 
-        var fate = voters.Length > 2 ? Random.Next(4) : -1;
+        var fate = voters.Length > 2 ? Random.Pick(0, 1, 1, 2, 2) : 2;
         if (fate == 0)
         {
             await TemptLaggingAsync(voters);
@@ -156,7 +158,7 @@ internal sealed class Simulation
         await RequireProgressAsync(excluded, needed: voters[0]);
     }
 
-    /// <summary>The first voter lags, and must not copy a value that is changed on the second. An operator ends the tie that results.</summary>
+    /// <summary>The first voter lags, and must not copy a value that is changed on the second. An operator ends the tie.</summary>
     private async Task TemptLaggingAsync(SimulatedMachine[] voters)
     {
         var database = Random.Pick(RandomCluster.Databases);
@@ -262,9 +264,9 @@ internal sealed class Simulation
     {
         // With two voters, the other one alone cannot add a node that has lost its log.
         await (
-            Random.Next(3) switch
+            Random.Next(4) switch
             {
-                0 when _cluster.Voters.Count > 2 => _damage.LoseFolderAsync(machine),
+                0 or 3 when _cluster.Voters.Count > 2 => _damage.LoseFolderAsync(machine),
                 1 => _damage.LoseDatabasesAsync(machine),
                 _ => _damage.LoseAsync(machine, Random.Pick(RandomCluster.Databases)),
             }
@@ -284,14 +286,14 @@ internal sealed class Simulation
             .ToArray();
         var majority = voters[..Quorum.Size(voters.Length)];
         Announce($"Nodes {string.Join(", ", majority.Select(machine => machine.Id))} must work without the others.");
-        foreach (var machine in voters.Except(majority))
+        foreach (var machine in voters.Except(majority).Where(machine => machine != excluded || Random.Next(3) == 0))
         {
             _nemesis.Break(machine);
         }
 
         await _nemesis.HealAsync(majority);
         await WithinAsync(WriteAllAsync(majority.Contains), "a bare majority has written each database", PauseMax);
-        _cluster.Count("progress with a bare majority");
+        _cluster.Count(voters.Length > 2 ? "progress with a bare majority" : "progress with two voters");
     }
 
     /// <summary>Ends all faults, and waits until each node is ready, has the right data, and writes.</summary>

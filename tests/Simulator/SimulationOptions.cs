@@ -10,6 +10,9 @@ internal sealed record SimulationOptions(int Seed)
     /// <summary>Whether the timeline shows every message and request. This does not change what happens.</summary>
     public bool IsDetailed { get; init; }
 
+    /// <summary>The arguments that repeat the run.</summary>
+    public string Arguments => $"simulate --seed {Seed}{(HasKnownFaults ? " --known-faults" : "")}";
+
     /// <summary>The command that repeats the run.</summary>
-    public string Command => $"tests/run.sh simulate --seed {Seed}{(HasKnownFaults ? " --known-faults" : "")}";
+    public string Command => $"tests/run.sh {Arguments}";
 }

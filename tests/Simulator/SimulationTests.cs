@@ -14,7 +14,9 @@ public sealed class SimulationTests
             seen.UnionWith((await RunAsync(new(seed))).Counts.Keys);
         }
 
-        seen.Should().Contain(["answer: ok", "answer: no answer", "progress with a bare majority"], "the runs must be eventful");
+        string[] successes = ["progress with a bare majority", "restore: Done", "revocation", "offline write", "changes followed"];
+        seen.Should().Contain(successes, "the checks would also pass if all requests failed");
+        seen.Should().ContainMatch("transaction: *, Done");
     }
 
     [Fact]

@@ -44,9 +44,9 @@ internal sealed class Timeline(EventLoop loop, string folder)
         }
     }
 
-    private string Format(string source, string text) =>
-        string.Create(
-            CultureInfo.InvariantCulture,
-            $"{loop.Now.TotalSeconds, 9:0.0000} {source, -8} {text.Replace(folder + Path.DirectorySeparatorChar, "", StringComparison.Ordinal)}"
-        );
+    private string Format(string source, string text)
+    {
+        text = text.Replace(folder + Path.DirectorySeparatorChar, "", StringComparison.Ordinal);
+        return string.Create(CultureInfo.InvariantCulture, $"{loop.Now.TotalSeconds, 9:0.0000} {source, -8} {text}");
+    }
 }

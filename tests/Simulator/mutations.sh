@@ -11,12 +11,13 @@ trap 'rm -rf "$work"' EXIT
 git ls-files -z --cached --others --exclude-standard | tar --null --ignore-failed-read -cf - -T - | tar -xf - -C "$work"
 cd "$work"
 dotnet build tests/Full -p:BuildConsole=false --verbosity quiet --nologo >build.log || { cat build.log; exit 1; }
+cp -r tests/Full/bin/Debug/net10.0 sound
 names=" $* "
 missed=0
 
 mutate() { # name, file, code, its replacement
   [[ $names == "  " || $names == *" $1 "* ]] || return 0
-  local original output
+  local original output seed
   original=$(<"Node/$2")
   [[ $original == *"$3"* ]] || { echo "$1: Node/$2 no longer contains: $3" >&2; exit 1; }
   printf '%s\n' "${original/"$3"/"$4"}" >"Node/$2"
@@ -25,8 +26,16 @@ mutate() { # name, file, code, its replacement
   printf '%s\n' "$original" >"Node/$2"
   cp bin/node/Debug/net10.0/DistDb.Node.dll tests/Full/bin/Debug/net10.0/
   output=$(tests/Full/bin/Debug/net10.0/DistDb.FullTests simulate --from "${FROM:-0}" --seeds "${SEEDS:-500}" --until-failure || true)
-  echo "$1: $(grep -m 1 '^Seed .* has failed' <<<"$output" | cut -c 1-200 || echo 'NOT FOUND')"
-  grep -q '^Seed .* has failed' <<<"$output" || missed=1
+  seed=$(sed -n 's/^Seed \([0-9]*\) has failed.*/\1/p' <<<"$output")
+  if [[ -z $seed ]]; then
+    echo "$1: NOT FOUND"
+    missed=1
+  elif ! sound/DistDb.FullTests simulate --seed "$seed" >/dev/null; then
+    echo "$1: seed $seed also fails without the bug"
+    missed=1
+  else
+    echo "$1: $(grep -m 1 '^Seed .* has failed' <<<"$output" | cut -c 1-200)"
+  fi
 }
 
 # Outages that real clusters once had.
@@ -38,7 +47,8 @@ mutate waits-for-vote-of-receiver $repair 'canBeCompared &= database is null ||'
 # Broken rules of Raft, and of the code around its core.
 loop=Replication/Consensus/RaftLoop.cs
 mutate messages-before-write $loop 'in ready.MessagesBeforeSync)' 'in ready.MessagesBeforeSync.Concat(ready.Messages))'
-mutate votes-before-write $loop 'in ready.MessagesBeforeSync)' 'in ready.MessagesBeforeSync.Concat(ready.Messages.OfType<RequestVoteResponse>()))'
+mutate votes-before-write $loop 'in ready.MessagesBeforeSync)' \
+  'in ready.MessagesBeforeSync.Concat(ready.Messages.OfType<RequestVoteResponse>()))'
 mutate vote-forgotten Replication/Replica.cs 'Log.HardState,' 'Log.HardState with { VotedFor = null },'
 mutate foreign-tail-kept Storage/RaftStorage.cs 'keepsTail: index <= LastIndex && TermAt(index) == term' 'keepsTail: index <= LastIndex'
 mutate uncommitted-applied $loop 'PublishCommit(ready.CommitIndex);' 'PublishCommit(_storage.LastIndex);'

@@ -23,7 +23,7 @@ internal sealed class BankWorkload(RandomCluster cluster) : Workload(cluster)
     public override IReadOnlyList<string> Schema =>
         [
             "CREATE TABLE accounts(account INTEGER PRIMARY KEY, balance INTEGER NOT NULL CHECK (balance >= 0))",
-            $"INSERT INTO accounts VALUES {string.Join(", ", Enumerable.Range(0, AccountCount).Select(account => $"({account}, {Balance})"))}",
+            "INSERT INTO accounts VALUES " + string.Join(", ", Enumerable.Range(0, AccountCount).Select(id => $"({id}, {Balance})")),
         ];
 
     public override IEnumerable<Task> Start(CancellationToken stop) =>

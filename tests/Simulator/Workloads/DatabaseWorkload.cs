@@ -1,6 +1,7 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Database.Statements;
 using DistDb.Node.Disk;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Reads;
@@ -126,8 +127,14 @@ internal sealed class DatabaseWorkload(RandomCluster cluster) : Workload(cluster
             {
                 return await transfer(node, folder.FullName);
             }
-            catch (Exception e) when (e is StorageFailedException || DiskFullException.Find(e) is not null)
+            catch (Exception e)
+                when (e
+                        is StorageFailedException { SqliteCode: SqliteErrors.Interrupt or SqliteErrors.Busy }
+                            or StorageFailedException { IsDamage: true }
+                    || DiskFullException.Find(e) is not null
+                )
             {
+                // The files are being replaced or were damaged, or the disk is full.
                 return new WriteResult.NotDone(new(FailureCode.Overloaded, e.Message));
             }
             finally

@@ -135,10 +135,12 @@ internal sealed class LedgerWorkload : Workload
         var takesName = Random.Next(6) == 0;
         write = takesName ? RandomCluster.Write(_database, $"INSERT INTO names VALUES ({(int)Cluster.Loop.Now.TotalSeconds / 3})") : write;
         write = write with { IdempotencyKey = Random.Next(2) == 0 ? $"offline-{number}" : null };
+        var isSetUp = Cluster.Machines[process.Id].Node is { } known && known.AppliedIndex >= Cluster.SetUpAt;
         var result = await process.RequestAsync(node => node.Offline.Writer.WriteAsync(write, Cluster.RequestTimeout, memory: null));
 
         // A node that is still catching up may lack the database or its tables.
-        Cluster.Judge(process, write, result, FailureCode.Constraint, FailureCode.NoSuchDatabase, FailureCode.SqlError);
+        FailureCode[] expected = isSetUp ? [] : [FailureCode.NoSuchDatabase, FailureCode.SqlError];
+        Cluster.Judge(process, write, result, takesName ? [.. expected, FailureCode.Constraint] : expected);
         if (takesName)
         {
             return;
@@ -191,6 +193,8 @@ internal sealed class LedgerWorkload : Workload
         );
         if (result is ChangesResult.Gone { Oldest: var oldest })
         {
+            var hasRoom = Cluster.Settings is { Replication.Writes.ChangesBytesMax: > 1 << 20, DiskBytes: null };
+            Require(!hasRoom, $"The changes before entry {oldest} are gone, although the feed has room for all.");
             _position = new(oldest);
             _feed.Add([]);
         }

@@ -110,7 +110,7 @@ internal sealed class ListWorkload(RandomCluster cluster) : Workload(cluster)
             : (OutcomeOf(result), new(steps) { IsStrict = steps.Any(step => step is ListStep.Append) });
     }
 
-    /// <summary>Runs a transaction, and adds the appends that it sends and the reads that it receives to <paramref name="steps"/>.</summary>
+    /// <summary>Runs a transaction, and adds its appends and the results of its reads to <paramref name="steps"/>.</summary>
     private async Task<WriteResult> RunAsync(ClusterNode node, TransactionMode mode, ListStep[] plan, List<ListStep> steps)
     {
         var limit = Cluster.RequestTimeout;

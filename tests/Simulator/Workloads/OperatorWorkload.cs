@@ -1,5 +1,6 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Replication;
+using DistDb.Node.Replication.Integrity;
 
 namespace DistDb.Tests.Simulator.Workloads;
 
@@ -40,8 +41,17 @@ internal sealed class OperatorWorkload(RandomCluster cluster) : Workload(cluster
         }
     }
 
-    private async Task VerifyAsync() =>
-        await (await Cluster.DrawProcessAsync()).RequestAsync(node => node.VerifyAsync(repairs: true, Caller.Node, default));
+    private async Task VerifyAsync()
+    {
+        var process = await Cluster.DrawProcessAsync();
+        var result = (
+            await process.RequestAsync(node => node.VerifyAsync(repairs: true, Caller.Node, default)) as VerifyAnswer.Done
+        )?.Result;
+        Require(
+            result is not { HasFindings: true } || process.IsKilled || Cluster.HasChangedFiles,
+            $"A verification has found differences, although no file was changed: {string.Join(", ", result?.Nodes ?? [])}"
+        );
+    }
 
     private async Task PromoteAsync() =>
         await SendAsync(

@@ -52,7 +52,7 @@ internal abstract class Workload(RandomCluster cluster)
         }
     }
 
-    /// <summary>Sends a write to a random node. If it has an idempotency key, it is repeated a few times while its outcome is unknown.</summary>
+    /// <summary>Sends a write to a random node. With an idempotency key, it is repeated a few times while its outcome is unknown.</summary>
     /// <param name="write">The write.</param>
     /// <param name="expected">The errors that it may get besides the usual ones.</param>
     /// <returns>Null if the outcome is unknown.</returns>

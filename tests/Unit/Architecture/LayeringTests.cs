@@ -239,8 +239,16 @@ public sealed partial class LayeringTests
                     .Matches(Comments().Replace(File.ReadAllText(file.Path), ""))
                     .Select(m => $"{Path.GetFileName(file.Path)}: {m}")
             )
+            .Distinct()
             .Should()
-            .BeEquivalentTo(["DatabaseOptions.cs: Environment.ProcessorCount"], "only a default may depend on the machine");
+            .BeEquivalentTo(
+                [
+                    "DatabaseOptions.cs: Environment.ProcessorCount",
+                    "ReplicationOptions.cs: NodeRuntime.Machine",
+                    "DiskAccount.cs: NodeRuntime.Machine",
+                ],
+                "only a default may depend on the machine"
+            );
 
     /// <summary>A file that grows around the account could fill the disk. See ADR 40.</summary>
     [Fact]
@@ -364,7 +372,9 @@ public sealed partial class LayeringTests
         @"Environment\.(TickCount|ProcessorCount)|Stopwatch|DateTime(Offset)?\.(Utc)?Now|TimeProvider\.System|new Timer\b"
             + @"|(Task\.Delay|new PeriodicTimer|new CancellationTokenSource)\((?!\)|.*\b(_?time|Time)\b)"
             + @"|Guid\.(NewGuid|CreateVersion7)|Random\.Shared|new Random\(\)|RandomNumberGenerator"
-            + @"|new Thread\b|Thread\.Sleep|ThreadPool|Task\.(Run|Factory|WaitA(ll|ny))|Parallel\.|ContinueWith|CancelAsync\(\)|CreateWakeSignal"
+            + @"|new Thread\b|Thread\.Sleep|ThreadPool|Task\.(Run|Factory|WaitA(ll|ny))|Parallel\.|ContinueWith|CancelAsync\(\)"
+            + @"|CreateWakeSignal|NodeRuntime\.Machine|\.WaitAsync\([^(),]*,[^(),]*\)|(?<![rR]untime|signal)\.Wait\("
+            + @"|Read(Exactly|AtLeast)Async|(?<!(?i:deadline|until)\w*|\))\.CancelAfter\("
             + @"|ConfigureAwait|RunContinuationsAsynchronously|new TaskCompletionSource|GetAwaiter|\.Wait\(\)|WaitOne|Monitor\.Wait"
             + @"|(RandomAccess|File)\.\w+Async|FileOptions\.Asynchronous|\.Sync(File|Folder)\((?<!Runtime\.Sync\(.*|RuntimeOf\(.*)"
     )]

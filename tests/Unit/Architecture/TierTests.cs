@@ -9,7 +9,16 @@ public sealed class TierTests
     private const string ProcessesAndWaiting =
         @"\b(Process|Socket|TcpListener|Stopwatch)\b[.(]|Task\.Delay|Thread\.Sleep|DistDbProcess|Process(Cluster|Node)|Tests\.Mission";
 
-    private static readonly string[] _tiers = ["Unit", "Scenarios", "Simulator", "RaftSimulator", "Mission", "Full/Integration", "Full/System"];
+    private static readonly string[] _tiers =
+    [
+        "Unit",
+        "Scenarios",
+        "Simulator",
+        "RaftSimulator",
+        "Mission",
+        "Full/Integration",
+        "Full/System",
+    ];
 
     [Fact]
     public void Every_test_is_in_a_tier()
