@@ -101,6 +101,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
                 Databases,
                 () => Directory.Membership,
                 Position,
+                Log.LastIndex,
                 this,
                 (operation, caller) =>
                     Pending.SubmitAsync(new() { Operation = operation, Caller = caller }, time.DeadlineAfter(options.RequestTimeout)),

@@ -78,6 +78,34 @@ public sealed class VerificationTests
     }
 
     [Scenario]
+    public async Task What_a_node_has_reported_before_its_restart_does_not_confirm_its_files()
+    {
+        await using var cluster = await ScenarioCluster.StartAsync(_ => _verified);
+        await cluster.ElectAsync(0);
+        await InsertAsync(cluster, 0, "x", 10);
+        await WaitUntilAllAreEqualAsync(cluster);
+        var slow = cluster.Network.Drop(letter => letter is { From: 1, Message: ComparisonReply });
+        var earlierCount = cluster.Network.Delivered.Count;
+        var verification = VerifyAsync(cluster, 0);
+        await cluster.UntilAsync(
+            () => cluster.Network.Delivered.Skip(earlierCount).Any(l => l is { From: 2, Message: ComparisonReply { Stage: ComparisonStage.Done } }),
+            "node 2 has reported"
+        );
+
+        await cluster.CrashAsync(2);
+        cluster.Tamper(2, "CREATE TABLE other(a)");
+        var requests = cluster.Network.Drop(letter => letter.Message is VerificationRequest);
+        await cluster.StartAsync(2);
+        await Task.Delay(TimeSpan.FromSeconds(2), cluster.Time);
+        slow.Remove();
+        (await verification).Outcome.Should().Be(VerificationOutcome.Equal);
+        await Task.Delay(TimeSpan.FromSeconds(1), cluster.Time);
+        requests.Remove();
+
+        await cluster.UntilAsync(() => cluster.QuarantineFiles(2).Length > 0, "the bad file is found");
+    }
+
+    [Scenario]
     public async Task After_a_crash_of_all_nodes_nothing_waits_for_a_comparison()
     {
         await using var cluster = await ScenarioCluster.StartAsync(_ => _verified);

@@ -6,7 +6,8 @@ namespace DistDb.Tests.Simulator;
 /// Checks that nodes keep the promises of their Raft messages. A broken one rarely loses data in the same run, so the clients would need
 /// thousands of seeds to notice it. A node that has lost its log has a new id for it, and begins afresh.
 /// </summary>
-internal sealed class MessageChecker
+/// <param name="storedUpTo">Returns the last entry that a node has on disk; null if it is starting or stopping.</param>
+internal sealed class MessageChecker(Func<NodeId, LogIndex?> storedUpTo)
 {
     private readonly Dictionary<Term, NodeId> _leaders = [];
     private readonly Dictionary<(ulong LogId, Term Term), NodeId> _votes = [];
@@ -22,6 +23,8 @@ internal sealed class MessageChecker
                 return $"Nodes {_leaders[message.Term]} and {message.From} both lead term {message.Term}.";
             case RequestVoteResponse { Granted: true, LogId: var log } when !_votes.TryAdd((log, message.Term), message.To):
                 return _votes[(log, message.Term)] == message.To ? null : $"Node {message.From} has voted twice in term {message.Term}.";
+            case AppendEntriesAccepted { MatchIndex: var index } when index > storedUpTo(message.From):
+                return $"Node {message.From} confirms entry {index} before it has stored it.";
             case AppendEntriesAccepted { LogId: var log, MatchIndex: var index }:
                 _confirmed[(log, message.Term)] = LogIndex.Max(index, _confirmed.GetValueOrDefault((log, message.Term)));
                 return null;

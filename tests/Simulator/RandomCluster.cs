@@ -28,7 +28,7 @@ internal sealed class RandomCluster : SimulatedCluster
 
     public RandomCluster(SimulationSettings settings)
     {
-        (Settings, Network.Checker) = (settings, new());
+        (Settings, Network.Checker) = (settings, new(node => Machines[node.Value].Node?.LastLogIndex));
         while (Machines.Count < settings.VoterCount)
         {
             Add(SettingsFor(settings.VoterCount));

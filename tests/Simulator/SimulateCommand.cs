@@ -47,12 +47,27 @@ internal static class SimulateCommand
 
     private static string HashLine(SimulationResult result) => $"hash {result.Timeline.Hash:x16}";
 
-    /// <summary>Uses another process, because its hash codes for strings differ, and can change the order of a collection.</summary>
-    private static async Task<bool> RepeatsAsync(SimulationResult result)
+    /// <summary>
+    /// Runs a seed again in another process, because its hash codes for strings differ, and can change the order of a collection.
+    /// </summary>
+    /// <returns>Null if the run is the same; otherwise where two detailed runs differ.</returns>
+    private static async Task<string?> FindDifferenceAsync(SimulationResult result)
     {
-        ProcessStartInfo start = new(Environment.ProcessPath!, result.Options.Arguments) { RedirectStandardOutput = true };
-        using var process = Process.Start(start)!;
-        return (await process.StandardOutput.ReadToEndAsync()).Contains(HashLine(result), StringComparison.Ordinal);
+        if ((await RunElsewhereAsync(result.Options.Arguments)).Contains(HashLine(result)))
+        {
+            return null;
+        }
+
+        var here = await Simulation.RunAsync(result.Options with { IsDetailed = true });
+        var there = await RunElsewhereAsync($"{result.Options.Arguments} --details");
+        var (one, other) = string.Join('\n', here.Timeline.Lines).Split('\n').Zip(there).FirstOrDefault(lines => lines.First != lines.Second);
+        return one is null ? "The timelines do not show where." : $"The first lines that differ:\n{one}\n{other}";
+
+        static async Task<string[]> RunElsewhereAsync(string arguments)
+        {
+            using var process = Process.Start(new ProcessStartInfo(Environment.ProcessPath!, arguments) { RedirectStandardOutput = true })!;
+            return (await process.StandardOutput.ReadToEndAsync()).ReplaceLineEndings("\n").Split('\n');
+        }
     }
 
     private static async Task<int> RunManyAsync(SimulationOptions first, int count, bool stopsAtFailure)
@@ -68,11 +83,11 @@ internal static class SimulateCommand
                 failedCount++;
                 Console.WriteLine(result.DescribeFailure());
             }
-            else if (options.Seed % RepeatInterval == 0 && !await RepeatsAsync(result))
+            else if (options.Seed % RepeatInterval == 0 && await FindDifferenceAsync(result) is { } difference)
             {
                 failedCount++;
                 Console.WriteLine(
-                    $"Seed {options.Seed} has run differently the second time. Compare two outputs of: {options.Command} --details"
+                    $"Seed {options.Seed} has run differently the second time. {difference}"
                 );
             }
 

@@ -149,9 +149,10 @@ internal sealed class Simulation
 
         var excluded = fate == 1 ? voters[1] : null;
         await (excluded is null ? Task.CompletedTask : LoseFilesAsync(excluded));
-        if (Random.Next(2) == 0)
+        if (Random.Next(3) > 0)
         {
-            await _nemesis.HealAsync(voters);
+            // The others are connected when one of them breaks, but may not have compared their files yet.
+            await _nemesis.HealAsync(voters[Random.Pick(0, 1, 1)..]);
             await _cluster.PauseAsync(0.5);
         }
 

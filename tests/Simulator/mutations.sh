@@ -44,12 +44,9 @@ mutate waits-for-lost-log $repair 'IsConnectedWithItsLog(v) &&' 'transport.State
 mutate waits-for-silent-voter $repair ' && !IsSilent(v)' ''
 mutate waits-for-vote-of-receiver $repair 'canBeCompared &= database is null ||' 'canBeCompared &= true ||'
 
-# Broken rules of Raft, and of the code around its core.
+# Broken rules in the code around the Raft core. For those of votes and membership, see SabotageTests of its own simulator.
 loop=Replication/Consensus/RaftLoop.cs
 mutate messages-before-write $loop 'in ready.MessagesBeforeSync)' 'in ready.MessagesBeforeSync.Concat(ready.Messages))'
-mutate votes-before-write $loop 'in ready.MessagesBeforeSync)' \
-  'in ready.MessagesBeforeSync.Concat(ready.Messages.OfType<RequestVoteResponse>()))'
-mutate vote-forgotten Replication/Replica.cs 'Log.HardState,' 'Log.HardState with { VotedFor = null },'
 mutate foreign-tail-kept Storage/RaftStorage.cs 'keepsTail: index <= LastIndex && TermAt(index) == term' 'keepsTail: index <= LastIndex'
 mutate uncommitted-applied $loop 'PublishCommit(ready.CommitIndex);' 'PublishCommit(_storage.LastIndex);'
 mutate reads-unconfirmed $loop '_reads.Add(waiter);' 'if (_leadership.IsLeader) waiter.TrySetResult(CommitIndex); else _reads.Add(waiter);'

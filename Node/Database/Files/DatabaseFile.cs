@@ -111,7 +111,7 @@ internal static class DatabaseFile
         if (File.Exists(list))
         {
             // SQLite would apply the old files' write-ahead logs to the new files, so they must be deleted durably first.
-            var names = File.ReadAllText(list).Split('\n');
+            string[] names = [.. File.ReadAllText(list).Split('\n').Order(StringComparer.Ordinal)];
             Directory.CreateDirectory(folder);
             foreach (var file in Directory.GetFiles(folder).Where(f => !names.Contains(Path.GetFileName(f))))
             {
@@ -142,7 +142,7 @@ internal static class DatabaseFile
     public static void MoveFolderAside(string folder, string target)
     {
         Directory.CreateDirectory(folder);
-        MoveAll(Directory.GetFiles(folder), folder, target);
+        MoveAll(Directory.GetFiles(folder).Order(StringComparer.Ordinal), folder, target);
     }
 
     /// <summary>

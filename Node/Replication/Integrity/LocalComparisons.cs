@@ -13,6 +13,7 @@ namespace DistDb.Node.Replication.Integrity;
 /// </summary>
 /// <param name="databases">This node's databases.</param>
 /// <param name="position">How far they have applied the log.</param>
+/// <param name="startedAfter">The end of the log when this process started.</param>
 /// <param name="findObstacle">Returns why this node will not reach a comparison soon, as a clause, or null. It gets the database if there
 /// is only one.</param>
 /// <param name="send">Sends a message to a node, which may be this one.</param>
@@ -20,6 +21,7 @@ namespace DistDb.Node.Replication.Integrity;
 internal sealed class LocalComparisons(
     DatabaseSet databases,
     ReplicaPosition position,
+    LogIndex startedAfter,
     Func<string?, string?> findObstacle,
     Action<NodeId, PeerMessage> send,
     NodeRuntime runtime,
@@ -111,7 +113,8 @@ internal sealed class LocalComparisons(
             comparison?.UsedAtMs = runtime.Time.GetTickMs();
             if (comparison is { IsComplete: true })
             {
-                _firstRead ??= request.Index;
+                // The coordinator may have the report of an earlier process, whose files have been changed since.
+                _firstRead ??= request.Index > startedAfter ? request.Index : null;
                 comparison.Work ??= Start(() => Read(from, request.Index, comparison));
                 reply = comparison.Reply ?? new(request.Index, ComparisonStage.Reading);
             }

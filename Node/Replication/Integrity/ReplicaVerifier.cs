@@ -45,6 +45,7 @@ internal sealed class ReplicaVerifier : IDisposable
     /// <param name="databases">This node's databases.</param>
     /// <param name="members">Returns the members.</param>
     /// <param name="position">How far they have applied the log.</param>
+    /// <param name="startedAfter">The end of the log when this process started.</param>
     /// <param name="events">Receives the results.</param>
     /// <param name="submit">Appends a comparison to the log.</param>
     /// <param name="transport">Reaches the peers.</param>
@@ -57,6 +58,7 @@ internal sealed class ReplicaVerifier : IDisposable
         DatabaseSet databases,
         Func<Membership> members,
         ReplicaPosition position,
+        LogIndex startedAfter,
         IVerificationEvents events,
         Func<CompareOperation, Caller, Task<WriteResult>> submit,
         IPeerTransport transport,
@@ -76,7 +78,7 @@ internal sealed class ReplicaVerifier : IDisposable
         );
         (_runtime, _events) = (runtime, events);
         _schedule = new(self, options, _runtime.Time.GetTickMs(), _runtime.Time.GetUtcNow());
-        _local = new(databases, position, events.FindObstacle, Send, runtime, problem);
+        _local = new(databases, position, startedAfter, events.FindObstacle, Send, runtime, problem);
         _client = new(node => node == self || transport.StateOf(node).IsConnected, Send, runtime);
     }
 
