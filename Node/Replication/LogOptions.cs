@@ -7,9 +7,10 @@ namespace DistDb.Node.Replication;
 internal sealed record LogOptions
 {
     /// <summary>
-    /// Number of log entries to keep after the database has stored them, so that a peer that was down needs no snapshot. Default 10,000.
+    /// Number of log entries to keep after the database has stored them, so that a peer that was down needs no snapshot. Default
+    /// 100,000, which lasts for the reboot of a machine at 1,000 entries a second.
     /// </summary>
-    public int TailEntriesMax { get; init; } = 10_000;
+    public int TailEntriesMax { get; init; } = 100_000;
 
     /// <summary>Maximum bytes of these entries. Default 64 MiB.</summary>
     public long TailBytesMax { get; init; } = 64 << 20;
