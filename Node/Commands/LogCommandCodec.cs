@@ -70,6 +70,7 @@ internal static class LogCommandCodec
     private const byte OperationSetSchemaPolicy = 10;
     private const byte OperationSaveQuery = 11;
     private const byte OperationDeleteQuery = 12;
+    private const byte OperationLoadLostDatabase = 13;
     private const byte BatchHistory = 1;
     private const byte BatchRemembered = 2;
     private const byte FormPositional = 0;
@@ -388,7 +389,7 @@ internal static class LogCommandCodec
                 writer.WriteBool(drop.IfExists);
                 break;
             case LoadDatabaseOperation load:
-                writer.WriteByte(OperationLoadDatabase);
+                writer.WriteByte(load.IsOfLost ? OperationLoadLostDatabase : OperationLoadDatabase);
                 writer.WriteText(load.Name);
                 writer.WriteText(load.Staging);
                 writer.WriteSigned(load.ByteCount);
@@ -443,13 +444,16 @@ internal static class LogCommandCodec
             OperationCompare => new CompareOperation(reader.ReadTexts(), reader.ReadBool()),
             OperationCreateDatabase => new CreateDatabaseOperation(reader.ReadText(), reader.ReadBool(), reader.ReadBool()),
             OperationDropDatabase => new DropDatabaseOperation(reader.ReadText(), reader.ReadBool()),
-            OperationLoadDatabase => new LoadDatabaseOperation(
+            (OperationLoadDatabase or OperationLoadLostDatabase) and var form => new LoadDatabaseOperation(
                 reader.ReadText(),
                 reader.ReadText(),
                 reader.ReadSigned(),
                 reader.ReadBool(),
                 reader.ReadBool()
-            ),
+            )
+            {
+                IsOfLost = form == OperationLoadLostDatabase,
+            },
             OperationCreateToken => ReadToken(ref reader),
             OperationRevokeToken => new RevokeTokenOperation(reader.ReadText()),
             OperationRecordReads => ReadRecordedReads(ref reader),

@@ -59,6 +59,9 @@ internal sealed record DropDatabaseOperation(string Name, bool IfExists) : Opera
 /// <param name="ForeignKeys">Whether the database enforces foreign keys, if it is new.</param>
 internal sealed record LoadDatabaseOperation(string Name, string Staging, long ByteCount, bool Replaces, bool ForeignKeys) : Operation
 {
+    /// <summary>Whether the old file may be lost. Its idempotency keys and receipts are then discarded on all nodes.</summary>
+    public bool IsOfLost { get; init; }
+
     public override string Target => Name;
 }
 

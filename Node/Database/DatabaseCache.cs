@@ -219,6 +219,30 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         }
     }
 
+    /// <summary>Closes a database whose file is bad, and moves or deletes that. Running queries are repeated.</summary>
+    /// <param name="name">The database. Its file need not exist.</param>
+    /// <param name="quarantine">The folder for the file; null to delete it.</param>
+    /// <exception cref="IOException">A file cannot be moved.</exception>
+    public void Remove(string name, string? quarantine)
+    {
+        var database = BeginChange(name);
+        try
+        {
+            database?.CloseForReplacement();
+            using var renaming = _runtime.Enter(RenameLock);
+            if (quarantine is not null)
+            {
+                DatabaseFile.MoveTo(PathOf(name), quarantine);
+            }
+
+            DatabaseFile.Delete(PathOf(name));
+        }
+        finally
+        {
+            EndChange(name, null, null);
+        }
+    }
+
     /// <summary>
     /// Replaces a database's file, which may be closed, damaged or missing, and opens the new one. It is on disk when this returns; a crash
     /// leaves the old or the new content. An open entry of the database is discarded, and its read transactions end. Running queries are
@@ -227,7 +251,8 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     /// <param name="closedFile">The new file, without a write-ahead log. It is moved.</param>
     /// <exception cref="StorageFailedException">The new file cannot be opened.</exception>
     /// <exception cref="IOException">The storage failed: the node must stop.</exception>
-    public void Replace(string name, string closedFile)
+    /// <returns>A lease for its lane.</returns>
+    public DatabaseLease ReplaceAndLease(string name, string closedFile)
     {
         FileReplacement.Commit(PathOf(name), closedFile);
         var old = BeginChange(name);
@@ -241,7 +266,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
             }
 
             database = Open(name);
-            database.IsUsedByWriter = true;
+            return Lease(database, Purpose.Write);
         }
         finally
         {
@@ -359,6 +384,15 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
             {
                 var code = purpose == Purpose.Snapshot ? SqliteErrors.Interrupt : SqliteErrors.Corrupt;
                 throw new StorageFailedException($"The databases in {Folder} are closed, or were just moved aside.", code);
+            }
+
+            if (purpose != Purpose.Write && list.Missing.ContainsKey(name))
+            {
+                var code = purpose == Purpose.Snapshot ? SqliteErrors.Interrupt : SqliteErrors.Corrupt;
+                throw new StorageFailedException($"The database \"{name}\" is missing on this node.", code, "it waits for a copy")
+                {
+                    Path = PathOf(name),
+                };
             }
 
             if (Find(name) is { } open)

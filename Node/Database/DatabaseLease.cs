@@ -15,6 +15,8 @@ internal sealed class DatabaseLease : IDisposable
         _end = end;
     }
 
+    public string Name => _database.Name;
+
     public ReadPool Readers => _database.Readers;
 
     /// <summary>Only the database's lane may use it.</summary>

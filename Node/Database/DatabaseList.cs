@@ -15,6 +15,12 @@ internal sealed class DatabaseList
     private volatile ImmutableDictionary<string, long> _created = [];
     private volatile ImmutableSortedSet<string> _names = [];
     private volatile ImmutableHashSet<string> _withoutForeignKeys = [];
+    private ImmutableSortedDictionary<string, MissingFile> _missing = ImmutableSortedDictionary.Create<string, MissingFile>(
+        StringComparer.Ordinal
+    );
+
+    /// <summary>The databases of which this node has no file.</summary>
+    public ImmutableSortedDictionary<string, MissingFile> Missing => Volatile.Read(ref _missing);
 
     /// <summary>The names, sorted.</summary>
     public ImmutableSortedSet<string> Names => _names;
@@ -31,11 +37,18 @@ internal sealed class DatabaseList
     /// <inheritdoc cref="RegisteredDatabase.Created"/>
     public long? CreationOf(string name) => _created.TryGetValue(name, out var entry) ? entry : null;
 
-    /// <summary>The last entry that a file is known to include.</summary>
+    /// <summary>The last entry that a file is known to include, or that a missing one would.</summary>
     public long PositionOf(string name) => _positions.GetValueOrDefault(name);
 
     /// <summary>Notes the last entry that a file includes.</summary>
     public void SetPosition(string name, long index) => _positions[name] = index;
+
+    /// <summary>As <see cref="SetPosition"/>, but keeps a later entry, which a copy that is being installed has yet to reach.</summary>
+    public void Advance(string name, long index) => SetPosition(name, Math.Max(index, PositionOf(name)));
+
+    /// <summary>Notes why a database has no file; null if it has one.</summary>
+    public void SetMissing(string name, MissingFile? missing) =>
+        ImmutableInterlocked.Update(ref _missing, all => missing is null ? all.Remove(name) : all.SetItem(name, missing));
 
     /// <summary>Notes an entry that a file has on disk.</summary>
     public void SetSynced(string name, long index) => _synced[name] = index;
@@ -49,6 +62,7 @@ internal sealed class DatabaseList
     {
         _positions.Clear();
         _synced.Clear();
+        ImmutableInterlocked.Update(ref _missing, all => all.Clear());
         _created = databases.Where(d => !d.IsDropped).ToImmutableDictionary(d => d.Name, d => d.Created);
         _names = [.. databases.Where(d => !d.IsDropped).Select(d => d.Name)];
         _withoutForeignKeys = [.. databases.Where(d => !d.IsDropped && !d.ForeignKeys).Select(d => d.Name)];
@@ -74,6 +88,7 @@ internal sealed class DatabaseList
         _created = _created.Remove(name);
         _positions.TryRemove(name, out _);
         _synced.TryRemove(name, out _);
+        SetMissing(name, null);
         _withoutForeignKeys = _withoutForeignKeys.Remove(name);
     }
 }

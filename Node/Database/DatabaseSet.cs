@@ -40,6 +40,8 @@ internal sealed class DatabaseSet : IDisposable
         _loader = new(_databases, _list, _drafts);
         _sqlite = new(_databases, _list);
         ChangeNotifier = new(DiskAccount.RuntimeOf(folder));
+        Missing = new(_databases, _list, _snapshots, _drafts);
+        Missing.Lost += (name, _) => ChangeNotifier.Notify(name);
     }
 
     /// <summary>Raised after a change of the library, with the problems that it caused.</summary>
@@ -74,6 +76,9 @@ internal sealed class DatabaseSet : IDisposable
 
     /// <inheritdoc cref="DatabaseList.Files"/>
     public ImmutableSortedSet<string> Files => _list.Files;
+
+    /// <inheritdoc cref="MissingDatabases"/>
+    public MissingDatabases Missing { get; }
 
     /// <summary>The cluster's state.</summary>
     public ClusterState Cluster => _databases.Cluster.Cluster!;
@@ -145,9 +150,7 @@ internal sealed class DatabaseSet : IDisposable
     public long PositionOf(string name) => _list.PositionOf(name);
 
     /// <summary>The last entry that the files show to be committed. It is also known after they were closed, or failed to open.</summary>
-    /// <param name="copiedIndex">Databases up to this entry do not count, because they may be copies from a node with another log.</param>
-    public long FindLastIndex(long copiedIndex = 0) =>
-        Names.Select(PositionOf).Where(index => index > copiedIndex).Append(PositionOf(DatabaseName.Cluster)).Append(OpenedIndex).Max();
+    public long FindLastIndex() => Files.Select(PositionOf).Append(OpenedIndex).Max();
 
     /// <summary>The <see cref="Files"/> that were changed after an entry, sorted.</summary>
     public IEnumerable<string> FindChangedAfter(long index) => Files.Where(name => PositionOf(name) > index);
@@ -168,21 +171,27 @@ internal sealed class DatabaseSet : IDisposable
     internal string FingerprintAt(long index) => _sqlite.FingerprintAt(index);
 
     /// <summary>
-    /// Opens the cluster's file and <c>main</c>, and checks that all other databases exist. If one of the two is missing and the log is
-    /// complete, everything is created again from the log.
+    /// Opens the cluster's file and <c>main</c>, and checks that all other databases exist. If the log is complete, and the cluster's
+    /// file is missing, everything is created again from the log; also for <c>main</c>, unless it may be lacking.
     /// </summary>
     /// <param name="baseIndex">The log has all entries after this one.</param>
     /// <param name="mayRenewHistory">Whether a missing query history is created again, which makes it differ from other nodes'. Otherwise,
     /// a missing history is damage.</param>
+    /// <param name="mayLack">Whether a database whose file cannot be used becomes <see cref="Missing"/>. If not, it is an error.</param>
     /// <param name="findChanged">Returns the files that the log changes after an entry; null for all.</param>
     /// <returns>Whether the query history was missing and was created again. Entries that are still in the log will be added to
     /// it.</returns>
     /// <exception cref="StorageFailedException">A database is missing or cannot be opened.</exception>
-    public bool Open(long baseIndex, bool mayRenewHistory = false, Func<long, IReadOnlySet<string>?>? findChanged = null)
+    public bool Open(
+        long baseIndex,
+        bool mayRenewHistory = false,
+        Func<long, IReadOnlySet<string>?>? findChanged = null,
+        bool mayLack = false
+    )
     {
         Directory.CreateDirectory(Folder);
         FileReplacement.Recover(Folder);
-        if (baseIndex == 0 && !(File.Exists(ClusterPath) && File.Exists(_databases.PathOf(_mainName))))
+        if (baseIndex == 0 && !(File.Exists(ClusterPath) && (mayLack || File.Exists(_databases.PathOf(_mainName)))))
         {
             File.Delete(Path.Combine(Folder, CheckpointFile.Name));
             DatabaseFile.Delete(ClusterPath);
@@ -192,18 +201,20 @@ internal sealed class DatabaseSet : IDisposable
             throw DatabaseFile.Damaged(ClusterPath, "the file is missing");
         }
 
-        var survey = new DatabaseSurvey(_databases, _list, CheckpointFile.Read(Folder));
+        var survey = new DatabaseSurvey(_databases, _list, CheckpointFile.Read(Folder), OnDamage);
         OpenedIndex = survey.Index;
-        OpenFiles(() => survey.Run(baseIndex, mayRenewHistory, findChanged));
+        OpenFiles(() => survey.Run(baseIndex, mayRenewHistory, findChanged), mayLack);
         (OpenedIndex, _clusterOpenedAt) = (survey.Index, PositionOf(DatabaseName.Cluster));
         Interlocked.Exchange(ref _lastTimeMs, survey.TimeMs);
         return survey.IsHistoryRenewed;
+
+        void OnDamage(string name, StorageFailedException error) => Missing.SetAside(name, mayLack ? DescribeDamage(error) : throw error);
     }
 
     /// <summary>Begins a log entry.</summary>
     /// <param name="name">Its database, or <see cref="DatabaseName.Cluster"/>.</param>
     /// <param name="entry">The entry.</param>
-    /// <returns>Null if it was applied before the files were opened.</returns>
+    /// <returns>Null if it was applied before the files were opened, or is skipped because its database is missing.</returns>
     /// <inheritdoc cref="DatabaseWriter.Begin" path="/exception"/>
     public EntryTransaction? Begin(string name, EntryContext entry)
     {
@@ -216,7 +227,13 @@ internal sealed class DatabaseSet : IDisposable
                 );
         }
 
-        if (entry.Index <= PositionOf(name))
+        if (Missing.Skips(name))
+        {
+            Skip(name, entry);
+            return null;
+        }
+
+        if (entry.Index <= PositionOf(name) && !Missing.Contains(name))
         {
             return null;
         }
@@ -233,6 +250,20 @@ internal sealed class DatabaseSet : IDisposable
             {
                 lease.Dispose();
             }
+        }
+    }
+
+    /// <summary>
+    /// Notes that an operation which the cluster's file already has would have changed missing databases. Otherwise a snapshot could name
+    /// an earlier entry for one, and its receiver would keep a file from before a drop or restore.
+    /// </summary>
+    public void SkipOperation(Operation? operation, EntryScope scope, EntryContext entry)
+    {
+        var changed = operation is UseSqliteOperation ? Missing.All.Keys.Where(name => name != _historyName) : scope.Others;
+        foreach (var name in changed.Where(Missing.Contains))
+        {
+            Skip(name, entry);
+            _list.SetSynced(name, PositionOf(name));
         }
     }
 
@@ -367,6 +398,12 @@ internal sealed class DatabaseSet : IDisposable
             return;
         }
 
+        if (Missing.Skips(_historyName))
+        {
+            waiting.ToList().ForEach(skipped => Skip(_historyName, new(skipped.Index, skipped.Batch.TimeMs, 0)));
+            return;
+        }
+
         using var lease = _databases.LeaseForWriting(_historyName);
         while (waiting.TryDequeue(out var first))
         {
@@ -386,7 +423,7 @@ internal sealed class DatabaseSet : IDisposable
             lease.Writer.Begin(context);
             lease.Writer.History!.Add(group);
             lease.Writer.Commit();
-            _list.SetPosition(_historyName, context.Index);
+            _list.Advance(_historyName, context.Index);
             LimitWal(_historyName, lease.Writer);
         }
     }
@@ -445,7 +482,7 @@ internal sealed class DatabaseSet : IDisposable
         IsOpen && PositionOf(DatabaseName.Cluster) <= index ? _snapshots.Open(index, () => LastTimeMs, includes) : null;
 
     /// <summary>
-    /// Replaces all databases with those of a sealed folder. Waits for running queries, and blocks later ones until it is complete. After a
+    /// Replaces the databases with those of a sealed folder. Waits for running queries, and blocks later ones until it is complete. After a
     /// crash in between, <see cref="DatabaseFile.ReplaceFolder"/> completes it.
     /// </summary>
     /// <param name="index">The last entry that its files include.</param>
@@ -456,53 +493,77 @@ internal sealed class DatabaseSet : IDisposable
         RunWhileClosed(() =>
         {
             DatabaseFile.ReplaceFolder(Folder, newFolder);
-            Open(index);
+            Open(index, mayLack: true);
             opened?.Invoke();
             ChangeNotifier.NotifyAll();
         });
 
     /// <summary>
-    /// Closes all databases, and moves files to another folder. There is no content until <see cref="Replace"/> or <see cref="Open"/>.
-    /// Waits for running queries.
+    /// Prepares <see cref="Replace"/> with a folder that omits databases. Those that are current here are synced, and the others set aside.
     /// </summary>
-    /// <param name="target">The folder.</param>
-    /// <param name="name">The database to move; null for all.</param>
-    /// <exception cref="IOException">A file cannot be moved.</exception>
-    public void MoveAside(string target, string? name = null) =>
-        RunWhileClosed(() =>
+    /// <param name="omitted">The databases, with their last entries.</param>
+    public void KeepCurrent(IReadOnlyDictionary<string, long> omitted)
+    {
+        foreach (var (name, position) in omitted.Where(database => IsOpen && Names.Contains(database.Key)))
         {
-            if (name is null)
+            if (PositionOf(name) == position)
             {
-                DatabaseFile.MoveFolderAside(Folder, target);
+                DatabaseFile.FlushLog(PathOf(name));
             }
             else
             {
-                DatabaseFile.MoveTo(_databases.PathOf(name), target);
+                Missing.SetAside(name, $"The database {PathOf(name)} is outdated, and the snapshot's sender had no good copy of it.");
             }
+        }
+    }
 
+    /// <summary>Closes all files, and moves them to a folder. There is no content until <see cref="Replace"/>. Waits for queries.</summary>
+    /// <exception cref="IOException">A file cannot be moved.</exception>
+    public void MoveAside(string target) =>
+        RunWhileClosed(() =>
+        {
+            DatabaseFile.MoveFolderAside(Folder, target);
             ChangeNotifier.NotifyAll();
         });
+
+    /// <summary>Rolls back the open entry of the cluster's file, if there is one, after its operation has failed.</summary>
+    public void RollBackCluster() => _databases.Cluster.Rollback();
 
     /// <summary>Closes the files, and rolls back their open entries.</summary>
     public void Dispose() => Close();
 
     /// <summary>Opens the cluster's file and <c>main</c> with the library that they need. After an error, all files are closed.</summary>
     /// <param name="survey">Fills the list of databases; null if it is still valid.</param>
-    private void OpenFiles(Action? survey = null)
+    /// <param name="mayLack">Whether <c>main</c> may be set aside.</param>
+    private void OpenFiles(Action? survey = null, bool mayLack = false)
     {
         _sqlite.Select();
         _databases.OpenCluster();
         try
         {
             survey?.Invoke();
-            // Most applications use only main. Its lock keeps other programs out, and its problems show at the start.
-            _databases.LeaseForWriting(_mainName).Dispose();
+            if (!Missing.Contains(_mainName))
+            {
+                // Most applications use only main. Its lock keeps other programs out, and its problems show at the start.
+                _databases.LeaseForWriting(_mainName).Dispose();
+            }
+        }
+        catch (StorageFailedException e) when (mayLack && e.IsDamage && NameOf(e.Path) == _mainName)
+        {
+            Missing.SetAside(_mainName, DescribeDamage(e));
         }
         catch
         {
             Close();
             throw;
         }
+    }
+
+    private void Skip(string name, EntryContext entry)
+    {
+        NoteTime(entry);
+        _snapshots.Preserve(name, entry.Index, entry.TimeMs);
+        _list.Advance(name, entry.Index);
     }
 
     private void NoteTime(EntryContext entry)
@@ -537,7 +598,7 @@ internal sealed class DatabaseSet : IDisposable
     {
         _snapshots.Preserve(entry.Name, entry.Context.Index, entry.Context.TimeMs);
         entry.CommitFile();
-        _list.SetPosition(entry.Name, entry.Context.Index);
+        _list.Advance(entry.Name, entry.Context.Index);
     }
 
     /// <summary>
@@ -551,21 +612,33 @@ internal sealed class DatabaseSet : IDisposable
         _list.SetPosition(name, entry.Index);
     }
 
+    /// <summary>The result is missing if it would need a file that is: the staged one, or the old one with the internal tables.</summary>
     private void LoadFile(LoadDatabaseOperation load, EntryContext entry)
     {
-        var isNew = !Names.Contains(load.Name);
+        var (name, isNew) = (load.Name, !Names.Contains(load.Name));
         if (isNew)
         {
-            CreateFile(load.Name, load.ForeignKeys, entry);
+            CreateFile(name, load.ForeignKeys, entry);
         }
 
-        _snapshots.PreserveRemoved(load.Name, entry.Index, entry.TimeMs);
-        using var target = _databases.LeaseForWriting(load.Name);
-        if (isNew || target.AppliedIndex < entry.Index)
+        _snapshots.PreserveRemoved(name, entry.Index, entry.TimeMs);
+        using var target = Missing.Contains(name) ? null : _databases.LeaseForWriting(name);
+        if (!isNew && target?.AppliedIndex >= entry.Index)
         {
-            _loader.Load(target.Writer.Path, load, entry);
-            _list.SetPosition(load.Name, entry.Index);
+            return;
         }
+
+        if (Missing.Contains(load.Staging) || (target is null && !load.IsOfLost))
+        {
+            Missing.SetAside(name, $"The database {PathOf(name)} was restored while this node lacked a file that is needed for that.");
+        }
+        else
+        {
+            _loader.Load(load, entry);
+            Missing.Found(name);
+        }
+
+        _list.Advance(name, entry.Index);
     }
 
     private void DeleteFile(string name, EntryContext entry)

@@ -59,6 +59,13 @@ internal sealed class SqliteSelector(DatabaseCache databases, DatabaseList list)
         // The history has no expressions, and may lack earlier entries.
         foreach (var name in list.Names.Where(n => n != DatabaseName.HistoryQuery.Value))
         {
+            if (list.Missing.ContainsKey(name))
+            {
+                list.Advance(name, entry.Index);
+                list.SetSynced(name, entry.Index);
+                continue;
+            }
+
             Commit(name, writer => report.Add(name, writer.Recompute()));
         }
 

@@ -107,6 +107,7 @@ internal static class Quarantine
         Directory
             .EnumerateFiles(folder.Path, Path.GetFileName(folder.RaftLogPath) + "*")
             .Concat(Directory.EnumerateFiles(folder.Path, DatabaseQuarantine.MarkerName))
+            .Concat(Directory.EnumerateFiles(folder.Path, CopyRecords.FileName))
             .Concat(
                 FoldersWithin.SelectMany(f => Directory.EnumerateFiles(Path.Combine(folder.Path, f), "*", SearchOption.AllDirectories))
             );

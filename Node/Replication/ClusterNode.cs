@@ -130,7 +130,9 @@ internal sealed class ClusterNode : IHostedService, IDisposable
             health,
             replica.Repair,
             replica.Receiver,
+            replica.Requests,
             replica.Reports,
+            replica.Preference,
             _tokens,
             availability,
             replica.Disks,
@@ -310,6 +312,9 @@ internal sealed class ClusterNode : IHostedService, IDisposable
     /// <inheritdoc cref="RepairCoordinator.Repair"/>
     public RepairView? Repair => _replica.Repair.Repair;
 
+    /// <inheritdoc cref="CopyRecords.HasUnconfirmed"/>
+    public bool HasUnconfirmedCopies => _replica.Copies.HasUnconfirmed;
+
     /// <summary>The version of the SQLite that executes the log, such as <c>3.53.4</c>.</summary>
     public string SqliteVersion => _replica.Databases.Library.Version;
 
@@ -371,12 +376,17 @@ internal sealed class ClusterNode : IHostedService, IDisposable
     /// <param name="status">The response of <c>GET /status</c> as UTF-8 JSON; peers return it in <see cref="PeerView.Report"/>.</param>
     public void Report(ReadOnlyMemory<byte> status)
     {
-        var disk = _replica.Disks.Report(AppliedIndex);
+        // A node that needs a snapshot cannot take over, however good its files are.
+        var trouble = Math.Max(_replica.Health.Trouble, _replica.Requests.LacksEntries ? int.MaxValue - 1 : 0);
+        var report = new NodeReport(Now.ToUnixTimeMilliseconds(), trouble, status, _replica.Disks.Report(AppliedIndex))
+        {
+            Doubted = [.. _replica.Health.Files.Where(file => !file.Value.IsTrusted).Select(file => file.Key).Take(NodeReport.DoubtedMax)],
+        };
 
         // After it has lost its log, a node does not know its peers, which would keep showing its last report from before.
         foreach (var peer in IsMember ? Peers : Peers.Union(_transport.NonMembers))
         {
-            _transport.Send(peer, new NodeReport(Now.ToUnixTimeMilliseconds(), _replica.Health.Current.IsTrusted, status, disk));
+            _transport.Send(peer, report);
         }
     }
 
@@ -427,14 +437,21 @@ internal sealed class ClusterNode : IHostedService, IDisposable
             ? address
             : $"{new Uri(AddressOf(Id)).Scheme}://undiscovered-{node}.invalid";
 
-    /// <inheritdoc cref="ReplicaVerifier.VerifyAsync"/>
-    public async Task<VerifyAnswer> VerifyAsync(bool repairs, Caller caller, CancellationToken cancellationToken)
+    /// <inheritdoc cref="ReplicaVerifier.VerifyAsync(bool, Caller, CancellationToken)"/>
+    public Task<VerifyAnswer> VerifyAsync(bool repairs, Caller caller, CancellationToken cancellationToken) =>
+        VerifyAsync(() => _replica.Verifier.VerifyAsync(repairs, caller, cancellationToken));
+
+    /// <inheritdoc cref="RepairCoordinator.KeepAsync"/>
+    public Task<VerifyAnswer> KeepAsync(string database, Caller caller, CancellationToken cancellationToken) =>
+        VerifyAsync(() => _replica.Repair.KeepAsync(database, caller, cancellationToken));
+
+    private async Task<VerifyAnswer> VerifyAsync(Func<Task<VerifyAnswer>> verify)
     {
         try
         {
-            return _replica.Health.Current.CanServe
-                ? await _replica.Verifier.VerifyAsync(repairs, caller, cancellationToken)
-                : new VerifyAnswer.NotDone(_replica.Availability.Unavailable());
+            return _replica.Health.CanServe(DatabaseName.Cluster)
+                ? await verify()
+                : new VerifyAnswer.NotDone(_replica.Availability.Unavailable(DatabaseName.Cluster));
         }
         catch (OperationCanceledException) when (_replica.Availability.IsStopping)
         {

@@ -62,7 +62,7 @@ internal sealed partial class DatabaseTransfers(
         CancellationToken cancellationToken
     )
     {
-        if (availability.Refusal() is { } refusal)
+        if (availability.Refusal(name) is { } refusal)
         {
             return ([], refusal);
         }
@@ -82,7 +82,7 @@ internal sealed partial class DatabaseTransfers(
                 catch (DatabaseTamperedException)
                 {
                     // The next write finds the damage too, and starts the repair.
-                    return ([], availability.Unavailable());
+                    return ([], availability.Unavailable(name));
                 }
             },
             cancellationToken
@@ -110,7 +110,7 @@ internal sealed partial class DatabaseTransfers(
         CancellationToken cancellationToken
     )
     {
-        if (availability.Refusal() is { } refusal)
+        if (availability.Refusal(DatabaseName.Cluster) is { } refusal)
         {
             return new WriteResult.NotDone(refusal);
         }
@@ -184,7 +184,10 @@ internal sealed partial class DatabaseTransfers(
                 return new WriteResult.NotDone(failure);
             }
 
-            var load = new LoadDatabaseOperation(name, staging, length, replaces, foreignKeys);
+            var load = new LoadDatabaseOperation(name, staging, length, replaces, foreignKeys)
+            {
+                IsOfLost = replaces && databases.Missing.Contains(name),
+            };
             var result = await pending
                 .SubmitAsync(command with { Operation = load }, runtime.Time.DeadlineAfter(_loadLimit), abandoned: CancellationToken.None)
                 .WaitAsync(cancellationToken);

@@ -44,8 +44,8 @@ internal sealed class NodeAvailability(
 
     public CancellationToken Stopped => state.Stopping;
 
-    public Failure? Refusal() =>
-        !health.Current.CanServe ? Unavailable()
+    public Failure? Refusal(string? database) =>
+        !health.CanServe(database) ? Unavailable(database)
         : AwaitsRestore ? Restoring
         : IsMember ? null
         : new(
@@ -55,17 +55,15 @@ internal sealed class NodeAvailability(
                 : "This node is joining the cluster and does not have its data yet. Nothing was done; use another node, or try again later."
         );
 
-    public Failure Unavailable() =>
-        new(
-            FailureCode.Repairing,
-            health.Current is { Reason: null, Divergence: { } divergence }
-                ? $"This node and others disagree about log entry {divergence.Index}, and the voters have not decided "
-                    + "yet. Nothing was done; use "
-                    + "another node, or try again in a moment."
-                : "This node's copy of the data is being replaced with a copy from another node. Nothing was done; "
-                    + "use another node, or try "
-                    + "again in a moment."
-        );
+    public Failure Unavailable(string? database)
+    {
+        var name = health.FindFailing(database, file => file.CanServe) ?? database ?? DatabaseName.Cluster;
+        var data = name == DatabaseName.Cluster ? "the data" : $"the database \"{name}\"";
+        var cause = health.Of(name) is { Reason: null, Divergence: { } divergence }
+            ? $"This node and others disagree about log entry {divergence.Index} of {data}, and the voters have not decided yet."
+            : $"This node's copy of {data} is being replaced with a copy from another node.";
+        return new(FailureCode.Repairing, $"{cause} Nothing was done; use another node, or try again in a moment.");
+    }
 
     public string DescribeQuorum()
     {

@@ -1,3 +1,4 @@
+using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Disk;
 using DistDb.Node.Raft;
@@ -18,7 +19,9 @@ internal sealed partial class NodeReadiness(
     HealthMonitor health,
     RepairCoordinator repair,
     SnapshotReceiver receiver,
+    CopyRequests requests,
     PeerReports reports,
+    LeaderPreference preference,
     TokenDirectory tokens,
     NodeAvailability availability,
     DiskMonitor disks,
@@ -43,7 +46,14 @@ internal sealed partial class NodeReadiness(
 
     /// <summary>Whether this node can serve writes and strong reads.</summary>
     public bool IsReady =>
-        IsUpToDate && !availability.AwaitsRestore && health.Current.IsTrusted && !IsLeaderDoubted && !disks.Room.IsStalled;
+        IsUpToDate && !availability.AwaitsRestore && !IsInDoubt && !IsLeaderDoubted && !raft.LacksMajority && !disks.Room.IsStalled;
+
+    /// <summary>
+    /// Whether clients should use another node because of this one's files. Not if the others are as badly off and some database works: a
+    /// load balancer would then take all databases away because of one.
+    /// </summary>
+    private bool IsInDoubt =>
+        preference.HasMoreTrouble || !health.IsTrusted(DatabaseName.Cluster) || (health.Trouble > 0 && !databases.Names.Any(IsUsable));
 
     /// <summary>Whether another node leads and does not execute writes.</summary>
     private bool IsLeaderDoubted => raft.Leadership.Leader is { } leader && reports.IsDoubted(leader);
@@ -53,15 +63,18 @@ internal sealed partial class NodeReadiness(
         raft.Leadership.Leader is not null
         && writes.Applied.ClusterId != Guid.Empty
         && writes.Scheduler.Lag < LagMax
+        && !requests.LacksEntries
         && availability.IsMember
         && tokens.HasCaughtUp
-        && health.Current.CanServe;
+        && health.CanServe(DatabaseName.Cluster);
 
     /// <summary>Why this node is not ready in one aspect, as a sentence; null if that aspect is fine.</summary>
     public string? ProblemWith(ReadinessAspect aspect) =>
         aspect switch
         {
             ReadinessAspect.Leader when raft.Leadership.Leader is null => $"The leader is unknown: {availability.DescribeQuorum()}",
+            ReadinessAspect.Leader when raft.LacksMajority =>
+                "This node leads, but cannot commit: too many voters are down, or need a snapshot to catch up.",
             ReadinessAspect.Leader when IsLeaderDoubted =>
                 $"The leader, node {raft.Leadership.Leader}, accepts no writes, because its data is in doubt; see its status.",
             ReadinessAspect.Membership or ReadinessAspect.Progress when writes.Repair is not null && receiver.Progress is null => null,
@@ -72,14 +85,13 @@ internal sealed partial class NodeReadiness(
                 $"This node waits for room on its disk, which has {DiskRoom.Format(room.FreeBytes)} free.",
             ReadinessAspect.Progress when receiver.Progress is { } s =>
                 $"This node is receiving a snapshot: {s.Arrived >> 20} of {s.Total >> 20} MiB.",
+            ReadinessAspect.Progress when requests.LacksEntries => "This node has missed entries, and needs a snapshot to catch up.",
             ReadinessAspect.Progress when writes.Scheduler.Lag >= LagMax =>
                 $"This node has applied entry {position.Applied} of {raft.CommitIndex}.",
             ReadinessAspect.Progress when !tokens.HasCaughtUp => "This node has not caught up with the cluster since its start.",
-            ReadinessAspect.Content when repair.Repair is { } task => $"{task.Reason} {task.Step}",
-            ReadinessAspect.Content when health.Current.IsDisputed =>
-                "Another node observed a different result of a log entry, and no majority has confirmed this node's.",
-            ReadinessAspect.Content when !health.Current.IsTrusted =>
-                "This node's data differs from the majority's. Run distdb verify --repair.",
+            ReadinessAspect.Content when IsInDoubt => repair.Repair is { } task
+                ? $"{task.Reason} {task.Step}"
+                : "This node's data differs from the majority's. Run distdb verify --repair.",
             ReadinessAspect.Content when availability.AwaitsRestore =>
                 $"This node waits for the cluster's data (--restore-from); see the log of node {writes.Applied.Rules.Master}.",
             _ => null,
@@ -92,6 +104,8 @@ internal sealed partial class NodeReadiness(
         ReportReadiness();
         ReportFaults();
     }
+
+    private bool IsUsable(string database) => database != DatabaseName.HistoryQuery.Value && health.IsTrusted(database);
 
     /// <summary>Logs when this node becomes ready, and when it has not been ready for a moment. Short elections are not logged.</summary>
     private void ReportReadiness()

@@ -50,12 +50,12 @@ internal sealed class OfflineService : IOfflineHost, IDisposable
     /// <inheritdoc cref="TentativeCopies"/>
     public TentativeCopies Copies { get; }
 
-    bool IOfflineHost.HasLeader => _replica.Raft.Leadership.Leader is not null;
+    bool IOfflineHost.HasLeader => _replica.Raft is { Leadership.Leader: not null, LacksMajority: false };
 
     bool IOfflineHost.IsUpToDate => _isUpToDate;
 
     /// <summary>Why this node serves no clients, or null.</summary>
-    public Failure? Refusal => _replica.Availability.Refusal();
+    public Failure? Refusal => _replica.Availability.Refusal(DatabaseName.Cluster);
 
     public string IdOf(string database) => $"{_replica.Writes.Applied.ClusterId:N}/{_replica.Databases.CreationOf(database) ?? 0}";
 
@@ -67,7 +67,7 @@ internal sealed class OfflineService : IOfflineHost, IDisposable
         _isUpToDate = isUpToDate;
         Writer.Sweep();
         _submitter.Sweep();
-        Copies.Sweep(Writer.IsCutOff, _replica.Health.Current.CanServe && !_replica.Disks.Room.IsStalled);
+        Copies.Sweep(Writer.IsCutOff, database => _replica.Health.CanServe(database) && !_replica.Disks.Room.IsStalled);
     }
 
     public void Dispose() => Copies.Dispose();

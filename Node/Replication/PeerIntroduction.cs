@@ -37,7 +37,7 @@ internal sealed class PeerIntroduction(
             SqliteLibraries = [.. libraries.Select(l => l.Fingerprint)],
             Extensions = databases.Extensions.Fingerprint,
             Version = BuildVersion.Current,
-            IsTrusted = health.Current.IsTrusted,
+            IsTrusted = health.IsTrusted(null),
             Incarnation = incarnation,
             ClockMs = time.GetUtcNow().ToUnixTimeMilliseconds(),
         };

@@ -23,7 +23,7 @@ internal sealed partial class PeerMessageRouter(
     MembershipManager manager,
     ReplicaVerifier verifier,
     DivergenceResolver resolver,
-    RepairCoordinator repair,
+    CopyRequests requests,
     PeerReports reports,
     EntryClock clock,
     TimeProvider time,
@@ -53,7 +53,7 @@ internal sealed partial class PeerMessageRouter(
                 pending.Duplicate(remembered.Id, remembered.Term, remembered.Index, remembered.Results);
                 break;
             case SnapshotRequest request:
-                _ = repair.OfferSnapshotAsync(from, request).LogFailureAsync(logger, "Offering a snapshot");
+                _ = sender.OfferAsync(from, request).LogFailureAsync(logger, "Offering a snapshot");
                 break;
             case SnapshotChunkRequest request:
                 _ = sender.SendChunkAsync(from, request).LogFailureAsync(logger, "Sending a snapshot");
@@ -61,12 +61,7 @@ internal sealed partial class PeerMessageRouter(
             case SnapshotOffer offer:
                 // An offer from a later term may contain entries that the leader of this node's term never had. The next offer is accepted
                 // once this node knows that term.
-                var task = writes.Repair;
-                if (
-                    offer.CreatedIn <= storage.HardState.Term
-                    && (task is null || offer.Index >= task.MinIndex)
-                    && (offer.Database is null || offer.Database == task?.Database)
-                )
+                if (offer.CreatedIn <= storage.HardState.Term && requests.Accepts(offer))
                 {
                     receiver.OnOffer(from, offer);
                 }

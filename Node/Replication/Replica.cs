@@ -61,22 +61,17 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
             Directory = new(Id, cluster, transport, Log.Membership ?? cluster.InitialMembership);
             SnapshotInstallation.Recover(folder, Log);
             Databases = new(folder.DatabasesPath, databaseOptions with { Library = options.SqliteLibraries[0] });
+            Databases.Missing.NextQuarantine = () => DatabaseQuarantine.NextFolder(folder, time.GetUtcNow());
+            Copies = new(folder, Log.LogId, runtime);
             var replacement = new DatabaseStartup(folder, Databases, Log, Directory, time, logger).Open();
-            Health = new(new(), runtime);
-            if (replacement is not null)
-            {
-                Health.Update(h => h.MustBeReplaced(replacement.Reason, replacement.Since));
-            }
+            Health = new(runtime);
 
             // Consensus
-            var core = CreateCore(
-                cluster,
-                new(replacement is null ? Databases.FindLastIndex(DatabaseQuarantine.FindCopied(folder).Value) : 0)
-            );
+            var core = CreateCore(cluster, new(replacement is null ? Databases.FindLastIndex() : 0));
             Reports = new(transport, time);
             Disks = new(Id, Files.Disk, Directory, Reports, time, logger);
-            var preference = new LeaderPreference(Id, Health, Files.Disk, Directory, Reports);
-            Raft = new(core, Log, transport, options, preference, this);
+            Preference = new(Id, Health, Files.Disk, Directory, Reports);
+            Raft = new(core, Log, transport, options, Preference, this);
             var applied = new AppliedState(Databases);
             applied.ClusterIdChanged += Raft.SetClusterId;
             Availability = new(Id, State, cluster, Log, Directory, transport, Health, Raft, options.StartsFromBackup, () =>
@@ -102,6 +97,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
                 () => Directory.Membership,
                 Position,
                 Log.LastIndex,
+                Copies,
                 this,
                 (operation, caller) =>
                     Pending.SubmitAsync(new() { Operation = operation, Caller = caller }, time.DeadlineAfter(options.RequestTimeout)),
@@ -111,27 +107,41 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
                 logger
             );
             Damage = new(Id, Databases, Verifier, Directory, transport, Reports, time);
-            var replayed = new LocalReplayResults(Position);
+            var replayed = new LocalReplayResults(Position, Health, Copies);
             var resolver = new DivergenceResolver(Id, replayed, () => Directory.Membership, () => Directory.Peers, transport.Send, Health);
             Archiver = options.Log.Archive is { } archive ? new(Id, archive, Log, Databases, Position, replayed, runtime, logger) : null;
+            var keptLogBytes = LogOptions.KeptTails * Files.Disk.Scale(options.Log.TailBytesMax);
             _sender = new(
                 folder.SnapshotPath,
                 Databases,
                 Position,
                 PinAsync,
+                name => Repair!.OriginOfCopy(name),
+                (name, reason) => Writes!.Scheduler.Repair(new(reason, name)),
                 Log.TermAt,
                 () => Raft.Leadership.Term,
                 transport.Send,
                 LogSnapshotProblem,
-                LogOptions.KeptTails * Files.Disk.Scale(options.Log.TailBytesMax),
+                keptLogBytes,
                 runtime,
                 instruments
             );
             _sender.Clear();
+            Receiver = new(
+                folder.SnapshotPath,
+                transport.Send,
+                peer => transport.PartsOf(peer).Snapshots,
+                peer => transport.StateOf(peer).IsConnected,
+                snapshot => Writes!.Scheduler.Install(snapshot),
+                LogSnapshotProblem,
+                runtime,
+                instruments
+            );
+            Requests = new(Databases, Position, Health, Directory, Reports, Receiver, keptLogBytes, time, logger);
 
             // Writes
             var clock = new EntryClock(Id, Directory, transport, time);
-            var retention = new LogRetention(_sender, Archiver, Log);
+            var retention = new LogRetention(_sender, Requests, Archiver, Log);
             Writes = new(
                 Databases,
                 folder,
@@ -141,6 +151,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
                 Position,
                 applied,
                 replayed,
+                Copies,
                 Health,
                 Directory,
                 clock,
@@ -168,39 +179,25 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
             );
 
             // Repair
-            Receiver = new(
-                folder.SnapshotPath,
-                transport.Send,
-                peer => transport.PartsOf(peer).Snapshots,
-                Writes.Scheduler.Install,
-                LogSnapshotProblem,
-                runtime,
-                instruments
-            );
             Repair = new(
                 Id,
-                options.Maintenance,
-                options.TransferTimeout,
+                options,
                 Databases,
+                Position,
                 Health,
+                Copies,
                 Directory,
-                transport,
                 Raft,
                 Writes,
-                Receiver,
+                Requests,
                 _sender,
                 Verifier,
                 resolver,
-                preference,
-                Log,
+                Preference,
                 instruments,
-                runtime,
                 logger
             );
-            if (replacement is not null)
-            {
-                Repair.OnStartedWithout(replacement);
-            }
+            Repair.OnStarted(replacement);
 
             // Members and messages
             var manager = new MembershipManager(
@@ -243,7 +240,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
                 manager,
                 Verifier,
                 resolver,
-                Repair,
+                Requests,
                 Reports,
                 clock,
                 time,
@@ -295,7 +292,11 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
 
     public HealthMonitor Health { get; }
 
+    public CopyRecords Copies { get; }
+
     public PeerReports Reports { get; }
+
+    public LeaderPreference Preference { get; }
 
     public DiskMonitor Disks { get; }
 
@@ -327,6 +328,8 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
 
     public SnapshotReceiver Receiver { get; }
 
+    public CopyRequests Requests { get; }
+
     public RepairCoordinator Repair { get; }
 
     public MemberChanges Members { get; }
@@ -347,6 +350,8 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
         Files.Sweep(Log, Raft);
         Receiver.Sweep();
         _sender.Sweep();
+        Requests.Sweep();
+        Copies.Sweep();
         Repair.Sweep(isUpToDate);
     }
 
@@ -387,7 +392,11 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
 
     void IRaftEvents.MessageRefused(Refusal refusal) => LogRefused(refusal.Peer, refusal.Reason);
 
-    void IRaftEvents.SnapshotWanted(NodeId leader, LogIndex minIndex) => Repair.OnSnapshotWanted(leader, minIndex);
+    void IRaftEvents.SnapshotWanted(NodeId leader, LogIndex minIndex)
+    {
+        Writes.Scheduler.LacksEntries();
+        Requests.OnLacksEntries(leader, minIndex);
+    }
 
     void IWriteEvents.Diverged(Divergence divergence) => Repair.OnDiffered(divergence);
 
@@ -395,18 +404,22 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
 
     void IWriteEvents.ComparisonCommitted(LogIndex index, CompareOperation operation) => Verifier.Begin(index, operation);
 
-    void IWriteEvents.ReplacementBegins(string reason) => Repair.OnRepairBegins(reason);
+    void IWriteEvents.ReplacementBegins(RepairRequest request) => Repair.OnRepairBegins(request);
 
     void IWriteEvents.MovedAside(RepairTask task) => Repair.OnMovedAside(task);
 
+    void IWriteEvents.SnapshotDamaged(ReceivedSnapshot snapshot, string reason) =>
+        LogSnapshotProblem($"The copy of \"{snapshot.Database}\" cannot be used, and another one is requested. {reason}");
+
     void IWriteEvents.SnapshotDone(ReceivedSnapshot snapshot, bool isInstalled)
     {
-        Receiver.Finished();
         if (isInstalled)
         {
             LogSnapshotInstalled(snapshot.Index);
-            Repair.OnContentReplaced(isOfAll: snapshot.Database is null);
+            Repair.OnInstalled(snapshot);
         }
+
+        Requests.Done(snapshot, isInstalled);
     }
 
     void IWriteEvents.TransactionAnswered(TransactionReply reply) => LeaderCalls.Answered(reply);

@@ -58,7 +58,7 @@ internal sealed partial class SqliteUpgrade(
             newest == databases.Library
             || !raft.Leadership.IsLeader
             || !isReady
-            || !health.Current.IsTrusted
+            || !health.IsTrusted(null)
             || !_change.IsCompleted
             || runtime.Time.GetTickMs() - _triedAtMs < TriedAgainMs
             || !directory.Membership.Members.All(m => m.Id == self || HasSqlite(m.Id, newest))

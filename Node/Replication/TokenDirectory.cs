@@ -56,7 +56,7 @@ internal sealed partial class TokenDirectory(
     /// <param name="operation">A <see cref="CreateTokenOperation"/> or a <see cref="RevokeTokenOperation"/>.</param>
     /// <param name="cancellationToken">Cancels the wait, not the operation.</param>
     public async Task<WriteResult> ChangeAsync(Operation operation, Caller caller, CancellationToken cancellationToken) =>
-        availability.Refusal() is { } refusal
+        availability.Refusal(DatabaseName.Cluster) is { } refusal
             ? new WriteResult.NotDone(refusal)
             : await writer.SubmitAsync(operation, caller, cancellationToken);
 
@@ -74,7 +74,7 @@ internal sealed partial class TokenDirectory(
             !_hasCaughtUp
             && availability.IsMember
             && raft.Leadership.Leader is not null
-            && health.Current.CanServe
+            && health.CanServe(DatabaseName.Cluster)
             && _catchUp is null or { IsCompleted: true }
         )
         {
@@ -86,7 +86,9 @@ internal sealed partial class TokenDirectory(
     {
         // The tokens must not wait for a long write.
         _hasTokens = _hasTokens || await ReachAsync(DatabaseName.Cluster);
-        _hasCaughtUp = _hasTokens && await ReachAsync(lane: null);
+
+        // A lane that waits for the voters' decision must not keep the node from serving the other databases.
+        _hasCaughtUp = _hasTokens && (health.Files.Values.Any(file => file.Divergence is not null) || await ReachAsync(lane: null));
 
         async Task<bool> ReachAsync(string? lane) =>
             await barrier.CatchUpAsync(lane, time.DeadlineAfter(requestTimeout), CancellationToken.None) is null;
@@ -99,7 +101,7 @@ internal sealed partial class TokenDirectory(
             cluster.InitialTokenHash is not { } hash
             || Current is not { All.Count: 0 }
             || raft.Leadership.Leader is null
-            || !health.Current.CanServe
+            || !health.CanServe(DatabaseName.Cluster)
             || _initialToken is { IsCompleted: false }
         )
         {

@@ -47,7 +47,7 @@ internal sealed record PeerIdentity
 
     /// <summary>
     /// Whether nothing is known to be wrong with its data. Later changes are reported by
-    /// <see cref="NodeReport.IsTrusted"/>.
+    /// <see cref="NodeReport.Trouble"/>.
     /// </summary>
     public bool IsTrusted { get; init; }
 

@@ -75,10 +75,17 @@ internal sealed record WriteDuplicate(WriteId Id, Term Term, LogIndex Index, IRe
 
 /// <summary>A node's periodic status report to its peers. Also shows that the node is alive.</summary>
 /// <param name="ClockMs">Its clock, in milliseconds since 1970.</param>
-/// <param name="IsTrusted">Whether nothing is known to be wrong with its data, so that it may execute writes.</param>
+/// <param name="Trouble">How badly it is suited to lead; 0 if it has no doubt about any of its files.</param>
 /// <param name="Status">Its response of <c>GET /status</c> as UTF-8 JSON.</param>
 /// <param name="Disk">The room on its disk.</param>
-internal sealed record NodeReport(long ClockMs, bool IsTrusted, ReadOnlyMemory<byte> Status, DiskReport Disk) : PeerMessage;
+internal sealed record NodeReport(long ClockMs, int Trouble, ReadOnlyMemory<byte> Status, DiskReport Disk) : PeerMessage
+{
+    /// <summary>A report names at most this many files.</summary>
+    public const int DoubtedMax = 1000;
+
+    /// <summary>The databases that it lacks or doubts.</summary>
+    public IReadOnlyList<string> Doubted { get; init; } = [];
+}
 
 /// <summary>A node's <see cref="DiskRoom"/> after it had applied an entry.</summary>
 internal readonly record struct DiskReport(long FreeBytes, long ReserveBytes, bool IsStalled, LogIndex Applied)
@@ -90,7 +97,11 @@ internal readonly record struct DiskReport(long FreeBytes, long ReserveBytes, bo
 /// <summary>Requests a snapshot.</summary>
 /// <param name="MinIndex">The last entry that it must include.</param>
 /// <param name="Database">The only database that the sender needs; null for all.</param>
-internal sealed record SnapshotRequest(LogIndex MinIndex, string? Database = null) : PeerMessage;
+internal sealed record SnapshotRequest(LogIndex MinIndex, string? Database = null) : PeerMessage
+{
+    /// <summary>The sender has applied the log up to this entry, so it needs only the databases that have changed since.</summary>
+    public LogIndex After { get; init; }
+}
 
 /// <summary>Offers a snapshot, which can be fetched for a limited time.</summary>
 /// <param name="Id">Its id on the sender.</param>
@@ -111,6 +122,11 @@ internal sealed record SnapshotOffer(
     /// <summary>The only database in it; null if it has all.</summary>
     public string? Database { get; init; }
 
+    /// <summary>
+    /// The databases that a snapshot of all lacks, because they have not changed or the sender has no good copy; with their last entries.
+    /// </summary>
+    public IReadOnlyDictionary<string, long> Omitted { get; init; } = new Dictionary<string, long>();
+
     /// <summary>The total size of all parts, in bytes.</summary>
     public long ByteCount => Parts.Sum(p => p.ByteCount);
 
@@ -123,7 +139,9 @@ internal sealed record SnapshotOffer(
 
 /// <summary>A database in a snapshot.</summary>
 /// <param name="ByteCount">The size of its file, in bytes.</param>
-internal readonly record struct SnapshotPart(string Name, long ByteCount);
+/// <param name="Origin">The log id of the node whose faults it may have; 0 if a comparison has confirmed the file.</param>
+/// <param name="Position">The last entry that has changed it.</param>
+internal readonly record struct SnapshotPart(string Name, long ByteCount, ulong Origin = 0, long Position = 0);
 
 /// <summary>
 /// Requests a part of a snapshot, starting at an offset. The receiver limits the number of pending requests, and so controls the transfer
@@ -147,7 +165,9 @@ internal sealed record SnapshotChunk(ulong Id, long Offset, ReadOnlyMemory<byte>
 /// <param name="Effect">0 if the effect was the one that the leader recorded; otherwise a digest of the actual effect.</param>
 /// <param name="IsQuestion">Whether the sender does not know yet which effect is right and needs the votes of all nodes. Repeated until it
 /// does.</param>
-internal sealed record ReplayVote(LogIndex Index, ulong Effect, bool IsQuestion) : PeerMessage;
+/// <param name="Database">The file of the entry.</param>
+/// <param name="Origin">The log id of the node whose faults the sender's file may have, which is usually its own.</param>
+internal sealed record ReplayVote(LogIndex Index, ulong Effect, bool IsQuestion, string Database, ulong Origin) : PeerMessage;
 
 /// <summary>Requests a membership change from the leader. Repeated until the change is in the log or rejected.</summary>
 /// <param name="Number">The sender's id for the request, returned in a rejection.</param>

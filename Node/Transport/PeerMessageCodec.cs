@@ -95,17 +95,19 @@ internal static class PeerMessageCodec
             case NodeReport m:
                 writer.WriteByte(23);
                 writer.WriteSigned(m.ClockMs);
-                writer.WriteBool(m.IsTrusted);
+                writer.WriteSigned(m.Trouble);
                 writer.WriteBytes(m.Status.Span);
                 writer.WriteSigned(m.Disk.FreeBytes);
                 writer.WriteSigned(m.Disk.ReserveBytes);
                 writer.WriteBool(m.Disk.IsStalled);
                 writer.WriteSigned(m.Disk.Applied.Value);
+                writer.WriteTexts(m.Doubted);
                 break;
             case SnapshotRequest m:
                 writer.WriteByte(24);
                 writer.WriteSigned(m.MinIndex.Value);
                 writer.WriteOptionalText(m.Database);
+                writer.WriteSigned(m.After.Value);
                 break;
             case SnapshotOffer m:
                 writer.WriteByte(25);
@@ -118,10 +120,19 @@ internal static class PeerMessageCodec
                 {
                     writer.WriteText(part.Name);
                     writer.WriteSigned(part.ByteCount);
+                    writer.WriteFixed64(part.Origin);
+                    writer.WriteSigned(part.Position);
                 }
 
                 writer.WriteBytes(m.Sha256.Span);
                 writer.WriteOptionalText(m.Database);
+                writer.WriteUnsigned((ulong)m.Omitted.Count);
+                foreach (var (name, position) in m.Omitted)
+                {
+                    writer.WriteText(name);
+                    writer.WriteSigned(position);
+                }
+
                 break;
             case SnapshotChunkRequest m:
                 writer.WriteByte(26);
@@ -171,7 +182,6 @@ internal static class PeerMessageCodec
             case VerificationRequest m:
                 writer.WriteByte(36);
                 writer.WriteSigned(m.After.Value);
-                writer.WriteBool(m.IsUrgent);
                 break;
             case VerificationNotice m:
                 writer.WriteByte(37);
@@ -182,6 +192,8 @@ internal static class PeerMessageCodec
                 writer.WriteSigned(m.Index.Value);
                 writer.WriteFixed64(m.Effect);
                 writer.WriteBool(m.IsQuestion);
+                writer.WriteText(m.Database);
+                writer.WriteFixed64(m.Origin);
                 break;
             case MembershipRequest m:
                 writer.WriteByte(40);
@@ -527,12 +539,15 @@ internal static class PeerMessageCodec
             case 23:
                 return new NodeReport(
                     reader.ReadSigned(),
-                    reader.ReadBool(),
+                    reader.ReadInt32(),
                     reader.ReadBytes(),
                     new(reader.ReadSigned(), reader.ReadSigned(), reader.ReadBool(), ReadIndex(ref reader))
-                );
+                )
+                {
+                    Doubted = reader.ReadTexts(),
+                };
             case 24:
-                return new SnapshotRequest(ReadIndex(ref reader), reader.ReadOptionalText());
+                return new SnapshotRequest(ReadIndex(ref reader), reader.ReadOptionalText()) { After = ReadIndex(ref reader) };
             case 25:
                 return new SnapshotOffer(
                     reader.ReadFixed64(),
@@ -544,6 +559,7 @@ internal static class PeerMessageCodec
                 )
                 {
                     Database = reader.ReadOptionalText(),
+                    Omitted = ReadOmitted(ref reader),
                 };
             case 26:
                 return new SnapshotChunkRequest(reader.ReadFixed64(), reader.ReadSigned());
@@ -569,11 +585,17 @@ internal static class PeerMessageCodec
             case 33:
                 return new DetailReply(reader.ReadSigned(), reader.ReadBytes());
             case 34:
-                return new ReplayVote(ReadIndex(ref reader), reader.ReadFixed64(), reader.ReadBool());
+                return new ReplayVote(
+                    ReadIndex(ref reader),
+                    reader.ReadFixed64(),
+                    reader.ReadBool(),
+                    reader.ReadText(),
+                    reader.ReadFixed64()
+                );
             case 35:
                 return new ComparisonEnd(ReadIndex(ref reader));
             case 36:
-                return new VerificationRequest(ReadIndex(ref reader), reader.ReadBool());
+                return new VerificationRequest(ReadIndex(ref reader));
             case 37:
                 return new VerificationNotice(reader.ReadBytes());
             case 40:
@@ -772,12 +794,23 @@ internal static class PeerMessageCodec
     /// <summary>More than SQLite's largest file (281 TB), but small enough that the sum of thousands of parts fits into 64 bits.</summary>
     private const long PartBytesMax = 1L << 49;
 
+    private static SortedDictionary<string, long> ReadOmitted(ref WireReader reader)
+    {
+        SortedDictionary<string, long> omitted = new(StringComparer.Ordinal);
+        for (var count = reader.ReadCount(); count > 0; count--)
+        {
+            omitted[reader.ReadText()] = ReadIndex(ref reader).Value;
+        }
+
+        return omitted;
+    }
+
     private static SnapshotPart[] ReadParts(ref WireReader reader)
     {
         var parts = new SnapshotPart[reader.ReadCount()];
         for (var i = 0; i < parts.Length; i++)
         {
-            parts[i] = new(reader.ReadText(), reader.ReadSigned());
+            parts[i] = new(reader.ReadText(), reader.ReadSigned(), reader.ReadFixed64(), reader.ReadSigned());
             if (parts[i].ByteCount is < 0 or > PartBytesMax)
             {
                 throw new InvalidDataException($"Invalid snapshot part size of {parts[i].ByteCount} bytes.");

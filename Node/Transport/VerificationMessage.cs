@@ -7,8 +7,7 @@ internal abstract record VerificationMessage : PeerMessage;
 
 /// <summary>Asks the leader for a verification of all databases. Repeated until its result arrives.</summary>
 /// <param name="After">The verification must begin after this entry.</param>
-/// <param name="IsUrgent">Whether another node waits for it.</param>
-internal sealed record VerificationRequest(LogIndex After, bool IsUrgent) : VerificationMessage;
+internal sealed record VerificationRequest(LogIndex After) : VerificationMessage;
 
 /// <summary>The result of a verification, or of a single database, from the coordinator to all members.</summary>
 internal sealed record VerificationNotice(ReadOnlyMemory<byte> Result) : VerificationMessage;

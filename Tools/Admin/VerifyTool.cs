@@ -20,6 +20,12 @@ internal static class VerifyTool
         {
             Description = "Repair nodes that differ from the majority or have damaged files, with data from another node",
         };
+        var keep = new Option<int?>("--keep")
+        {
+            Description = "Make this node's content of --database the right one. Nodes with other content move theirs to quarantine",
+            HelpName = "node",
+        };
+        var database = new Option<string?>("--database") { Description = "The database for --keep", HelpName = "name" };
         var connection = new ConnectionOptions();
         var command = new Command(
             "verify",
@@ -31,11 +37,21 @@ internal static class VerifyTool
             Examples:
               distdb verify
               distdb verify --repair
+              distdb verify --keep 1 --database shop
             """
         )
         {
             repair,
+            keep,
+            database,
         };
+        command.Validators.Add(result =>
+        {
+            if (result.GetResult(keep) is null != result.GetResult(database) is null)
+            {
+                result.AddError("--keep and --database need each other, as in --keep 1 --database shop.");
+            }
+        });
         connection.AddTo(command);
         command.SetTool(
             async (parsed, cancellation) =>
@@ -44,18 +60,32 @@ internal static class VerifyTool
                 using var cluster = await ClusterConnection.OpenAsync(settings, cancellation, atLeast: _timeout);
                 using var observer = settings.Connect();
                 var output = parsed.InvocationConfiguration.Output;
-                var request = new VerifyRequest { Repair = parsed.GetValue(repair) };
-                var answer = await cluster.SendAsync(VerifyAsync, cancellation);
+                var request = new VerifyRequest { Repair = parsed.GetValue(repair), Keep = parsed.GetValue(database) };
+
+                // That request must not go to another node if the chosen one fails.
+                var answer = parsed.GetValue(keep) is { } id
+                    ? await VerifyAsync(await FindNodeAsync(cluster, id, cancellation))
+                    : await cluster.SendAsync(VerifyAsync, cancellation);
+                var isKept = answer.Nodes.Any(n => n.Id == parsed.GetValue(keep) && n.Health == "healthy");
                 if (settings.Json)
                 {
                     await output.WriteLineAsync(ToolJson.Write(answer, ApiJsonContext.Default.VerificationStatus));
                 }
                 else
                 {
-                    Show(ToolConsole.Create(output), answer);
+                    Show(
+                        ToolConsole.Create(output),
+                        answer,
+                        isKept
+                            ? $"Node {parsed.GetValue(keep)} keeps its data. The other nodes copy it if they are up; "
+                                + "for the rest, repeat this command."
+                            : Verdict(answer)
+                    );
                 }
 
-                return answer.Outcome == "equal" && answer.Nodes.All(n => n.Health == "healthy") ? ExitCode.Success : ExitCode.Failure;
+                return isKept || (answer.Outcome == "equal" && answer.Nodes.All(n => n.Health == "healthy"))
+                    ? ExitCode.Success
+                    : ExitCode.Failure;
 
                 async Task<VerificationStatus> VerifyAsync(Uri node)
                 {
@@ -86,7 +116,15 @@ internal static class VerifyTool
         return command;
     }
 
-    private static void Show(IAnsiConsole console, VerificationStatus answer)
+    private static async Task<Uri> FindNodeAsync(ClusterConnection cluster, int id, CancellationToken cancellation) =>
+        (await cluster.SendAsync(node => cluster.Client.GetMembersAsync(node, cancellation), cancellation)).Members.FirstOrDefault(member =>
+            member.Id == id
+        )
+            is { } found
+            ? new(found.Address)
+            : throw new ToolException($"The cluster has no node {id}. Nothing was done; see distdb status.", ExitCode.Failure);
+
+    private static void Show(IAnsiConsole console, VerificationStatus answer, string verdict)
     {
         foreach (var database in answer.Databases)
         {
@@ -105,7 +143,7 @@ internal static class VerifyTool
             console.Line($"node {node.Id}: {node.Health}{((node.Damage ?? node.Problem) is { } why ? $" ({why})" : "")}", new(Color.Red));
         }
 
-        console.Line(Verdict(answer));
+        console.Line(verdict);
     }
 
     private static string Verdict(VerificationStatus answer)
@@ -122,7 +160,7 @@ internal static class VerifyTool
                 $"No differences were found up to entry {answer.Index}, but not all nodes could be compared. Verify again when they can.",
             "differs" => $"The replicas differ at entry {answer.Index}. {next}",
             _ => $"The replicas differ at entry {answer.Index}, and there is no majority, so nothing was changed. "
-                + "Check the files, and then choose the node whose data to keep.",
+                + "Check the files, and then choose the node whose data to keep with --keep and --database.",
         };
     }
 }

@@ -50,7 +50,7 @@ public sealed class DivergenceTests
     [ScenarioTheory]
     [InlineData(0)]
     [InlineData(2)]
-    public async Task A_node_under_repair_gets_its_copy_and_decides_about_another_database(int bad)
+    public async Task A_node_that_waits_for_a_copy_decides_about_another_database(int bad)
     {
         await using var cluster = await StartWithRowsAsync();
         var create = new WriteCommand { Operation = new CreateDatabaseOperation("other", IfNotExists: false) };
@@ -64,7 +64,7 @@ public sealed class DivergenceTests
             await WriteOtherAsync("UPDATE t SET a = 2");
             await cluster.UntilAsync(() => cluster[1].Repair?.QuarantineFolder is not null, "node 1 needs a copy");
             (await WriteAsync(cluster, 0, Bump)).Should().BeOfType<WriteResult.Done>();
-            await cluster.UntilAsync(() => cluster[2].Repair is not null && !cluster[0].IsReady, "nodes 0 and 2 disagree");
+            await cluster.UntilAsync(() => cluster[bad].Repair?.QuarantineFolder is not null, "node 1 has cast the deciding vote");
         }
 
         await WaitUntilHealedAsync(cluster, bad);
@@ -138,7 +138,9 @@ public sealed class DivergenceTests
         await WaitUntilHealedAsync(cluster, 2);
         Untouched(cluster, 0, 1);
         cluster[0].Role.Should().Be(Role.Leader);
-        await Wait.ForAsync(() => cluster.Messages.Should().NotContain(m => m.Contains("is undecided; strong reads and writes wait")));
+        await Wait.ForAsync(() =>
+            cluster.Messages.Should().NotContain(m => m.Contains("is undecided; strong reads and writes of its database wait"))
+        );
         await InsertAsync(cluster, "after", 3);
         await cluster.CheckAsync();
     }
@@ -155,7 +157,7 @@ public sealed class DivergenceTests
         await cluster.UntilAsync(
             () =>
                 cluster.Messages.Count(m =>
-                    m.Contains("is undecided; strong reads and writes wait") && m.Contains("node 1 has not reported")
+                    m.Contains("is undecided; strong reads and writes of its database wait") && m.Contains("node 1 has not reported")
                 ) >= 2,
             "both say that they are undecided"
         );
@@ -166,7 +168,7 @@ public sealed class DivergenceTests
             .Contain("2 of 3 voters")
             .And.Contain("Nothing was changed")
             .And.Contain("node 1 has not reported")
-            .And.Contain("--rebuild");
+            .And.Contain("--keep NODE --database main");
         repair.QuarantineFolder.Should().BeNull();
         (await cluster[2].QueryAsync("main", ScenarioCluster.Sql("SELECT 1"), false, default, default))
             .Should()
@@ -232,7 +234,7 @@ public sealed class DivergenceTests
         (await WriteAsync(cluster, 0, Bump)).Should().BeOfType<WriteResult.Done>();
         await cluster.UntilAsync(() => cluster[2].Repair is not null && cluster[3].Repair is not null, "two differ, two do not");
         await cluster.UntilAsync(
-            () => cluster.Messages.Any(m => m.Contains("is undecided; strong reads and writes wait")),
+            () => cluster.Messages.Any(m => m.Contains("is undecided; strong reads and writes of its database wait")),
             "that does not decide it"
         );
         await cluster.StartAsync(4);

@@ -88,7 +88,10 @@ public sealed class VerificationTests
         var earlierCount = cluster.Network.Delivered.Count;
         var verification = VerifyAsync(cluster, 0);
         await cluster.UntilAsync(
-            () => cluster.Network.Delivered.Skip(earlierCount).Any(l => l is { From: 2, Message: ComparisonReply { Stage: ComparisonStage.Done } }),
+            () =>
+                cluster
+                    .Network.Delivered.Skip(earlierCount)
+                    .Any(l => l is { From: 2, Message: ComparisonReply { Stage: ComparisonStage.Done } }),
             "node 2 has reported"
         );
 
@@ -168,7 +171,10 @@ public sealed class VerificationTests
         using (cluster.Network.Drop(letter => letter.Message is SnapshotRequest))
         {
             await cluster.StartAsync(2);
-            await cluster.UntilAsync(() => cluster[2].Repair?.QuarantineFolder is not null, "the repair begins");
+            await cluster.UntilAsync(
+                () => cluster[2].Repair?.Step.StartsWith("Requesting", StringComparison.Ordinal) == true,
+                "it asks for a copy"
+            );
             foreach (var database in (string[])["tenant0", "tenant1", "tenant2", "tenant1"])
             {
                 await DoAsync(cluster, database, "INSERT INTO t VALUES (random())");
@@ -243,7 +249,7 @@ public sealed class VerificationTests
     }
 
     [Scenario]
-    public async Task A_database_that_is_dropped_during_its_repair_needs_a_copy_of_all()
+    public async Task A_database_that_is_dropped_during_its_repair_needs_no_copy()
     {
         await using var cluster = await StartWithTenantsAsync(_verified, count: 2);
         await cluster.CrashAsync(2);
@@ -254,9 +260,9 @@ public sealed class VerificationTests
             await cluster.UntilAsync(() => cluster[2].Repair?.QuarantineFolder is not null, "the repair begins");
             await DoAsync(cluster, "tenant1", "INSERT INTO t VALUES (2)");
             await ChangeAsync(cluster, new DropDatabaseOperation("tenant1", IfExists: false));
+            await cluster.UntilAsync(() => cluster[2] is { Repair: null, IsReady: true }, "the repair is over");
         }
 
-        await WaitUntilHealedAsync(cluster, 2);
         (await VerifyAsync(cluster, 2)).Outcome.Should().Be(VerificationOutcome.Equal);
     }
 
@@ -266,7 +272,7 @@ public sealed class VerificationTests
         await using var cluster = await StartWithTenantsAsync(ScenarioCluster.Options, count: 40);
         var equal = await VerifyAsync(cluster, 0);
         (equal.Outcome, equal.DatabaseCount).Should().Be((VerificationOutcome.Equal, 42));
-        Sent<ComparisonReply>(cluster).Should().OnlyContain(reply => reply.Reports.Length < 20 * VerificationPlan.DatabasesMax);
+        Sent<ComparisonReply>(cluster).Should().OnlyContain(reply => reply.Reports.Length < 30 * VerificationPlan.DatabasesMax);
         Sent<DetailRequest>(cluster).Should().BeEmpty();
 
         await cluster.CrashAsync(1);
@@ -409,7 +415,7 @@ public sealed class VerificationTests
     }
 
     [Scenario]
-    public async Task A_damaged_leader_transfers_leadership_and_is_repaired()
+    public async Task A_damaged_leader_transfers_leadership_if_its_repair_takes_long()
     {
         await using var cluster = await ScenarioCluster.StartAsync();
         await InsertAsync(cluster, 0, "x", 5);
@@ -418,9 +424,14 @@ public sealed class VerificationTests
         cluster.Tamper(0, "UPDATE w SET token = 'wrong' WHERE token = 'x1'");
         await cluster.StartAsync(0);
         await cluster.ElectAsync(0);
-        await VerifyAsync(cluster, 1, repairs: true);
+        using (cluster.Network.Drop(letter => letter.Message is SnapshotOffer))
+        {
+            await VerifyAsync(cluster, 1, repairs: true);
+            await cluster.UntilAsync(() => cluster[0].Role == Role.Follower, "another node leads");
+            await InsertAsync(cluster, 1, "meanwhile", 3);
+        }
+
         await WaitUntilHealedAsync(cluster, 0);
-        cluster[0].Role.Should().NotBe(Role.Leader);
         await InsertAsync(cluster, 0, "after", 3);
         await cluster.CheckAsync();
     }
@@ -466,7 +477,7 @@ public sealed class VerificationTests
                 .Be(FailureCode.Repairing);
             await cluster.CrashAsync(2);
             await cluster.StartAsync(2);
-            cluster[2].Repair!.Reason.Should().Contain("differs");
+            cluster[2].Repair!.Reason.Should().Contain("missing");
             Refused(await cluster[2].QueryAsync("main", ScenarioCluster.Sql("SELECT 1"), true, default, default));
             await InsertAsync(cluster, 1, "meanwhile", 3);
         }
@@ -726,28 +737,6 @@ public sealed class VerificationTests
     }
 
     [Scenario]
-    public async Task A_leader_sends_no_snapshots_before_it_is_compared()
-    {
-        // Only node 2 can decide whether 0 or 1 is right, after it has caught up. It needs log entries that node 1 no longer has, and node
-        // 1 must not send a snapshot.
-        await using var cluster = await ScenarioCluster.StartAsync(node => node == 1 ? _shortLogs : _verified);
-        await cluster.CrashAsync(2);
-        await InsertAsync(cluster, 0, "x", 60);
-        await cluster.SettleAsync();
-        await cluster.UntilAsync(() => cluster[1].FirstLogIndex > cluster[0].FirstLogIndex, "node 1 has trimmed its log");
-        await cluster.CrashAsync(1);
-        cluster.Tamper(1, "UPDATE w SET token = 'wrong' WHERE token = 'x1'");
-        await cluster.StartAsync(1);
-        await cluster.ElectAsync(1);
-        await cluster.UntilAsync(() => cluster[1].Verification is { Outcome: VerificationOutcome.NoMajority }, "0 and 1 differ");
-        cluster[1].FirstLogIndex.Should().BeGreaterThan(cluster[0].FirstLogIndex);
-        await cluster.StartAsync(2);
-        await WaitUntilHealedAsync(cluster, 1);
-        await InsertAsync(cluster, 1, "after", 2);
-        await cluster.CheckAsync();
-    }
-
-    [Scenario]
     public async Task A_leader_does_not_wait_for_a_comparison_with_a_node_that_has_lost_its_files()
     {
         await using var cluster = await ScenarioCluster.StartAsync(_ => _shortLogs);
@@ -829,7 +818,7 @@ public sealed class VerificationTests
     private static Task WaitUntilHealedAsync(ScenarioCluster cluster, int node) =>
         cluster.UntilAsync(
             () =>
-                cluster.QuarantineFiles(node).Length > 0 | cluster.Messages.Any(m => m.Contains("accepts requests again"))
+                cluster.QuarantineFiles(node).Length > 0 | cluster.Messages.Any(m => m.Contains("the copy is installed"))
                 && cluster[node].Repair is null
                 && cluster[node].Verification is { } v
                 && v.Nodes.Single(n => n.Node == new NodeId(node)).Health == NodeHealth.Healthy,

@@ -82,7 +82,12 @@ internal static class ClusterEndpoints
         var request = await JsonBody
             .ReadAsync(context, ApiJsonContext.Default.VerifyRequest, """{"repair": true}""", ifEmpty: new())
             .ConfigureAwait(false);
-        return await node.VerifyAsync(request.Repair, ClientAccess.Of(context).Caller, context.RequestAborted).ConfigureAwait(false) switch
+        var (caller, aborted) = (ClientAccess.Of(context).Caller, context.RequestAborted);
+        var running =
+            request.Keep is null ? node.VerifyAsync(request.Repair, caller, aborted)
+            : DatabaseName.TryParse(request.Keep, out var name) ? node.KeepAsync(name.Value, caller, aborted)
+            : throw new RequestRejectedException(FailureCode.BadRequest, "\"keep\" must be the name of a database. Nothing was done.");
+        return await running.ConfigureAwait(false) switch
         {
             VerifyAnswer.Done { Result: var found } => Results.Json(
                 VerificationStatus.Of(found),

@@ -66,9 +66,12 @@ internal static class ClusterDiagnosis
             Check(
                 "data",
                 nodes,
-                n => n.Verification is { Outcome: "differs" or "no_majority" } ? "found differences between the replicas" : null,
+                DescribeData,
                 "No differences between the replicas are known.",
-                "Run distdb verify --repair."
+                nodes.Any(n => n.Repair is not null)
+                    ? "Wait if a copy is on its way. Otherwise start the nodes that are down; choose a node's data with "
+                        + "distdb verify --keep; or restore or drop a database that no node has."
+                    : "Run distdb verify --repair. Without a majority, choose a node's data with distdb verify --keep."
             ),
         ];
 
@@ -263,6 +266,20 @@ internal static class ClusterDiagnosis
                 _ => $" The same applies to nodes {string.Join(", ", ids.Skip(1))}.",
             };
     }
+
+    private static string? DescribeData(NodeStatus node) =>
+        node switch
+        {
+            { Repair: { Databases: var names } repair } => $"cannot use {NameDatabases(names)}. {repair.Step}".TrimEnd('.', ' '),
+            { Verification.Outcome: "differs" or "no_majority" } => "found differences between the replicas",
+            _ => null,
+        };
+
+    private static string NameDatabases(IReadOnlyList<string> names) =>
+        names.Count == 0
+            ? "any database"
+            : string.Join(", ", names.Take(NamedDatabasesMax).Select(name => $"\"{name}\""))
+                + (names.Count > NamedDatabasesMax ? " and others" : "");
 
     private static string Text(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);
 }

@@ -72,7 +72,7 @@ internal sealed class NodeGauges
             [new(1, new("node", Picture.Id), new KeyValuePair<string, object?>("cluster", Picture.ClusterId?.ToString() ?? ""))]
         );
         Gauge("distdb.ready", "Whether this node is ready: 1 or 0.", () => Bit(Picture.Ready));
-        Gauge("distdb.repairing", "Whether this node is out of service because its data is being repaired or checked: 1 or 0.", () =>
+        Gauge("distdb.repairing", "Whether a database on this node is being repaired or checked: 1 or 0.", () =>
             Bit(Picture.Repair is not null)
         );
         _meter.CreateObservableGauge("distdb.uptime", () => Picture.UptimeS, "s", "Time since the node started.");

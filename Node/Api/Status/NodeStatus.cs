@@ -119,7 +119,10 @@ internal sealed record NodeStatus
                         DatabaseCount = 0,
                         Databases = [.. v.Databases.Where(d => access.MayUse(d.Name))],
                     },
-                Repair = Repair is { } r ? r with { Reason = "The node's data is being replaced.", QuarantineFolder = null } : null,
+                Repair =
+                    Repair is { } r && (r.Databases.Count == 0 || r.Databases.Any(access.MayUse))
+                        ? new("The node's data is being replaced or checked.", r.Since, "", null, [.. r.Databases.Where(access.MayUse)])
+                        : null,
             };
 }
 

@@ -9,6 +9,10 @@ internal sealed record VerifyRequest
 {
     /// <summary>Whether nodes that differ from the majority, or have damaged files, replace their content.</summary>
     public bool Repair { get; init; }
+
+    /// <summary>A database whose content on this node is right. Only that one is compared, and other content is replaced.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string? Keep { get; init; }
 }
 
 /// <summary>The result of a verification: the response of <c>POST /cluster/verify</c>, and part of <c>GET /status</c>.</summary>
@@ -78,7 +82,14 @@ internal sealed record DatabaseDifferenceStatus(string Name, IReadOnlyList<Table
 /// <param name="Keys">The first differing rows, such as <c>id = 7</c>.</param>
 internal sealed record TableDifferenceStatus(string Table, IReadOnlyList<int> Nodes, IReadOnlyList<string> Keys, string Detail);
 
-/// <summary>The replacement of a node's content.</summary>
+/// <summary>The replacement of a node's files, or the pending decision about them.</summary>
 /// <param name="Since">When it began, in UTC.</param>
 /// <param name="QuarantineFolder">The folder of the damaged files; null while they have not been moved.</param>
-internal sealed record RepairStatus(string Reason, DateTimeOffset Since, string Step, string? QuarantineFolder);
+/// <param name="Databases">The first 100 databases that are affected; empty if all are. The other members describe the first.</param>
+internal sealed record RepairStatus(
+    string Reason,
+    DateTimeOffset Since,
+    string Step,
+    string? QuarantineFolder,
+    IReadOnlyList<string> Databases
+);

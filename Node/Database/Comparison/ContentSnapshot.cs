@@ -37,6 +37,7 @@ internal sealed class ContentSnapshot(
     private HashSet<string>? _decided = [];
     private readonly List<string> _names = [];
     private readonly HashSet<string> _withoutForeignKeys = [];
+    private readonly Dictionary<string, long> _positions = [];
     private long _timeMs;
     private readonly Dictionary<string, OpenDatabase> _open = [];
 
@@ -116,6 +117,31 @@ internal sealed class ContentSnapshot(
         }
 
         database?.Dispose();
+    }
+
+    /// <summary>The last entry that has changed one of the databases. Valid after <see cref="Complete"/>.</summary>
+    public long PositionOf(string name) => _positions[name];
+
+    /// <summary>Removes databases from a complete snapshot.</summary>
+    /// <param name="isOmitted">Gets each name, and the last entry that has changed that database.</param>
+    /// <returns>The removed ones, with those entries.</returns>
+    public SortedDictionary<string, long> Omit(Func<string, long, bool> isOmitted)
+    {
+        SortedDictionary<string, long> omitted = new(StringComparer.Ordinal);
+        using (_runtime.Enter(_lock))
+        {
+            foreach (var name in _names.Where(name => isOmitted(name, _positions[name])))
+            {
+                omitted[name] = _positions[name];
+                _unopened.Remove(name);
+                _failures.Remove(name);
+                Release(name);
+            }
+
+            _names.RemoveAll(omitted.ContainsKey);
+        }
+
+        return omitted;
     }
 
     /// <summary>Copies and releases all databases.</summary>
@@ -220,6 +246,7 @@ internal sealed class ContentSnapshot(
         if (includes(name) && _decided?.Add(name) == true && list.HasFile(name))
         {
             _names.Add(name);
+            _positions[name] = list.PositionOf(name);
             _unopened.Add(name);
             if (!list.HasForeignKeys(name))
             {

@@ -90,14 +90,16 @@ internal static class DatabaseFile
     /// </summary>
     /// <param name="folder">The folder.</param>
     /// <param name="index">The last entry that its databases include.</param>
+    /// <param name="positions">The last entries of the databases. Those that the folder lacks keep their files in the other one.</param>
     /// <exception cref="IOException">They cannot be written.</exception>
-    public static void SealFolder(string folder, long index)
+    public static void SealFolder(string folder, long index, IReadOnlyDictionary<string, long> positions)
     {
-        new CheckpointFile(index, TimeMs: 0, new Dictionary<string, long>()).Write(folder);
-        DurableFile.Write(
-            Path.Combine(folder, ListName),
-            string.Join('\n', Directory.GetFiles(folder, PathIn("", "*")).Select(Path.GetFileName).Append(CheckpointFile.Name))
-        );
+        new CheckpointFile(index, TimeMs: 0, positions).Write(folder);
+        var kept = positions
+            .Keys.Where(name => !File.Exists(PathIn(folder, name)))
+            .SelectMany(name => (string[])[name + Extension, name + Extension + "-wal"]);
+        var files = Directory.GetFiles(folder, PathIn("", "*")).Select(Path.GetFileName);
+        DurableFile.Write(Path.Combine(folder, ListName), string.Join('\n', files.Concat(kept).Append(CheckpointFile.Name)));
     }
 
     /// <summary>
@@ -111,7 +113,7 @@ internal static class DatabaseFile
         if (File.Exists(list))
         {
             // SQLite would apply the old files' write-ahead logs to the new files, so they must be deleted durably first.
-            string[] names = [.. File.ReadAllText(list).Split('\n').Order(StringComparer.Ordinal)];
+            SortedSet<string> names = new(File.ReadAllText(list).Split('\n'), StringComparer.Ordinal);
             Directory.CreateDirectory(folder);
             foreach (var file in Directory.GetFiles(folder).Where(f => !names.Contains(Path.GetFileName(f))))
             {
@@ -193,8 +195,10 @@ internal static class DatabaseFile
     /// Copies the cluster's internal tables, as of the last commit, from a database to a draft without them. The change feed stays empty,
     /// because it describes the old content. The draft is not synced.
     /// </summary>
+    /// <param name="source">The database; null to create the tables empty.</param>
+    /// <param name="path">The draft.</param>
     /// <exception cref="StorageFailedException">Reading or writing failed.</exception>
-    internal static void CopyInternals(string source, string path)
+    internal static void CopyInternals(string? source, string path)
     {
         try
         {
@@ -203,6 +207,11 @@ internal static class DatabaseFile
             foreach (var sql in InternalSchema.Create)
             {
                 PlainSqlite.Run(connection, sql);
+            }
+
+            if (source is null)
+            {
+                return;
             }
 
             PlainSqlite.Attach(connection, source, "source");
@@ -222,7 +231,10 @@ internal static class DatabaseFile
                     + "unchanged; check the free disk space, then start the node again.",
                 e.SqliteExtendedErrorCode,
                 e.Message
-            );
+            )
+            {
+                Path = source,
+            };
         }
     }
 

@@ -6,7 +6,13 @@ namespace DistDb.Node.Database.Files;
 /// Finds out, when a folder is opened, which databases exist and which entries they have. It reads only the files that may have changed
 /// since the last checkpoint; <see cref="DatabaseCache"/> checks the others when they are first used.
 /// </summary>
-internal sealed class DatabaseSurvey(DatabaseCache databases, DatabaseList list, CheckpointFile checkpoint)
+/// <param name="onDamage">Called with a database whose file is missing, too old or damaged; it may throw the error.</param>
+internal sealed class DatabaseSurvey(
+    DatabaseCache databases,
+    DatabaseList list,
+    CheckpointFile checkpoint,
+    Action<string, StorageFailedException> onDamage
+)
 {
     private static readonly string _mainName = DatabaseName.Main.Value;
     private static readonly string _historyName = DatabaseName.HistoryQuery.Value;
@@ -54,14 +60,24 @@ internal sealed class DatabaseSurvey(DatabaseCache databases, DatabaseList list,
         }
 
         var changed = Index < baseIndex ? null : findChanged?.Invoke(Index);
-        foreach (var name in list.Names.Where(name => databases.Find(name) is null))
+        foreach (var name in list.Names.Where(name => databases.Find(name) is null && !list.Missing.ContainsKey(name)))
         {
             var isUnchanged = checkpoint.Positions.TryGetValue(name, out var synced) && changed?.Contains(name) == false;
-            Note(name, isUnchanged && name != _mainName && name != _historyName ? (synced, 0) : databases.ReadPosition(name));
+            try
+            {
+                Note(name, isUnchanged && name != _mainName && name != _historyName ? (synced, 0) : databases.ReadPosition(name));
+            }
+            catch (StorageFailedException e) when (e.IsDamage)
+            {
+                Lose(name, e, baseIndex);
+            }
         }
 
         // The checkpoint was lost. The log is truncated only up to a checkpoint, so files that are not older than the log have passed one.
-        if (checkpoint is { Index: 0, Positions.Count: 0 } && list.Names.Any(name => list.PositionOf(name) >= baseIndex))
+        if (
+            checkpoint is { Index: 0, Positions.Count: 0 }
+            && list.Names.Except(list.Missing.Keys).Any(name => list.PositionOf(name) >= baseIndex)
+        )
         {
             Index = baseIndex;
         }
@@ -72,7 +88,8 @@ internal sealed class DatabaseSurvey(DatabaseCache databases, DatabaseList list,
         var isNew = (name == _mainName || name == _historyName) && databases.Cluster.AppliedIndex == 0;
         if (!isNew && !(name == _historyName && mayRenewHistory))
         {
-            throw DatabaseFile.Damaged(databases.PathOf(name), "the file is missing");
+            Lose(name, DatabaseFile.Damaged(databases.PathOf(name), "the file is missing"), baseIndex);
+            return;
         }
 
         if (!isNew)
@@ -85,6 +102,21 @@ internal sealed class DatabaseSurvey(DatabaseCache databases, DatabaseList list,
         databases.Create(name, entry: null);
         list.SetPosition(name, 0);
         list.SetSynced(name, 0);
+    }
+
+    private void Lose(string name, StorageFailedException error, long baseIndex)
+    {
+        onDamage(name, error);
+
+        if (checkpoint.Positions.TryGetValue(name, out var synced))
+        {
+            list.SetSynced(name, synced);
+        }
+        else
+        {
+            // A position that is too low would tell a node with an outdated file that it is current.
+            list.SetPosition(name, Math.Max(Index, baseIndex));
+        }
     }
 
     private void Note(string name, (long Index, long TimeMs) position)

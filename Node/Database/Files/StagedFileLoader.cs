@@ -5,7 +5,7 @@ namespace DistDb.Node.Database.Files;
 
 /// <summary>
 /// Replaces a database's content with that of a staged file. Its draft gets the cluster's internal tables and the entry's index, and then
-/// becomes the database's file (<see cref="DatabaseCache.Replace"/>). The log entry contains nothing else. It needs the lanes of
+/// becomes the database's file (<see cref="DatabaseCache.ReplaceAndLease"/>). The log entry contains nothing else. It needs the lanes of
 /// both databases.
 /// </summary>
 internal sealed class StagedFileLoader(DatabaseCache databases, DatabaseList list, StagedDrafts drafts)
@@ -21,6 +21,7 @@ internal sealed class StagedFileLoader(DatabaseCache databases, DatabaseList lis
         if (
             !DatabaseName.IsStaging(load.Staging)
             || !list.Names.Contains(load.Staging)
+            || list.Missing.ContainsKey(load.Staging)
             || StagedFile.Measure(databases.PathOf(load.Staging), databases.Options.Library) != load.ByteCount
         )
         {
@@ -28,6 +29,15 @@ internal sealed class StagedFileLoader(DatabaseCache databases, DatabaseList lis
                 FailureCode.Conflict,
                 $"The file for the database \"{load.Name}\" is incomplete: the upload was cancelled, or another node "
                     + "became the master. Nothing was changed; send the file again."
+            );
+        }
+
+        if (list.Missing.ContainsKey(load.Name) && !load.IsOfLost)
+        {
+            return new(
+                FailureCode.Repairing,
+                $"The leader waits for a copy of the database \"{load.Name}\". Nothing was changed; try again in a moment. If no node has "
+                    + "a good copy, set \"replace\"."
             );
         }
 
@@ -43,14 +53,13 @@ internal sealed class StagedFileLoader(DatabaseCache databases, DatabaseList lis
     }
 
     /// <summary>Replaces a database with the file that an entry names. The new content is on disk when this returns.</summary>
-    /// <param name="path">The database's file. It is closed, and its open transaction is discarded.</param>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public void Load(string path, LoadDatabaseOperation load, EntryContext entry)
+    public void Load(LoadDatabaseOperation load, EntryContext entry)
     {
         var draft = drafts.Take(load.Staging);
-        DatabaseFile.CopyInternals(path, draft);
+        DatabaseFile.CopyInternals(load.IsOfLost ? null : databases.PathOf(load.Name), draft);
         CompleteDraft(draft, load.Name, entry);
-        databases.Replace(load.Name, draft);
+        databases.ReplaceAndLease(load.Name, draft).Dispose();
     }
 
     private bool HasContent(string name)

@@ -6,8 +6,8 @@ using DistDb.Node.Replication.Members;
 namespace DistDb.Node.Replication.Consensus;
 
 /// <summary>
-/// Which voters should lead: those whose content is not in doubt, because only they execute writes, and of these, those with room on their
-/// disk. Thread safe.
+/// Which voters should lead: those with the fewest files in doubt, because they execute no writes to those, and of these, those with
+/// room on their disk. Thread safe.
 /// </summary>
 internal sealed class LeaderPreference(NodeId self, HealthMonitor health, DiskAccount disk, MemberDirectory directory, PeerReports reports)
 {
@@ -21,7 +21,10 @@ internal sealed class LeaderPreference(NodeId self, HealthMonitor health, DiskAc
     }
 
     /// <summary>Whether another voter should lead instead of this node.</summary>
-    public bool HasLowPriority => (!health.Current.IsTrusted && TrustedVoters.Any()) || LacksRoom;
+    public bool HasLowPriority => HasMoreTrouble || LacksRoom;
+
+    /// <summary>Whether another voter has fewer files in doubt.</summary>
+    public bool HasMoreTrouble => health.Trouble is > 0 and var own && OtherVoters.Any(voter => reports.TroubleOf(voter) < own);
 
     /// <summary>
     /// Whether this node's disk is full, and another voter's is clearly better. Equal disks fill up together, and then an election would
@@ -35,10 +38,13 @@ internal sealed class LeaderPreference(NodeId self, HealthMonitor health, DiskAc
             _ => false,
         };
 
-    private IEnumerable<NodeId> TrustedVoters => directory.Membership.Voters.Where(v => v != self && reports.IsTrusted(v));
+    private IEnumerable<NodeId> OtherVoters => directory.Membership.Voters.Where(voter => voter != self);
+
+    private IEnumerable<NodeId> TrustedVoters =>
+        OtherVoters.Where(voter => reports.TroubleOf(voter) <= Math.Min(health.Trouble, int.MaxValue - 1));
 
     /// <summary>How good a leader a peer is; higher is better.</summary>
-    public int RankOf(NodeId peer) => reports.IsTrusted(peer) ? 1 + (int)FitnessOf(peer) : 0;
+    public (int, int) RankOf(NodeId peer) => (-reports.TroubleOf(peer), (int)FitnessOf(peer));
 
     private static Fitness FitnessOf(DiskRoom room) =>
         room.BytesFor(DiskUse.Cleanup) <= 0 ? Fitness.Stuck

@@ -33,6 +33,9 @@ internal sealed class RaftLoop : IDisposable
 
     private static readonly TimeSpan _fastSyncMax = TimeSpan.FromMilliseconds(1);
 
+    /// <summary>A follower that is silent for this long, many heartbeats, does not count for <see cref="LacksMajority"/>.</summary>
+    private static readonly TimeSpan _absentAfter = TimeSpan.FromSeconds(2);
+
     // If the next entry arrives sooner after a sync, it was probably waiting in the socket.
     private static readonly TimeSpan _idleDiskMin = TimeSpan.FromMicroseconds(100);
 
@@ -125,6 +128,15 @@ internal sealed class RaftLoop : IDisposable
 
     /// <summary>At the leader, the time since a follower's last response.</summary>
     public TimeSpan SilenceOf(NodeId follower) => _pulse.TicksSilent(follower) * _options.TickInterval;
+
+    /// <summary>
+    /// Whether this node leads, but cannot commit. Followers that wait for a snapshot still respond, so it does not step down.
+    /// </summary>
+    public bool LacksMajority =>
+        Leadership.IsLeader
+        && View is var view
+        && 1 + view.Followers.Count(f => f.IsVoter && f.MatchIndex >= _storage.BaseIndex && SilenceOf(f.Id) < _absentAfter)
+            < Quorum.Size(view.Membership.Voters.Count());
 
     /// <summary>
     /// At the leader, the index of its first entry in the term, and the time since a majority, including this node, last responded; null at

@@ -9,13 +9,16 @@ namespace DistDb.Node.Replication.Integrity;
 /// <param name="Problem">Why the node could not check it, which says nothing about the content; otherwise null.</param>
 internal sealed record DatabaseReport(UInt128 Hash, string? Damage = null, bool HasAllRows = true, string? Problem = null)
 {
+    /// <summary>The <see cref="CopyRecords.OriginOf"/> the file.</summary>
+    public ulong Origin { get; init; }
+
     /// <summary>The report of a node that could not check the database.</summary>
     public static DatabaseReport Unchecked(string problem) => new(0, Problem: problem);
 }
 
 /// <summary>
-/// Decides which nodes have the right content of one database: a majority of the cluster's voters with the same content, in undamaged files
-/// if there are any.
+/// Decides which nodes have the right content of one database: a majority of <see cref="Witnesses"/> with the same content, in undamaged
+/// files if there are any.
 /// </summary>
 internal sealed class ComparisonTally
 {
@@ -27,7 +30,8 @@ internal sealed class ComparisonTally
 
     /// <param name="members">The current members, whose voters decide.</param>
     /// <param name="reports">One for each node that should be compared.</param>
-    public ComparisonTally(Membership members, IReadOnlyDictionary<NodeId, DatabaseReport> reports)
+    /// <param name="kept">A node whose content is right by an operator's decision, unless its file is damaged; or null.</param>
+    public ComparisonTally(Membership members, IReadOnlyDictionary<NodeId, DatabaseReport> reports, NodeId? kept = null)
     {
         (_members, _reports) = (members, reports);
         _checked = [.. reports.Keys.Where(n => reports[n].Problem is null).Order()];
@@ -35,11 +39,16 @@ internal sealed class ComparisonTally
         // Disks fail independently. If all nodes report the same damage and have all rows, the log caused it, for example an index that
         // does not match its table, and no node has a better copy.
         NodeId[] undamaged = [.. _checked.Where(n => reports[n].Damage is null)];
-        Healthy = FindMajority(undamaged.Length > 0 ? undamaged : _checked.Where(n => reports[n].HasAllRows));
+        var candidates = undamaged.Length > 0 ? undamaged : _checked.Where(n => reports[n].HasAllRows);
+        Kept = kept is { } node && undamaged.Contains(node) ? node : null;
+        Healthy = [.. candidates.GroupBy(n => reports[n] with { Origin = 0 }).FirstOrDefault(Decides)?.AsEnumerable() ?? []];
     }
 
     /// <summary>The nodes with the same content as a majority of the voters; empty if there is no majority.</summary>
     public IReadOnlyList<NodeId> Healthy { get; }
+
+    /// <summary>The node whose content has decided instead of a majority, or null.</summary>
+    public NodeId? Kept { get; }
 
     /// <summary>The node that the others are compared with; null if no node has checked the database.</summary>
     public NodeId? Reference =>
@@ -72,12 +81,10 @@ internal sealed class ComparisonTally
         return new(node, health, report.Damage, report.Problem);
     }
 
-    private NodeId[] FindMajority(IEnumerable<NodeId> candidates)
-    {
-        var quorum = Quorum.Size(_members.Voters.Count());
-        return
-        [
-            .. candidates.GroupBy(n => _reports[n]).FirstOrDefault(same => same.Count(_members.IsVoter) >= quorum)?.AsEnumerable() ?? [],
-        ];
-    }
+    private bool Decides(IEnumerable<NodeId> equal) =>
+        Kept is { } kept
+            ? equal.Contains(kept)
+            : Witnesses.AreMajority(_members, equal.Select(n => (n, _reports[n].Origin)), n =>
+                _reports.GetValueOrDefault(n)?.Damage is not null
+            );
 }

@@ -40,8 +40,8 @@ internal sealed class DamagePolicy(
         NodeId[] others = [.. directory.Membership.Voters.Where(v => v != self && transport.StateOf(v).IsConnected)];
         if (
             others.Length > 0
-            && others.All(reports.IsTrusted)
-            && (!error.IsSuspicion || (verifier.IsConfirmed(name) && !verifier.IsDamagedEverywhere(name) && IsDamaged(error.Path!)))
+            && others.All(other => reports.IsTrusted(other, name))
+            && (!error.IsSuspicion || (verifier.WasIntact(name) && IsDamaged(error.Path!)))
         )
         {
             return false;

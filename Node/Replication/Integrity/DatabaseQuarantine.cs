@@ -1,5 +1,4 @@
 using System.Globalization;
-using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Disk;
 using DistDb.Node.Platform;
@@ -9,10 +8,10 @@ using DistDb.Node.Storage;
 namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>
-/// Keeps damaged databases in a separate folder, and records on disk that the node lacks them until a snapshot replaces them. So a restart
-/// in between neither opens the damaged files nor starts with empty ones.
+/// Keeps damaged databases in a separate folder. If the cluster's file is bad, all go there, and a marker records that the node lacks them
+/// until a snapshot replaces them. So a restart in between neither opens the damaged files nor starts with empty ones.
 /// <code>
-/// repairing                           "time min-index quarantine-folder database reason", one line; the database is * for all
+/// repairing                           "time min-index quarantine-folder * reason", one line
 /// quarantine/databases-&lt;UTC time&gt;/    the damaged files, with their -wal and -shm
 /// </code>
 /// </summary>
@@ -26,24 +25,32 @@ internal static class DatabaseQuarantine
     /// </summary>
     private const int KeptMax = 5;
 
-    private const string All = "*";
-    private const string CopySuffix = "-copy";
+    /// <summary>The path of a new folder for damaged files.</summary>
+    public static string NextFolder(NodeFolder folder, DateTimeOffset now) =>
+        Path.Combine(folder.QuarantinePath, string.Create(CultureInfo.InvariantCulture, $"databases-{now:yyyyMMdd'T'HHmmss.fff'Z'}"));
 
-    /// <summary>Records a repair on disk. From here on it is completed, even after a restart.</summary>
+    /// <summary>Records a repair of all files on disk. From here on it is completed, even after a restart.</summary>
     /// <param name="folder">The node's folder.</param>
     /// <param name="now">The time.</param>
     /// <param name="reason">The problem, as a sentence.</param>
     /// <param name="minIndex">The last entry that the copy must include.</param>
-    /// <param name="database">The damaged database; null for all. With the cluster's file, which lists them, all are replaced.</param>
-    public static RepairTask Begin(NodeFolder folder, DateTimeOffset now, string reason, LogIndex minIndex, string? database = null)
+    public static RepairTask Begin(NodeFolder folder, DateTimeOffset now, string reason, LogIndex minIndex)
     {
-        database = database == DatabaseName.Cluster ? null : database;
-        Directory.CreateDirectory(folder.QuarantinePath);
-        var name = string.Create(CultureInfo.InvariantCulture, $"databases-{now:yyyyMMdd'T'HHmmss.fff'Z'}");
-        var task = new RepairTask(reason.ReplaceLineEndings(" "), minIndex, now, Path.Combine(folder.QuarantinePath, name), database);
-        Write(folder, task);
-        DeleteOldest(folder);
+        var task = new RepairTask(reason.ReplaceLineEndings(" "), minIndex, now, NextFolder(folder, now));
+        Directory.CreateDirectory(task.QuarantineFolder);
+        var line = $"{minIndex} {Path.GetFileName(task.QuarantineFolder)} * {task.Reason}";
+        DurableFile.Write(MarkerPath(folder), string.Create(CultureInfo.InvariantCulture, $"{now:O} {line}\n"));
         return task;
+    }
+
+    /// <summary>Version 0.3 also wrote a marker for a single database. Moves that one aside, so that it is simply missing.</summary>
+    public static void EndRepairOfOne(NodeFolder folder)
+    {
+        if (Find(folder) is { } task && File.ReadAllText(MarkerPath(folder)).Split(' ')[3] is not "*" and var name)
+        {
+            DatabaseFile.MoveTo(folder.DatabasePath(name), task.QuarantineFolder);
+            End(folder);
+        }
     }
 
     /// <summary>The unfinished repair of an earlier process, or null.</summary>
@@ -59,28 +66,9 @@ internal static class DatabaseQuarantine
             words[4],
             new(long.Parse(words[1], CultureInfo.InvariantCulture)),
             DateTimeOffset.Parse(words[0], CultureInfo.InvariantCulture),
-            Path.Combine(folder.QuarantinePath, words[2]),
-            words[3] == All ? null : words[3]
+            Path.Combine(folder.QuarantinePath, words[2])
         );
     }
-
-    /// <summary>
-    /// Records on disk that the copy of a single database is about to be put in place, so that this node does not vote on its entries. If
-    /// a crash repeats the repair, the copy is moved to another folder than the damaged file.
-    /// </summary>
-    /// <param name="index">The last entry that the copy includes.</param>
-    public static void NoteCopied(NodeFolder folder, RepairTask task, LogIndex index)
-    {
-        DurableFile.Write(CopiedPath(folder), LogIndex.Max(index, FindCopied(folder)).Value.ToString(CultureInfo.InvariantCulture));
-        if (!task.QuarantineFolder.EndsWith(CopySuffix, StringComparison.Ordinal))
-        {
-            Write(folder, task with { QuarantineFolder = task.QuarantineFolder + CopySuffix });
-        }
-    }
-
-    /// <summary>The last entry that a copy of a single database has included; zero if there was none.</summary>
-    public static LogIndex FindCopied(NodeFolder folder) =>
-        new(File.Exists(CopiedPath(folder)) ? long.Parse(File.ReadAllText(CopiedPath(folder)), CultureInfo.InvariantCulture) : 0);
 
     /// <summary>The repair is complete.</summary>
     public static void End(NodeFolder folder)
@@ -89,25 +77,15 @@ internal static class DatabaseQuarantine
         FolderSync.Flush(folder.Path);
     }
 
-    private static void Write(NodeFolder folder, RepairTask task) =>
-        DurableFile.Write(
-            MarkerPath(folder),
-            string.Create(
-                CultureInfo.InvariantCulture,
-                $"{task.Since:O} {task.MinIndex.Value} {Path.GetFileName(task.QuarantineFolder)} {task.Database ?? All} {task.Reason}\n"
-            )
-        );
-
-    private static void DeleteOldest(NodeFolder folder)
+    /// <summary>Deletes all but the newest folders.</summary>
+    public static void DeleteOldest(NodeFolder folder)
     {
-        foreach (var oldest in Directory.GetDirectories(folder.QuarantinePath, "databases-*").OrderDescending().Skip(KeptMax - 1))
+        var folders = Directory.Exists(folder.QuarantinePath) ? Directory.GetDirectories(folder.QuarantinePath, "databases-*") : [];
+        foreach (var oldest in folders.OrderDescending().Skip(KeptMax))
         {
             FileRemoval.DeleteFolder(oldest);
         }
     }
-
-    /// <summary>Next to the databases, so that it is replaced with them.</summary>
-    private static string CopiedPath(NodeFolder folder) => Path.Combine(folder.DatabasesPath, "copied-index");
 
     private static string MarkerPath(NodeFolder folder) => Path.Combine(folder.Path, MarkerName);
 }

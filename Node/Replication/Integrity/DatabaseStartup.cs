@@ -1,4 +1,3 @@
-using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Members;
@@ -17,8 +16,8 @@ internal sealed partial class DatabaseStartup(
 )
 {
     /// <summary>
-    /// Opens the databases. If they are missing, damaged, or older than the beginning of the log, or if an earlier process began to replace
-    /// them, the node starts without databases.
+    /// Opens the databases, and sets aside those that cannot be used. If the cluster's file is missing, damaged, or older than the
+    /// beginning of the log, or if an earlier process began to replace it, the node starts without databases.
     /// </summary>
     /// <returns>The repair that is necessary before this node can serve clients, or null.</returns>
     /// <exception cref="RaftStorageException">The log is older than the databases.</exception>
@@ -26,7 +25,7 @@ internal sealed partial class DatabaseStartup(
     public RepairTask? Open()
     {
         var task = OpenOrSetAside();
-        var last = databases.FindLastIndex(DatabaseQuarantine.FindCopied(folder).Value);
+        var last = databases.FindLastIndex();
         return task is not null || last <= storage.LastIndex.Value
             ? task
             : throw new RaftStorageException(
@@ -39,27 +38,26 @@ internal sealed partial class DatabaseStartup(
 
     private RepairTask? OpenOrSetAside()
     {
+        DatabaseQuarantine.EndRepairOfOne(folder);
         var repair = DatabaseQuarantine.Find(folder);
         if (repair is null)
         {
-            if (TryOpenDatabases(out var damaged) is not { } reason)
+            if (TryOpenDatabases() is not { } reason)
             {
                 return null;
             }
 
-            var applied = databases.IsOpen || damaged is not null ? new LogIndex(databases.FindLastIndex()) : LogIndex.Zero;
-            repair = DatabaseQuarantine.Begin(folder, time.GetUtcNow(), reason, LogIndex.Max(applied, storage.BaseIndex), damaged);
+            var applied = databases.IsOpen ? new LogIndex(databases.FindLastIndex()) : LogIndex.Zero;
+            repair = DatabaseQuarantine.Begin(folder, time.GetUtcNow(), reason, LogIndex.Max(applied, storage.BaseIndex));
         }
 
-        databases.MoveAside(repair.QuarantineFolder, repair.Database);
+        databases.MoveAside(repair.QuarantineFolder);
         return repair;
     }
 
     /// <summary>Returns null if the databases are open and usable, otherwise the problem.</summary>
-    /// <param name="damaged">The database with the problem, if the cluster's file is usable; otherwise null.</param>
-    private string? TryOpenDatabases(out string? damaged)
+    private string? TryOpenDatabases()
     {
-        damaged = null;
         string reason;
         try
         {
@@ -67,8 +65,11 @@ internal sealed partial class DatabaseStartup(
             {
                 // The query history is not user data: a single node, which has no peer to copy from, starts a new one.
                 if (
-                    databases.Open(storage.BaseIndex.Value, mayRenewHistory: directory.Peers.Count == 0, after =>
-                        storage.FindChanged(new(after), storage.LastIndex)
+                    databases.Open(
+                        storage.BaseIndex.Value,
+                        mayRenewHistory: directory.Peers.Count == 0,
+                        after => storage.FindChanged(new(after), storage.LastIndex),
+                        mayLack: directory.Peers.Count > 0
                     )
                 )
                 {
@@ -94,8 +95,6 @@ internal sealed partial class DatabaseStartup(
         }
         catch (StorageFailedException e) when (e.IsDamage && directory.Peers.Count > 0)
         {
-            var name = databases.NameOf(e.Path);
-            damaged = name != DatabaseName.Cluster && databases.PositionOf(DatabaseName.Cluster) <= storage.LastIndex.Value ? name : null;
             return databases.DescribeDamage(e);
         }
         catch (StorageFailedException e) when (e.IsDamage && databases.NameOf(e.Path) is { } name && !File.Exists(databases.PathOf(name)))

@@ -10,8 +10,5 @@ namespace DistDb.Node.Replication.Integrity;
 /// <param name="Reason">The difference, for operators.</param>
 /// <param name="Since">When it was detected.</param>
 /// <param name="IsOfCommit">Whether SQLite rejected the commit, which the leader did not know yet when it recorded the entry.</param>
-internal sealed record Divergence(LogIndex Index, ulong Effect, string Reason, DateTimeOffset Since, bool IsOfCommit)
-{
-    /// <summary>The database in which the effect differs; null if unknown.</summary>
-    public string? Database { get; init; }
-}
+/// <param name="Database">The file in which the effect differs.</param>
+internal sealed record Divergence(LogIndex Index, ulong Effect, string Reason, DateTimeOffset Since, bool IsOfCommit, string Database);

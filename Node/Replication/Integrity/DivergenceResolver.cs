@@ -30,13 +30,13 @@ internal sealed class DivergenceResolver(
     {
         lock (_lock)
         {
-            Find(opinion.Index, nowMs).ReplayResults[from] = (opinion.Effect, nowMs);
+            Find(opinion.Index, opinion.Database, nowMs).ReplayResults[from] = (new(opinion.Effect, opinion.Origin), nowMs);
             UpdateDispute(nowMs);
         }
 
-        if (opinion.IsQuestion && own.At(opinion.Index) is { } effect)
+        if (opinion.IsQuestion && own.At(opinion.Database, opinion.Index) is var (effect, origin))
         {
-            Broadcast(opinion with { Effect = effect, IsQuestion = false });
+            Broadcast(opinion with { Effect = effect, Origin = origin, IsQuestion = false });
         }
     }
 
@@ -48,30 +48,29 @@ internal sealed class DivergenceResolver(
         List<ReplayVote> asked = [];
         lock (_lock)
         {
-            var waiting = own.Divergence?.Index;
-            if (waiting is { } index)
+            foreach (var divergence in own.Divergences)
             {
-                Find(index, nowMs);
+                Find(divergence.Index, divergence.Database, nowMs);
             }
 
             foreach (var question in _questions.Values.ToArray())
             {
                 Forget(question, nowMs);
-                if (question.ReplayResults.Count == 0 && question.Index != waiting)
+                if (question.ReplayResults.Count == 0 && !IsWaitingAt(question))
                 {
                     _questions.Remove(question.Index);
                 }
                 else if (
-                    own.At(question.Index) is { } mine
+                    own.At(question.Database, question.Index) is var (mine, origin)
                     && Votes(question) is var tally
-                    && (question.Index == waiting || IsDoubted(question, mine, tally))
+                    && (IsWaitingAt(question) || IsDoubted(question, mine, tally))
                 )
                 {
-                    open.Add(new(question.Index, mine, question.Majority, tally, question.OpenedAtMs));
+                    open.Add(new(question.Index, question.Database, mine, question.Majority, tally, question.OpenedAtMs));
                     if (nowMs - question.AskedAtMs >= AskAgainMs)
                     {
                         question.AskedAtMs = nowMs;
-                        asked.Add(new(question.Index, mine, IsQuestion: true));
+                        asked.Add(new(question.Index, mine, IsQuestion: true, question.Database, origin));
                     }
                 }
             }
@@ -87,14 +86,20 @@ internal sealed class DivergenceResolver(
         return open;
     }
 
-    /// <summary>The votes about an entry so far.</summary>
-    public ReplayVoteTally VotesOn(LogIndex index)
+    /// <summary>Forgets the votes about a database, because the operator has decided.</summary>
+    public void Forget(string database, long nowMs)
     {
         lock (_lock)
         {
-            return Votes(_questions.GetValueOrDefault(index) ?? new(index, 0));
+            _questions
+                .Values.Where(question => question.Database == database)
+                .ToList()
+                .ForEach(question => _questions.Remove(question.Index));
+            UpdateDispute(nowMs);
         }
     }
+
+    private bool IsWaitingAt(Question question) => health.Of(question.Database).Divergence?.Index == question.Index;
 
     private void Broadcast(ReplayVote opinion)
     {
@@ -104,11 +109,11 @@ internal sealed class DivergenceResolver(
         }
     }
 
-    private Question Find(LogIndex index, long nowMs)
+    private Question Find(LogIndex index, string database, long nowMs)
     {
         if (!_questions.TryGetValue(index, out var question))
         {
-            _questions.Add(index, question = new(index, nowMs));
+            _questions.Add(index, question = new(index, database, nowMs));
         }
 
         return question;
@@ -127,8 +132,8 @@ internal sealed class DivergenceResolver(
 
     private ReplayVoteTally Votes(Question question)
     {
-        var opinions = question.ReplayResults.ToDictionary(o => o.Key, o => o.Value.Effect);
-        if (own.At(question.Index) is { } mine)
+        var opinions = question.ReplayResults.ToDictionary(o => o.Key, o => o.Value.Opinion);
+        if (own.At(question.Database, question.Index) is { } mine)
         {
             opinions[self] = mine;
         }
@@ -142,28 +147,39 @@ internal sealed class DivergenceResolver(
     private bool IsDoubted(Question question, ulong mine, ReplayVoteTally tally) =>
         question.Majority != mine && tally.Opponents(mine).Any(members().IsVoter);
 
-    /// <summary>
-    /// Updates whether a voter disputes an entry that is applied here, while no majority is known to agree with this node.
-    /// </summary>
+    /// <summary>Updates in which files a voter disputes an applied entry, while no majority is known to agree with this node.</summary>
     private void UpdateDispute(long nowMs)
     {
-        var waiting = own.Divergence?.Index;
-        var isDisputed = _questions.Values.Any(q =>
+        SortedSet<string> disputed = new(StringComparer.Ordinal);
+        foreach (var question in _questions.Values)
         {
-            Forget(q, nowMs);
-            return q.Index != waiting && own.At(q.Index) is { } mine && IsDoubted(q, mine, Votes(q));
-        });
-        health.Update(h => h.Disputed(isDisputed));
+            Forget(question, nowMs);
+            if (
+                !IsWaitingAt(question)
+                && own.At(question.Database, question.Index) is var (mine, _)
+                && IsDoubted(question, mine, Votes(question))
+            )
+            {
+                disputed.Add(question.Database);
+            }
+        }
+
+        foreach (var name in disputed.Union(health.Files.Keys))
+        {
+            health.Update(name, file => file.Disputed(disputed.Contains(name)));
+        }
     }
 
     /// <summary>The votes about one entry.</summary>
-    private sealed class Question(LogIndex index, long openedAtMs)
+    private sealed class Question(LogIndex index, string database, long openedAtMs)
     {
         public LogIndex Index { get; } = index;
 
+        public string Database { get; } = database;
+
         public long OpenedAtMs { get; } = openedAtMs;
 
-        public Dictionary<NodeId, (ulong Effect, long AtMs)> ReplayResults { get; } = [];
+        public Dictionary<NodeId, (ReplayOpinion Opinion, long AtMs)> ReplayResults { get; } = [];
 
         /// <summary>The effect that a majority of the voters saw, once known. It stays, even if voters stop responding.</summary>
         public ulong? Majority { get; set; }
@@ -173,8 +189,9 @@ internal sealed class DivergenceResolver(
 }
 
 /// <summary>An entry that nodes disagree about, or that a majority has decided on.</summary>
+/// <param name="Database">Its file.</param>
 /// <param name="Own">Its effect on this node, executed or not.</param>
 /// <param name="Majority">The effect that a majority of the voters saw; null if unknown.</param>
 /// <param name="Votes">The votes so far.</param>
 /// <param name="SinceMs">When the question was opened.</param>
-internal sealed record OpenQuestion(LogIndex Index, ulong Own, ulong? Majority, ReplayVoteTally Votes, long SinceMs);
+internal sealed record OpenQuestion(LogIndex Index, string Database, ulong Own, ulong? Majority, ReplayVoteTally Votes, long SinceMs);

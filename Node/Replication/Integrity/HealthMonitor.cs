@@ -1,32 +1,69 @@
+using System.Collections.Immutable;
+using DistDb.Node.Commands;
 using DistDb.Node.Platform;
 
 namespace DistDb.Node.Replication.Integrity;
 
-/// <summary>Holds the <see cref="ReplicaHealth"/> of this node. Thread safe.</summary>
-internal sealed class HealthMonitor(ReplicaHealth initial, NodeRuntime runtime)
+/// <summary>
+/// Holds the <see cref="FileHealth"/> of each of this node's files. A database depends only on its own file and on the cluster's. Where a
+/// member takes a database, null means all of them, and <see cref="DatabaseName.Cluster"/> none. Thread safe.
+/// </summary>
+internal sealed class HealthMonitor(NodeRuntime runtime)
 {
     private readonly Lock _lock = new();
-    private ReplicaHealth _current = initial;
+    private volatile ImmutableSortedDictionary<string, FileHealth> _files = ImmutableSortedDictionary.Create<string, FileHealth>(
+        StringComparer.Ordinal
+    );
     private TaskCompletionSource _nextChange = runtime.NewCompletion();
 
     /// <summary>Raised after each change, on the thread that made it.</summary>
     public event Action? Changed;
 
-    public ReplicaHealth Current => Volatile.Read(ref _current);
+    /// <summary>The files that are in doubt or were repaired recently, sorted by name.</summary>
+    public IReadOnlyDictionary<string, FileHealth> Files => _files;
 
-    /// <summary>Applies an event.</summary>
-    public void Update(Func<ReplicaHealth, ReplicaHealth> apply)
+    /// <summary>
+    /// How badly this node is suited to lead: 0 if no file is in doubt, and <see cref="int.MaxValue"/> if the cluster's is.
+    /// </summary>
+    public int Trouble => IsTrusted(DatabaseName.Cluster) ? _files.Values.Sum(file => file.Trouble) : int.MaxValue;
+
+    /// <summary>The health of one file.</summary>
+    public FileHealth Of(string name) => _files.GetValueOrDefault(name, FileHealth.Good);
+
+    /// <inheritdoc cref="FileHealth.CanServe"/>
+    public bool CanServe(string? database) => FindFailing(database, static file => file.CanServe) is null;
+
+    /// <inheritdoc cref="FileHealth.IsTrusted"/>
+    public bool IsTrusted(string? database) => FindFailing(database, static file => file.IsTrusted) is null;
+
+    /// <summary>The first file that a database depends on and that fails a test, preferably the cluster's; or null.</summary>
+    public string? FindFailing(string? database, Func<FileHealth, bool> test)
+    {
+        var files = _files;
+        return files.IsEmpty ? null
+            : !test(Of(DatabaseName.Cluster)) ? DatabaseName.Cluster
+            : database is null ? FindAny(files, test)
+            : test(Of(database)) ? null
+            : database;
+
+        static string? FindAny(IReadOnlyDictionary<string, FileHealth> files, Func<FileHealth, bool> test) =>
+            files.FirstOrDefault(file => !test(file.Value)).Key;
+    }
+
+    /// <summary>Applies an event to a file.</summary>
+    public void Update(string name, Func<FileHealth, FileHealth> apply)
     {
         TaskCompletionSource changed;
         lock (_lock)
         {
-            var next = apply(_current);
-            if (next == _current)
+            var current = Of(name);
+            var next = apply(current);
+            if (next == current)
             {
                 return;
             }
 
-            Volatile.Write(ref _current, next);
+            _files = next == FileHealth.Good ? _files.Remove(name) : _files.SetItem(name, next);
             (changed, _nextChange) = (_nextChange, runtime.NewCompletion());
         }
 
@@ -34,16 +71,16 @@ internal sealed class HealthMonitor(ReplicaHealth initial, NodeRuntime runtime)
         Changed?.Invoke();
     }
 
-    /// <summary>Waits until a condition is true.</summary>
+    /// <summary>Waits until a condition about the files is true.</summary>
     /// <exception cref="OperationCanceledException">The token was cancelled first.</exception>
-    public async Task WaitForAsync(Func<ReplicaHealth, bool> condition, CancellationToken cancellationToken)
+    public async Task WaitForAsync(Func<bool> condition, CancellationToken cancellationToken)
     {
         while (true)
         {
             Task changed;
             lock (_lock)
             {
-                if (condition(_current))
+                if (condition())
                 {
                     return;
                 }

@@ -14,6 +14,7 @@ namespace DistDb.Node.Replication.Integrity;
 /// <param name="databases">This node's databases.</param>
 /// <param name="position">How far they have applied the log.</param>
 /// <param name="startedAfter">The end of the log when this process started.</param>
+/// <param name="copies">Knows their origins.</param>
 /// <param name="findObstacle">Returns why this node will not reach a comparison soon, as a clause, or null. It gets the database if there
 /// is only one.</param>
 /// <param name="send">Sends a message to a node, which may be this one.</param>
@@ -22,6 +23,7 @@ internal sealed class LocalComparisons(
     DatabaseSet databases,
     ReplicaPosition position,
     LogIndex startedAfter,
+    CopyRecords copies,
     Func<string?, string?> findObstacle,
     Action<NodeId, PeerMessage> send,
     NodeRuntime runtime,
@@ -233,7 +235,10 @@ internal sealed class LocalComparisons(
         var reply = Unable(index, "an internal error occurred; see its log");
         try
         {
-            DatabaseReport[] reports = [.. comparison.Operation.Databases.Select(name => Read(comparison, name))];
+            DatabaseReport[] reports =
+            [
+                .. comparison.Operation.Databases.Select(name => Read(comparison, name) with { Origin = copies.OriginOf(name) }),
+            ];
             reply = new(index, ComparisonStage.Done) { Reports = VerificationCodec.Encode(reports) };
         }
         finally
@@ -248,6 +253,11 @@ internal sealed class LocalComparisons(
         if (!comparison.Content.Names.Contains(name))
         {
             return new(Hash: 0);
+        }
+
+        if (databases.Missing.Contains(name))
+        {
+            return DatabaseReport.Unchecked($"it waits for a copy of \"{name}\"");
         }
 
         try

@@ -3,96 +3,35 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>The effects of log entries on this node, which it reports to nodes that ask. Written by the lanes; thread safe.</summary>
-internal sealed class LocalReplayResults(ReplicaPosition position)
+internal sealed class LocalReplayResults(ReplicaPosition position, HealthMonitor health, CopyRecords copies)
 {
     /// <summary>The effect that the leader recorded.</summary>
     public const ulong AsRecorded = 0;
 
     private readonly Lock _lock = new();
-
-    // The entries up to _since that this process has executed completely, because they do not write the database that was copied.
-    private readonly HashSet<LogIndex> _executed = [];
     private Dictionary<long, ulong> _overruled = [];
-    private LogIndex? _since;
+    private LogIndex _since;
 
-    // At most one for each lane.
-    private readonly SortedList<LogIndex, Divergence> _divergences = [];
+    /// <summary>The entries at which lanes wait, because they have a different effect here than recorded.</summary>
+    public IEnumerable<Divergence> Divergences => health.Files.Values.Select(file => file.Divergence).OfType<Divergence>();
 
-    /// <summary>
-    /// The first entry at which a lane waits, because it has a different effect here than recorded; or null. All nodes ask about their
-    /// first one, so the first of all gets the vote of every node.
-    /// </summary>
-    public Divergence? Divergence
-    {
-        get
-        {
-            lock (_lock)
-            {
-                return _divergences.Values.FirstOrDefault();
-            }
-        }
-    }
-
-    /// <summary>The node has new content.</summary>
+    /// <summary>The files were opened.</summary>
     /// <param name="since">The effects of entries up to this one are unknown, because they were copied, or may have been.</param>
     /// <param name="overruled">Entries that were executed with a different effect than recorded.</param>
     public void Begin(LogIndex since, Dictionary<long, ulong> overruled)
     {
         lock (_lock)
         {
-            _since = since;
-            _overruled = overruled;
-            _executed.Clear();
-            _divergences.Clear();
+            (_since, _overruled) = (since, overruled);
         }
     }
 
-    /// <summary>The content was discarded, and all results with it.</summary>
-    public void End()
-    {
-        lock (_lock)
-        {
-            _since = null;
-            _divergences.Clear();
-        }
-    }
-
-    /// <summary>All writes of an entry had the recorded effect, and no file had them before.</summary>
-    public void OnExecuted(LogIndex index)
-    {
-        lock (_lock)
-        {
-            if (index <= _since)
-            {
-                _executed.Add(index);
-            }
-        }
-    }
-
-    public void OnDivergence(Divergence divergence)
-    {
-        lock (_lock)
-        {
-            _divergences[divergence.Index] = divergence;
-        }
-    }
-
-    /// <summary>The divergence at an entry, or null.</summary>
-    public Divergence? DivergenceAt(LogIndex index)
-    {
-        lock (_lock)
-        {
-            return _divergences.GetValueOrDefault(index);
-        }
-    }
-
-    /// <summary>A disputed entry was applied with this node's effect.</summary>
-    public void Overruled(Divergence divergence)
+    /// <summary>A disputed entry is applied with this node's effect.</summary>
+    public void Overrule(Divergence divergence)
     {
         lock (_lock)
         {
             _overruled[divergence.Index.Value] = divergence.Effect;
-            _divergences.Remove(divergence.Index);
         }
     }
 
@@ -101,26 +40,35 @@ internal sealed class LocalReplayResults(ReplicaPosition position)
     {
         lock (_lock)
         {
-            // An entry that was applied just now may still be the disputed one.
-            return _divergences.TryGetValue(index, out var divergence) ? divergence.Effect
-                : _overruled.TryGetValue(index.Value, out var effect) ? effect
-                : null;
+            return _overruled.TryGetValue(index.Value, out var effect) ? effect : null;
         }
     }
 
     /// <summary>
-    /// An entry's effect on this node: <see cref="AsRecorded"/> or a digest. Null if this node has not executed it, unless its files record
-    /// that a majority has overruled the leader.
+    /// An entry's effect on this node's file. Null if the file is being replaced, or if this node has not executed the entry, unless it
+    /// knows that a majority has overruled the leader.
     /// </summary>
-    public ulong? At(LogIndex index)
+    /// <param name="database">The entry's file.</param>
+    /// <param name="index">The entry.</param>
+    public ReplayOpinion? At(string database, LogIndex index)
     {
+        // The position first: a lane skips entries only after its file's health has changed.
+        var isApplied = index <= position.AppliedOf(database);
+        ulong? effect;
         lock (_lock)
         {
-            return _divergences.TryGetValue(index, out var divergence) ? divergence.Effect
-                : _since is not { } since || index > position.Applied ? null
-                : _overruled.TryGetValue(index.Value, out var effect) ? effect
-                : index > since || _executed.Contains(index) ? AsRecorded
-                : null;
+            effect =
+                health.FindFailing(database, file => file.State != ContentState.BeingReplaced) is not null ? null
+                : health.Of(database).Divergence is { } divergence && divergence.Index == index ? divergence.Effect
+                : !isApplied ? null
+                : OverruledAt(index) ?? (index > LogIndex.Max(_since, copies.IndexOf(database)) ? AsRecorded : null);
         }
+
+        return effect is null ? null : new(effect.Value, copies.OriginOf(database));
     }
 }
+
+/// <summary>What a node says about the effect of an entry.</summary>
+/// <param name="Effect"><see cref="LocalReplayResults.AsRecorded"/>, or a digest of another effect.</param>
+/// <param name="Origin">The <see cref="CopyRecords.OriginOf"/> its file.</param>
+internal readonly record struct ReplayOpinion(ulong Effect, ulong Origin);

@@ -1,5 +1,5 @@
 using System.Collections.Concurrent;
-using System.Globalization;
+using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
@@ -7,157 +7,161 @@ using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Members;
 using DistDb.Node.Replication.Snapshots;
 using DistDb.Node.Replication.Writes;
-using DistDb.Node.Storage;
 using DistDb.Node.Telemetry;
-using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>
-/// Reacts to problems with this replica's content: replaces bad content with a copy from another node, and transfers
-/// leadership to a healthy node. <see cref="ReplicaHealth"/> decides what the replica may do in the meantime.
+/// Turns what comparisons, votes and lanes find into the <see cref="FileHealth"/> of each file, has bad files set aside, and transfers
+/// leadership to a node with better ones (ADR 44). <see cref="CopyRequests"/> then fetches the copies.
 /// </summary>
 internal sealed partial class RepairCoordinator(
     NodeId self,
-    MaintenanceOptions options,
-    TimeSpan transferTimeout,
+    ReplicationOptions options,
     DatabaseSet databases,
+    ReplicaPosition position,
     HealthMonitor health,
+    CopyRecords copies,
     MemberDirectory directory,
-    IPeerTransport transport,
     RaftLoop raft,
     WriteLoop writes,
-    SnapshotReceiver receiver,
+    CopyRequests requests,
     SnapshotSender sender,
     ReplicaVerifier verifier,
     DivergenceResolver resolver,
     LeaderPreference preference,
-    RaftStorage log,
     NodeInstruments instruments,
-    NodeRuntime runtime,
     ILogger logger
 )
 {
     /// <summary>The message for operators if there is no other node to copy the content from.</summary>
     public const string NoDonor = "No other node has a good copy: stop this node and restore its folder from a backup.";
 
-    private const long DonorTimeoutMs = 2000;
     private const long TransferAgainMs = 1000;
 
-    // Writes wait meanwhile if a voter needs a copy, and another one is silent.
-    private const long SilenceMaxMs = 1000;
+    /// <summary>If only some databases wait. All wait during an attempt, which fails if the successor is far behind.</summary>
+    private const long TransferRarelyMs = 10_000;
 
-    // A peer that needs a copy requests one every second.
-    private const long CopyAskedAgainMs = 2000;
-    private const long CopyRefusedAgainMs = 15_000;
-
-    /// <summary>Votes arrive at once if all nodes are up, so only longer waits are logged.</summary>
-    private const long UndecidedTimeoutMs = 2000;
+    /// <summary>Votes and small copies usually arrive at once. Only longer waits are logged, and are worth an election.</summary>
+    private const long PatienceMs = 2000;
 
     private static readonly string _beyondRepair =
-        $"This node has stopped repairing itself, because {ReplicaHealth.RepairCountMax} copies in a row were bad after their arrival. "
+        $"This node has stopped repairing itself, because {FileHealth.RepairCountMax} copies in a row were bad after their arrival. "
         + "Check its disk and memory, and whether a SQLite extension computes other results on this machine. Then restart the node.";
 
-    private readonly ConcurrentDictionary<NodeId, long> _copyRequestedAtMs = [];
-    private NodeId? _donor;
-    private long _transferAtMs;
-    private volatile bool _lacksEntries;
-    private long _copyRefusedAtMs;
-    private volatile IReadOnlyList<NodeId> _unfitDonors = [];
-    private LogIndex? _undecidedLogged;
+    private readonly TimeProvider _time = options.Runtime.Time;
 
-    // The entries on which the voters have not been able to decide for a while.
-    private volatile LogIndex[] _undecided = [];
+    // The databases whose content here is right by an operator's decision, while that is carried out.
+    private readonly ConcurrentDictionary<string, bool> _kept = [];
+    private long _transferAtMs = long.MinValue / 2;
+    private long _soundAtMs;
 
-    /// <summary>The replacement of this node's content, or the pending decision about it; null if there is none.</summary>
+    // As of the last sweep: the entries that nodes disagree about, and those of them that were logged.
+    private volatile IReadOnlyList<OpenQuestion> _questions = [];
+    private LogIndex[] _logged = [];
+
+    /// <summary>The replacement of this node's files, or the pending decisions about them; null if there are none.</summary>
     public RepairView? Repair
     {
         get
         {
-            var current = health.Current;
-            return current.Reason is { } reason ? new(reason, current.Since, DescribeRepair(), writes.Repair?.QuarantineFolder)
-                : current.Divergence is { } divergence ? new(divergence.Reason, divergence.Since, Describe(divergence), null)
-                : null;
+            static bool IsFine(FileHealth file) => file.CanServe && !file.IsDisputed;
+            return health.FindFailing(null, IsFine) switch
+            {
+                null => null,
+                DatabaseName.Cluster => Describe(DatabaseName.Cluster),
+                var first => Describe(first) with
+                {
+                    Databases = [.. health.Files.Where(file => !IsFine(file.Value)).Select(file => file.Key).Take(RepairView.DatabasesMax)],
+                },
+            };
         }
     }
 
-    /// <summary>
-    /// Whether a peer needs a copy that this node must not send, because a verification found no majority. The peer's vote would decide,
-    /// but while this node leads, the peer cannot get the entries that another node may still have.
-    /// </summary>
-    private bool BlocksPeer =>
-        runtime.Time.GetTickMs() - Interlocked.Read(ref _copyRefusedAtMs) < CopyAskedAgainMs
-        && runtime.Time.GetTickMs() - _transferAtMs > CopyRefusedAgainMs
-        && (verifier.Last?.Outcome == VerificationOutcome.NoMajority || health.Current.IsDisputed);
-
-    /// <summary>
-    /// Whether a divergence is so new that it will probably be resolved in a moment, so that an election is not worthwhile.
-    /// </summary>
-    private bool WillResolveSoon =>
-        health.Current is { State: not ContentState.BeingReplaced, Divergence.Since: var since }
-        && (runtime.Time.GetUtcNow() - since).TotalMilliseconds < UndecidedTimeoutMs;
-
-    /// <summary>Sends a peer the copy that it requests, or has the content compared first. The peer asks again.</summary>
-    public Task OfferSnapshotAsync(NodeId peer, SnapshotRequest request)
+    /// <summary>Takes note of what the start has found.</summary>
+    /// <param name="task">The replacement of all files, if it was necessary.</param>
+    public void OnStarted(RepairTask? task)
     {
-        // If this node has no such database, the peer gets all of them.
-        var database = request.Database is { } name && databases.Names.Contains(name) ? name : null;
-        NodeId[] voters = [.. directory.Membership.Voters];
-        var now = _copyRequestedAtMs[peer] = runtime.Time.GetTickMs();
-
-        // Nodes that wait for a copy cannot be compared. They ask each donor in turn.
-        bool NeedsCopy(NodeId node) => _copyRequestedAtMs.TryGetValue(node, out var at) && now - at <= voters.Length * DonorTimeoutMs;
-        var comparableCount = voters.Count(v => v == self || (IsConnectedWithItsLog(v) && !IsSilent(v) && !NeedsCopy(v)));
-        var canBeCompared = comparableCount >= Quorum.Size(voters.Length);
-
-        // Nor can those that wait for the peer's vote. It needs its copy for that, which must not influence the vote.
-        canBeCompared &= database is null || _undecided is not [_, ..] undecided || undecided.Any(index => MayWrite(index, database));
-        if (health.Current.MayBeCopied(verifier.IsConfirmed(database), canBeCompared))
+        _soundAtMs = _time.GetTickMs();
+        databases.Missing.Lost += OnLost;
+        if (task is not null)
         {
-            return sender.OfferAsync(peer, request.MinIndex, database);
+            health.Update(DatabaseName.Cluster, file => file.MustBeReplaced(task.Reason, task.Since));
+            LogRepairBegins(task.Reason);
+            OnMovedAside(task);
+            return;
         }
 
-        if (database is null)
+        foreach (var (name, missing) in databases.Missing.All)
         {
-            Interlocked.Exchange(ref _copyRefusedAtMs, runtime.Time.GetTickMs());
-            verifier.Hurry();
-        }
-        else
-        {
-            verifier.Hurry(database);
+            OnLost(name, missing);
         }
 
-        return Task.CompletedTask;
+        if (copies.HasUnconfirmed)
+        {
+            verifier.Demand();
+        }
     }
 
-    /// <summary>The leader no longer has the entries that this node needs next.</summary>
-    public void OnSnapshotWanted(NodeId leader, LogIndex minIndex)
+    /// <summary>The <see cref="Transport.SnapshotPart.Origin"/> of a file for another node; null if it must not be copied.</summary>
+    public ulong? OriginOfCopy(string name) =>
+        !health.IsTrusted(name) ? null
+        : copies.OriginOf(name) is var origin && origin == copies.LogId && verifier.IsConfirmed(name) ? 0
+        : origin;
+
+    /// <summary>
+    /// Makes this node's content of a database the right one, whatever the others have. They move their files to quarantine and copy it.
+    /// </summary>
+    /// <exception cref="OperationCanceledException">Cancelled, or the node stops.</exception>
+    public async Task<VerifyAnswer> KeepAsync(string database, Caller caller, CancellationToken cancellationToken)
     {
-        _lacksEntries = true;
-        receiver.Want(leader, minIndex);
+        // What the lane overrules cannot be undone, so a request that cannot succeed must end before that.
+        var failure = databases.Files.Contains(database) ? await verifier.ProbeAsync(caller) : DatabaseSet.NoSuchDatabase(database);
+        if (failure is not null)
+        {
+            return new VerifyAnswer.NotDone(failure);
+        }
+
+        if (health.Of(database).State == ContentState.BeingReplaced || !_kept.TryAdd(database, true))
+        {
+            var why = _kept.ContainsKey(database) ? "is already being kept" : "is bad";
+            return new VerifyAnswer.NotDone(
+                new(FailureCode.Conflict, $"This node's copy of \"{database}\" {why}. Nothing was changed; see GET /status.")
+            );
+        }
+
+        try
+        {
+            // Its lane must pass the entries at which it would wait for the voters. If it takes too long, the comparison says so.
+            using var timeout = _time.DeadlineAfter(options.RequestTimeout).CancelAfter(cancellationToken);
+            await position.WaitForAsync(database, raft.CommitIndex, timeout.Token).SuppressThrowing();
+            return await verifier.KeepAsync(database, caller, cancellationToken);
+        }
+        finally
+        {
+            _kept.TryRemove(database, out _);
+        }
     }
 
     /// <summary>Why this node will not take part in a comparison soon, as a clause; null if it may.</summary>
     /// <param name="database">The database, if it is the only one in the comparison.</param>
     public string? FindObstacle(string? database) =>
-        (health.Current, writes.Repair) switch
-        {
-            ({ Divergence: { } divergence }, _) => $"it waits for the voters' decision about entry {divergence.Index}",
-            ({ State: ContentState.BeingReplaced }, { } repair) when repair.Database is null || repair.Database == database =>
-                "its data is being replaced",
-            _ when _lacksEntries && receiver.IsBusy => "it is receiving a copy of all databases",
-            _ => null,
-        };
+        health.FindFailing(database, file => file.Divergence is null) is { } name
+            ? $"it waits for the voters' decision about entry {health.Of(name).Divergence?.Index}"
+        : writes.Repair is not null ? "its data is being replaced"
+        : requests.LacksEntries ? "it needs a snapshot to catch up"
+        : null;
 
     /// <summary>Called every few dozen milliseconds.</summary>
     /// <param name="isUpToDate">Whether this node knows a leader, and has nearly caught up.</param>
     public void Sweep(bool isUpToDate)
     {
         ResolveDivergences();
-        SweepRepair();
+        SweepLeadership();
 
-        // If a verification without repair found this replica bad, the operator decides.
-        verifier.Sweep(isUpToDate && health.Current.IsSound ? raft.Leadership.Leader : null);
+        // If a verification without repair found a file bad, the operator decides.
+        var mayVerify = isUpToDate && health.FindFailing(null, file => file.State != ContentState.Outvoted) is null;
+        verifier.Sweep(mayVerify ? raft.Leadership.Leader : null);
     }
 
     /// <summary>A verification has ended, or has compared a database alone.</summary>
@@ -165,15 +169,19 @@ internal sealed partial class RepairCoordinator(
     /// <param name="isOfContent">Whether it is about this node's current content.</param>
     public void OnVerified(VerificationResult result, bool isOfContent)
     {
+        if (isOfContent && result.Scope != VerificationScope.Changed && result.HealthOf(self) == NodeHealth.Healthy)
+        {
+            copies.Confirm(result.Database, result.FirstIndex);
+            foreach (var name in health.Files.Keys.Where(name => name == (result.Database ?? name)))
+            {
+                health.Update(name, file => file.FoundEqual());
+            }
+        }
+
         if (result.Database is { } database)
         {
             OnCompared(result, database, isOfContent);
             return;
-        }
-
-        if (isOfContent && result.Scope == VerificationScope.All && result.HealthOf(self) == NodeHealth.Healthy)
-        {
-            health.Update(h => h.FoundEqual());
         }
 
         instruments.Verified(result.OutcomeName, result.Duration);
@@ -185,50 +193,63 @@ internal sealed partial class RepairCoordinator(
         }
     }
 
-    /// <summary>Marks the content as bad, and has it replaced. Thread safe.</summary>
-    /// <inheritdoc cref="RepairRequest" path="/param"/>
-    private void Discard(string reason, string? database)
-    {
-        health.Update(h => h.MustBeReplaced(reason, runtime.Time.GetUtcNow()));
-        writes.Scheduler.Repair(new(reason, database));
-    }
-
-    /// <summary>Called by a worker before the databases are discarded.</summary>
-    public void OnRepairBegins(string reason)
+    /// <summary>Called by a worker before a file is discarded.</summary>
+    /// <exception cref="DatabaseTamperedException">There is no other node.</exception>
+    public void OnRepairBegins(RepairRequest request)
     {
         if (directory.Peers.Count == 0)
         {
-            throw new DatabaseTamperedException($"{reason} {NoDonor}");
+            throw new DatabaseTamperedException($"{request.Reason} {NoDonor}");
         }
 
-        health.Update(h => h.MustBeReplaced(reason, runtime.Time.GetUtcNow()));
-        LogRepairBegins(reason);
-        sender.Discard();
+        if (request.Database != DatabaseName.Cluster)
+        {
+            return;
+        }
+
+        MarkBad(DatabaseName.Cluster, request.Reason);
+        LogRepairBegins(request.Reason);
         verifier.Forget();
         if (raft.Leadership.IsLeader)
         {
             LogTransfers();
-            _ = runtime.TryWait(raft.TransferLeadershipAsync(), transferTimeout);
+            _ = options.Runtime.TryWait(raft.TransferLeadershipAsync(), options.TransferTimeout);
         }
     }
 
-    /// <summary>A snapshot has replaced the content.</summary>
-    /// <param name="isOfAll">Whether it has replaced all databases, not just one.</param>
-    public void OnContentReplaced(bool isOfAll)
+    /// <summary>All files were moved aside.</summary>
+    public void OnMovedAside(RepairTask task)
     {
-        var wasBad = health.Current.State != ContentState.Good;
-        if (wasBad || options.VerifyInterval > TimeSpan.Zero)
+        requests.WantAll(task.MinIndex);
+        LogMovedAside("all databases were", task.QuarantineFolder);
+        ReportIfBeyondRepair(DatabaseName.Cluster);
+    }
+
+    /// <summary>A snapshot has replaced one file, or all that have changed.</summary>
+    public void OnInstalled(ReceivedSnapshot snapshot)
+    {
+        var wasBad = health.Of(snapshot.Database ?? DatabaseName.Cluster).State != ContentState.Good;
+        if (snapshot.Database is { } database)
+        {
+            verifier.Replaced(database);
+        }
+        else if (wasBad || copies.HasUnconfirmed || options.Maintenance.VerifyInterval > TimeSpan.Zero)
         {
             verifier.Forget();
             verifier.Demand();
         }
 
-        health.Update(h => h.Replaced(isOfAll));
-        _lacksEntries = false;
-        _unfitDonors = [];
+        var replaced = snapshot.Parts.Select(part => part.Name).ToHashSet();
+        foreach (var name in health.Files.Keys.Where(name => name == (snapshot.Database ?? name)))
+        {
+            health.Update(name, file => databases.Missing.Contains(name) || snapshot.Omitted.ContainsKey(name) ? file.DivergenceEnded()
+                : replaced.Contains(name) ? file.Replaced()
+                : FileHealth.Good);
+        }
+
         if (wasBad)
         {
-            LogRepaired();
+            LogRepaired(snapshot.Database is { } name ? $"for the database \"{name}\" again" : "again");
         }
     }
 
@@ -253,29 +274,12 @@ internal sealed partial class RepairCoordinator(
     /// <summary>Called by a worker.</summary>
     public void OnOverruled(Divergence divergence)
     {
-        LogOverruled(divergence.Index);
-        verifier.Demand();
-    }
-
-    /// <summary>The node starts without databases, because the existing ones cannot be used.</summary>
-    public void OnStartedWithout(RepairTask task)
-    {
-        LogRepairBegins(task.Reason);
-        OnMovedAside(task);
-    }
-
-    /// <summary>The bad files were moved aside.</summary>
-    public void OnMovedAside(RepairTask task)
-    {
-        LogMovedAside(
-            task.Database is { } name ? $"the database \"{name}\" was" : "all databases were",
-            task.QuarantineFolder,
-            task.MinIndex
-        );
-        if (health.Current.IsBeyondRepair)
+        if (!_kept.ContainsKey(divergence.Database))
         {
-            LogGivesUp(_beyondRepair, task.Reason);
+            LogOverruled(divergence.Index);
         }
+
+        verifier.Demand();
     }
 
     private static string Describe(VerificationResult result)
@@ -300,6 +304,48 @@ internal sealed partial class RepairCoordinator(
     internal static string Names(IReadOnlyList<NodeId> nodes) =>
         nodes.Count == 1 ? $"node {nodes[0]}" : $"nodes {string.Join(", ", nodes.SkipLast(1))} and {nodes[^1]}";
 
+    /// <summary>Refuses clients and peers a file from now on.</summary>
+    private void MarkBad(string name, string reason)
+    {
+        health.Update(name, file => file.MustBeReplaced(reason, _time.GetUtcNow()));
+        sender.Discard(name);
+    }
+
+    /// <summary>Has a file replaced, unless that has begun. Thread safe.</summary>
+    /// <param name="name">The file.</param>
+    /// <param name="reason">The problem, as a sentence.</param>
+    /// <param name="unfitDonors">The nodes whose files may be just as bad.</param>
+    private void Discard(string name, string reason, IReadOnlyList<NodeId> unfitDonors)
+    {
+        if (health.Of(name).State != ContentState.BeingReplaced)
+        {
+            requests.Avoid(name, unfitDonors);
+            MarkBad(name, reason);
+            writes.Scheduler.Repair(new(reason, name));
+        }
+    }
+
+    private void OnLost(string name, MissingFile missing)
+    {
+        MarkBad(name, missing.Reason);
+        LogLost(missing.Reason, name);
+        if (missing.QuarantineFolder is { } quarantine)
+        {
+            var what = $"the database \"{name}\" was";
+            LogMovedAside(what, quarantine);
+        }
+
+        ReportIfBeyondRepair(name);
+    }
+
+    private void ReportIfBeyondRepair(string name)
+    {
+        if (health.Of(name) is { IsBeyondRepair: true, Reason: { } reason })
+        {
+            LogGivesUp(_beyondRepair, reason);
+        }
+    }
+
     private void OnCompared(VerificationResult result, string database, bool isOfContent)
     {
         if (result.Outcome == VerificationOutcome.NoMajority)
@@ -311,181 +357,139 @@ internal sealed partial class RepairCoordinator(
             LogDifferences(database, result.Index, Describe(result));
         }
 
-        // A single node has no healthy peer, and stops.
         NodeId[] healthy = [.. result.Nodes.Where(n => n.Health == NodeHealth.Healthy).Select(n => n.Node)];
+        if (result.IsOperatorsChoice)
+        {
+            resolver.Forget(database, _time.GetTickMs());
+            if (!healthy.Contains(self))
+            {
+                var reason = $"At entry {result.Index}, an operator has chosen the database \"{database}\" of {Names(healthy)}.";
+                Discard(database, reason, [.. directory.Peers.Except(healthy)]);
+            }
+
+            return;
+        }
+
+        // A single node has no healthy peer, and stops.
         if (!isOfContent || result.HealthOf(self) < NodeHealth.Differs || (healthy.Length == 0 && result.Nodes.Count > 1))
         {
             return;
         }
 
-        health.Update(h => h.FoundDifferent());
-        sender.Discard();
+        health.Update(database, file => file.FoundDifferent());
+        sender.Discard(database);
         if (result.Repairs)
         {
             var what = result.Nodes.Single(n => n.Node == self).Damage is { } damage
                 ? $"is damaged ({damage})"
                 : $"differs from the majority ({Names(healthy)})";
-            _unfitDonors = [.. result.Nodes.Where(n => n.Health >= NodeHealth.Differs).Select(n => n.Node)];
-            Discard($"At entry {result.Index}, this node's database \"{database}\" {what}.", database);
+            NodeId[] unfit = [.. result.Nodes.Where(n => n.Health >= NodeHealth.Differs).Select(n => n.Node)];
+            Discard(database, $"At entry {result.Index}, this node's database \"{database}\" {what}.", unfit);
         }
     }
 
-    private void SweepRepair()
-    {
-        SweepLeadership();
-        if (writes.Repair is not { } repair || health.Current.IsBeyondRepair)
-        {
-            return;
-        }
-
-        NodeId[] donors = [.. FindDonors()];
-
-        // If a node does not answer, the next one is asked.
-        NodeId? donor = donors.Length == 0 ? null : donors[runtime.Time.GetTickMs() / DonorTimeoutMs % donors.Length];
-        if (donor is { } asked)
-        {
-            if (asked != _donor && receiver.Progress is null)
-            {
-                LogAsks(asked, repair.MinIndex);
-            }
-
-            // Repeated while a snapshot arrives, so that a sender that stopped responding is replaced.
-            receiver.Want(asked, repair.MinIndex, _lacksEntries ? null : repair.Database);
-        }
-
-        if (donor is null && _donor is not null)
-        {
-            LogNoDonor();
-        }
-
-        _donor = donor;
-    }
-
-    /// <summary>Transfers leadership if this leader cannot do its work.</summary>
+    /// <summary>Transfers leadership if this leader cannot do its work, and another node can.</summary>
     private void SweepLeadership()
     {
-        if (!raft.Leadership.IsLeader || runtime.Time.GetTickMs() - _transferAtMs <= TransferAgainMs)
+        var now = _time.GetTickMs();
+        _soundAtMs = health.FindFailing(null, file => file.IsSound) is null ? now : _soundAtMs;
+        if (!raft.Leadership.IsLeader || now - _transferAtMs <= TransferAgainMs)
         {
             return;
         }
 
-        // This node was elected because its log is complete, but it can neither execute writes nor send snapshots, or has no room.
-        if ((!health.Current.IsSound && !WillResolveSoon) || BlocksPeer || preference.LacksRoom)
+        // An election ends the transactions of all databases, so one database must have waited for a while.
+        var hasWaited = now - _soundAtMs >= PatienceMs && now - _transferAtMs >= TransferRarelyMs;
+        if (writes.Repair is not null || (hasWaited && preference.HasMoreTrouble) || preference.LacksRoom)
         {
-            _transferAtMs = runtime.Time.GetTickMs();
+            _transferAtMs = now;
             _ = raft.TransferLeadershipAsync();
         }
     }
 
-    /// <summary>
-    /// Connected peers that may have a good copy, the best first: those that a verification found healthy, then the leader.
-    /// </summary>
-    private IEnumerable<NodeId> FindDonors() =>
-        directory
-            .Peers.Where(p => transport.StateOf(p).IsConnected && !_unfitDonors.Contains(p))
-            .OrderByDescending(p => verifier.Last?.HealthOf(p) == NodeHealth.Healthy)
-            .ThenByDescending(p => p == raft.Leadership.Leader)
-            .ThenBy(p => p);
-
     private void ResolveDivergences()
     {
-        var now = runtime.Time.GetTickMs();
-        var questions = resolver.Sweep(now);
-        _undecided = [.. questions.Where(q => q.Majority is null && now - q.SinceMs >= UndecidedTimeoutMs).Select(q => q.Index)];
-        foreach (var question in questions)
+        var now = _time.GetTickMs();
+        _questions = resolver.Sweep(now);
+        List<LogIndex> undecided = [];
+        foreach (var question in _questions)
         {
-            switch (question)
+            if (question.Majority == question.Own || (question.Majority is null && _kept.ContainsKey(question.Database)))
             {
-                case { Majority: null }:
-                    ReportUndecided(question);
-                    break;
-                case { Majority: var majority } when majority == question.Own:
-                    writes.Scheduler.Overrule(question.Index);
-                    break;
-                default:
-                    DiscardContent(question);
-                    break;
+                writes.Scheduler.Overrule(question.Index);
+            }
+            else if (question.Majority is { } majority)
+            {
+                var what = majority == LocalReplayResults.AsRecorded ? "the result that the leader recorded" : "a different result";
+                var reason = $"{DescribeDifference(question)} A majority of the voters observed {what}: {question.Votes.Describe()}.";
+                Discard(question.Database, reason, question.Votes.Opponents(majority));
+            }
+            else if (now - question.SinceMs >= PatienceMs)
+            {
+                undecided.Add(question.Index);
+                OnUndecided(question);
             }
         }
+
+        _logged = [.. undecided];
     }
 
-    /// <summary>The connection to a node that is frozen or cut off stays open. Only the leader notices that it does not respond.</summary>
-    private bool IsSilent(NodeId member) => raft.Leadership.IsLeader && raft.SilenceOf(member).TotalMilliseconds > SilenceMaxMs;
-
-    /// <summary>A member that has lost its log has no content, and requests none until a majority has added it again.</summary>
-    private bool IsConnectedWithItsLog(NodeId member) =>
-        transport.StateOf(member).IsConnected
-        && directory.Membership.Find(member) is { LogId: var recorded }
-        && (recorded == 0 || recorded == transport.IdentityOf(member)?.LogId);
-
-    /// <summary>Whether an entry can change a database. If it is no longer in the log, that is assumed.</summary>
-    private bool MayWrite(LogIndex index, string database)
+    private void OnUndecided(OpenQuestion question)
     {
-        try
+        if (!_logged.Contains(question.Index))
         {
-            return log.Read(index, index, bytesMax: 0)[0].ReadScope()?.Includes(database) == true;
+            LogUndecided(question.Index, DescribeUndecided(question));
         }
-        catch (ArgumentOutOfRangeException)
+
+        if (writes.Scheduler.BlocksOperation(question.Database))
         {
-            return true;
+            Discard(question.Database, $"{DescribeDifference(question)} The database was dropped or restored before the decision.", []);
         }
     }
 
-    /// <summary>Discards the content, because a majority of the voters saw a different effect than this node.</summary>
-    private void DiscardContent(OpenQuestion question)
+    private RepairView Describe(string name)
     {
-        if (health.Current.State == ContentState.BeingReplaced)
+        var file = health.Of(name);
+        if (file.Reason is { } reason)
         {
-            return;
+            var quarantine =
+                name == DatabaseName.Cluster
+                    ? writes.Repair?.QuarantineFolder
+                    : databases.Missing.All.GetValueOrDefault(name)?.QuarantineFolder;
+            var step =
+                writes.Repair is null && !databases.Missing.Contains(name) ? "The bad file will be moved aside."
+                : file.IsBeyondRepair ? _beyondRepair
+                : requests.Describe(name);
+            return new(reason, file.Since, step, quarantine);
         }
 
-        var majority = question.Majority!.Value;
-        var what = majority == LocalReplayResults.AsRecorded ? "the result that the leader recorded" : "a different result";
-        var divergence = writes.ReplayResults.DivergenceAt(question.Index);
-        var difference = divergence?.Reason
-            ?? $"The data in {databases.Folder} is wrong: entry {question.Index} had a different result on this node than on other nodes.";
-        _unfitDonors = question.Votes.Opponents(majority);
-
-        // If the majority overrules the leader, it records that in the cluster's file.
-        var database = majority == LocalReplayResults.AsRecorded ? divergence?.Database : null;
-        Discard($"{difference} A majority of the voters observed {what}: {question.Votes.Describe()}.", database);
+        var question = _questions.FirstOrDefault(question => question.Database == name);
+        return new(
+            file.Divergence?.Reason ?? $"Another node observed a different result of a log entry in the database \"{name}\".",
+            file.Divergence?.Since ?? _time.GetUtcNow().AddMilliseconds((question?.SinceMs - _time.GetTickMs()) ?? 0),
+            question switch
+            {
+                null => "The voters are being asked.",
+                { Majority: null } => DescribeUndecided(question),
+                _ when question.Majority == question.Own => "A majority observed the same result as this node, which resumes immediately.",
+                _ => "A majority observed a different result, so the bad file will be moved aside.",
+            },
+            QuarantineFolder: null
+        );
     }
 
-    /// <summary>Logs each undecided entry once.</summary>
-    private void ReportUndecided(OpenQuestion question)
-    {
-        if (!_undecided.Contains(question.Index) || _undecidedLogged == question.Index)
-        {
-            return;
-        }
+    private string DescribeDifference(OpenQuestion question) =>
+        health.Of(question.Database).Divergence?.Reason
+        ?? $"The data in {databases.PathOf(question.Database)} is wrong: entry {question.Index} had another result on other nodes.";
 
-        _undecidedLogged = question.Index;
-        LogUndecided(question.Index, DescribeUndecided(question.Votes));
-    }
-
-    private string Describe(Divergence divergence) =>
-        resolver.VotesOn(divergence.Index) switch
-        {
-            { Majority: null } tally => DescribeUndecided(tally),
-            { Majority: var majority } when majority == divergence.Effect =>
-                "A majority observed the same result as this node, which will resume immediately.",
-            _ => "A majority observed a different result, so the bad file will be moved aside.",
-        };
-
-    private static string DescribeUndecided(ReplayVoteTally tally) =>
-        $"{tally.Quorum} of {tally.VoterCount} voters must observe the same result. So far: {tally.Describe()}. "
-        + "Nothing was changed. Start the missing nodes (a node that has copied the data since then cannot vote), or "
-        + "stop the node that you consider damaged and start it once with --rebuild.";
-
-    private string DescribeRepair() =>
-        (receiver.Progress, _donor) switch
-        {
-            _ when writes.Repair is null => "The bad file will be moved aside.",
-            _ when health.Current.IsBeyondRepair => _beyondRepair,
-            ({ } progress, _) => string.Create(CultureInfo.InvariantCulture, $"{progress.Arrived} of {progress.Total} bytes have arrived."),
-            (_, { } donor) => $"Requesting a copy from node {donor}.",
-            _ => "No node with a good copy can be reached; retrying.",
-        };
+    private static string DescribeUndecided(OpenQuestion question) =>
+        $"{question.Votes.Quorum} of {question.Votes.VoterCount} voters must observe the same result. So far: {question.Votes.Describe()}. "
+        + "Nothing was changed. Start the missing nodes (a copy of another node's file does not count), or "
+        + (
+            question.Database == DatabaseName.Cluster
+                ? "stop the node that you consider damaged and start it once with --rebuild."
+                : $"choose a node's data with distdb verify --keep NODE --database {question.Database}."
+        );
 
     [LoggerMessage(
         EventId = 420,
@@ -522,33 +526,26 @@ internal sealed partial class RepairCoordinator(
     private partial void LogTransfers();
 
     [LoggerMessage(
-        EventId = 426,
-        Level = LogLevel.Information,
-        Message = "Repair: {What} moved to {File}; a copy up to entry {MinIndex} or later is required."
+        EventId = 428,
+        Level = LogLevel.Error,
+        Message = "{Reason} This node rejects requests for the database \"{Database}\" until it has a copy from another node."
     )]
-    private partial void LogMovedAside(string what, string file, LogIndex minIndex);
+    private partial void LogLost(string reason, string database);
 
-    [LoggerMessage(
-        EventId = 427,
-        Level = LogLevel.Information,
-        Message = "Repair: requesting a copy up to entry {MinIndex} or later from node {Peer}."
-    )]
-    private partial void LogAsks(NodeId peer, LogIndex minIndex);
-
-    [LoggerMessage(EventId = 428, Level = LogLevel.Warning, Message = "Repair: no node with a good copy can be reached; retrying.")]
-    private partial void LogNoDonor();
+    [LoggerMessage(EventId = 426, Level = LogLevel.Information, Message = "Repair: {What} moved to {File}.")]
+    private partial void LogMovedAside(string what, string file);
 
     [LoggerMessage(
         EventId = 429,
         Level = LogLevel.Information,
-        Message = "Repair: the copy is installed, and this node accepts requests again."
+        Message = "Repair: the copy is installed, and this node accepts requests {Which}."
     )]
-    private partial void LogRepaired();
+    private partial void LogRepaired(string which);
 
     [LoggerMessage(
         EventId = 430,
         Level = LogLevel.Error,
-        Message = "{Reason} This node rejects requests until a majority of the voters confirms a result."
+        Message = "{Reason} This node rejects requests for that database until a majority of the voters confirms a result."
     )]
     private partial void LogDiffers(string reason);
 
@@ -563,7 +560,7 @@ internal sealed partial class RepairCoordinator(
     [LoggerMessage(
         EventId = 432,
         Level = LogLevel.Error,
-        Message = "The result of entry {Index} is undecided; strong reads and writes wait: {State}"
+        Message = "The result of entry {Index} is undecided; strong reads and writes of its database wait: {State}"
     )]
     private partial void LogUndecided(LogIndex index, string state);
 }

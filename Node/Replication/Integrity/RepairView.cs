@@ -1,7 +1,14 @@
 namespace DistDb.Node.Replication.Integrity;
 
-/// <summary>The replacement of a node's content, as reported to clients and peers.</summary>
+/// <summary>The replacement of one of a node's files, or the pending decision about it, as reported to clients and peers.</summary>
 /// <param name="Reason">Why, as a sentence.</param>
 /// <param name="Step">The current step, as a sentence.</param>
 /// <param name="QuarantineFolder">The folder of the damaged files; null while they have not been moved.</param>
-internal sealed record RepairView(string Reason, DateTimeOffset Since, string Step, string? QuarantineFolder);
+internal sealed record RepairView(string Reason, DateTimeOffset Since, string Step, string? QuarantineFolder)
+{
+    /// <summary>A view names at most this many databases.</summary>
+    public const int DatabasesMax = 100;
+
+    /// <summary>The databases that are affected, of which the other members describe the first; empty if all are.</summary>
+    public IReadOnlyList<string> Databases { get; init; } = [];
+}

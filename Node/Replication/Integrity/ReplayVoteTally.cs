@@ -3,22 +3,24 @@ using DistDb.Node.Raft;
 
 namespace DistDb.Node.Replication.Integrity;
 
-/// <summary>Counts the nodes' votes on the effect of a log entry. What a majority of the voters saw is right.</summary>
+/// <summary>Counts the nodes' votes on the effect of a log entry. What a majority of <see cref="Witnesses"/> saw is right.</summary>
 internal sealed class ReplayVoteTally
 {
     private readonly Membership _members;
-    private readonly IReadOnlyDictionary<NodeId, ulong> _opinions;
+    private readonly Dictionary<NodeId, ulong> _opinions;
 
     /// <param name="members">The members; only voters count.</param>
-    /// <param name="opinions">What nodes saw: <see cref="LocalReplayResults.AsRecorded"/> or a digest. Nodes that have not answered are
-    /// missing.</param>
-    public ReplayVoteTally(Membership members, IReadOnlyDictionary<NodeId, ulong> opinions)
+    /// <param name="opinions">What nodes saw. Those that have not answered are missing.</param>
+    public ReplayVoteTally(Membership members, IReadOnlyDictionary<NodeId, ReplayOpinion> opinions)
     {
         _members = members;
-        _opinions = opinions;
+        _opinions = opinions.ToDictionary(o => o.Key, o => o.Value.Effect);
         VoterCount = members.Voters.Count();
         Quorum = Raft.Quorum.Size(VoterCount);
-        Majority = opinions.Where(o => members.IsVoter(o.Key)).GroupBy(o => o.Value).FirstOrDefault(g => g.Count() >= Quorum)?.Key;
+        Majority = opinions
+            .GroupBy(o => o.Value.Effect, o => (o.Key, o.Value.Origin))
+            .FirstOrDefault(same => Witnesses.AreMajority(members, same, _ => false))
+            ?.Key;
     }
 
     public int VoterCount { get; }

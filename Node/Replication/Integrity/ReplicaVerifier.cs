@@ -19,6 +19,7 @@ internal sealed class ReplicaVerifier : IDisposable
     private readonly DatabaseSet _databases;
     private readonly Func<Membership> _members;
     private readonly ReplicaPosition _position;
+    private readonly CopyRecords _copies;
     private readonly Func<CompareOperation, Caller, Task<WriteResult>> _submit;
     private readonly IPeerTransport _transport;
     private readonly NodeRuntime _runtime;
@@ -31,10 +32,6 @@ internal sealed class ReplicaVerifier : IDisposable
 
     private readonly Lock _lock = new();
     private readonly VerificationSchedule _schedule;
-
-    // Databases that a peer waits for.
-    private readonly HashSet<string> _awaited = [];
-    private Task _confirmation = Task.CompletedTask;
     private (VerificationRun Run, Task Task)? _scheduled;
     private VerificationResult? _lastOfAll;
     private volatile VerificationRun? _requested;
@@ -46,6 +43,7 @@ internal sealed class ReplicaVerifier : IDisposable
     /// <param name="members">Returns the members.</param>
     /// <param name="position">How far they have applied the log.</param>
     /// <param name="startedAfter">The end of the log when this process started.</param>
+    /// <param name="copies">Which of them are copies.</param>
     /// <param name="events">Receives the results.</param>
     /// <param name="submit">Appends a comparison to the log.</param>
     /// <param name="transport">Reaches the peers.</param>
@@ -59,6 +57,7 @@ internal sealed class ReplicaVerifier : IDisposable
         Func<Membership> members,
         ReplicaPosition position,
         LogIndex startedAfter,
+        CopyRecords copies,
         IVerificationEvents events,
         Func<CompareOperation, Caller, Task<WriteResult>> submit,
         IPeerTransport transport,
@@ -76,9 +75,9 @@ internal sealed class ReplicaVerifier : IDisposable
             transport,
             logger
         );
-        (_runtime, _events) = (runtime, events);
+        (_runtime, _events, _copies) = (runtime, events, copies);
         _schedule = new(self, options, _runtime.Time.GetTickMs(), _runtime.Time.GetUtcNow());
-        _local = new(databases, position, startedAfter, events.FindObstacle, Send, runtime, problem);
+        _local = new(databases, position, startedAfter, copies, events.FindObstacle, Send, runtime, problem);
         _client = new(node => node == self || transport.StateOf(node).IsConnected, Send, runtime);
     }
 
@@ -104,7 +103,7 @@ internal sealed class ReplicaVerifier : IDisposable
     private VerificationRun? Scheduled => _scheduled is { Task.IsCompleted: false, Run: var run } ? run : null;
 
     /// <inheritdoc cref="VerificationSchedule.IsConfirmed"/>
-    public bool IsConfirmed(string? database)
+    public bool IsConfirmed(string database)
     {
         lock (_lock)
         {
@@ -112,12 +111,12 @@ internal sealed class ReplicaVerifier : IDisposable
         }
     }
 
-    /// <inheritdoc cref="VerificationSchedule.IsDamagedEverywhere"/>
-    public bool IsDamagedEverywhere(string database)
+    /// <inheritdoc cref="VerificationSchedule.WasIntact"/>
+    public bool WasIntact(string database)
     {
         lock (_lock)
         {
-            return _schedule.IsDamagedEverywhere(database);
+            return _schedule.WasIntact(database);
         }
     }
 
@@ -133,21 +132,13 @@ internal sealed class ReplicaVerifier : IDisposable
         }
     }
 
-    /// <summary>Has all databases compared without pauses, because a peer waits for a copy.</summary>
-    public void Hurry()
+    /// <summary>Has the copy of a database compared soon.</summary>
+    public void Replaced(string database)
     {
         lock (_lock)
         {
-            _schedule.Hurry(_runtime.Time.GetTickMs());
-        }
-    }
-
-    /// <summary>Has a database compared at once, because a peer waits for a copy.</summary>
-    public void Hurry(string database)
-    {
-        lock (_lock)
-        {
-            _awaited.Add(database);
+            _schedule.Replaced(database);
+            _schedule.Demand(_runtime.Time.GetTickMs());
         }
     }
 
@@ -174,7 +165,20 @@ internal sealed class ReplicaVerifier : IDisposable
     /// <param name="repairs">Whether nodes that differ from a majority, or have damaged files, replace their content.</param>
     /// <param name="cancellationToken">Cancels the wait, and the verification unless it has begun.</param>
     /// <exception cref="OperationCanceledException">Cancelled, or the node stops.</exception>
-    public async Task<VerifyAnswer> VerifyAsync(bool repairs, Caller caller, CancellationToken cancellationToken)
+    public Task<VerifyAnswer> VerifyAsync(bool repairs, Caller caller, CancellationToken cancellationToken) =>
+        VerifyAsync(() => PlanAll(checksIndexes: true, repairs), caller, cancellationToken);
+
+    /// <summary>Commits an empty comparison, which shows that there is a majority and the leader accepts the caller.</summary>
+    /// <returns>Null, or why that has failed.</returns>
+    public async Task<Failure?> ProbeAsync(Caller caller) =>
+        (await _submit(new([], ChecksIndexes: false), caller) as WriteResult.NotDone)?.Failure;
+
+    /// <summary>Compares one database. Nodes that do not show this node's content replace theirs, unless this node's is damaged.</summary>
+    /// <inheritdoc cref="VerifyAsync(bool, Caller, CancellationToken)" path="/exception"/>
+    public Task<VerifyAnswer> KeepAsync(string database, Caller caller, CancellationToken cancellationToken) =>
+        VerifyAsync(() => PlanOne(database) with { Kept = _self }, caller, cancellationToken);
+
+    private async Task<VerifyAnswer> VerifyAsync(Func<VerificationPlan> plan, Caller caller, CancellationToken cancellationToken)
     {
         await _runtime.EnterAsync(_operatorTurn, Timeout.InfiniteTimeSpan, cancellationToken);
         var running = RunAsync();
@@ -185,7 +189,7 @@ internal sealed class ReplicaVerifier : IDisposable
         {
             try
             {
-                var run = _requested = Create(PlanAll(checksIndexes: true, repairs), caller);
+                var run = _requested = Create(plan(), caller);
                 run.Hurry();
                 return await Start(run);
             }
@@ -249,11 +253,6 @@ internal sealed class ReplicaVerifier : IDisposable
                 Schedule(PlanRegular());
             }
 
-            if (_confirmation.IsCompleted && _awaited.FirstOrDefault() is { } awaited && _awaited.Remove(awaited) && !IsConfirmed(awaited))
-            {
-                _confirmation = Start(Create(PlanOne(awaited, checksIndexes: false))).LogFailureAsync(_logger, "Comparing a database");
-            }
-
             if (_schedule.TakeSuspect(now) is { } name)
             {
                 _ = ExamineAsync(name).LogFailureAsync(_logger, "Comparing a database");
@@ -297,11 +296,6 @@ internal sealed class ReplicaVerifier : IDisposable
             {
                 Schedule(PlanAll(checksIndexes: false, repairs: true));
             }
-
-            if (request.IsUrgent)
-            {
-                Scheduled?.Hurry();
-            }
         }
 
         if (missed is not null)
@@ -312,7 +306,8 @@ internal sealed class ReplicaVerifier : IDisposable
 
     private void OnResult(VerificationResult result)
     {
-        var isOfContent = _local.HasContentOf(result.FirstIndex);
+        var isOfContent =
+            _local.HasContentOf(result.FirstIndex) && !(result.Database is { } file && _copies.IndexOf(file) >= result.FirstIndex);
         lock (_lock)
         {
             if (result.Database is not { } name)
@@ -337,8 +332,7 @@ internal sealed class ReplicaVerifier : IDisposable
         _events.Finished(result, isOfContent);
     }
 
-    private VerificationPlan PlanOne(string name, bool checksIndexes) =>
-        new(VerificationScope.One, _position.Applied.Value, [name], _ => checksIndexes, Repairs: true);
+    private VerificationPlan PlanOne(string name) => new(VerificationScope.One, _position.Applied.Value, [name], _ => true, Repairs: true);
 
     private VerificationPlan PlanAll(bool checksIndexes, bool repairs) =>
         new(VerificationScope.All, _position.Applied.Value, _databases.Files, _ => checksIndexes, repairs);
@@ -365,7 +359,7 @@ internal sealed class ReplicaVerifier : IDisposable
     {
         try
         {
-            await Start(Create(PlanOne(name, checksIndexes: true)));
+            await Start(Create(PlanOne(name)));
         }
         finally
         {

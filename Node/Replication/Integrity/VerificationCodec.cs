@@ -7,9 +7,9 @@ namespace DistDb.Node.Replication.Integrity;
 /// <summary>
 /// Encodes reports and results for other nodes. Texts in brackets are optional.
 /// <code>
-/// reports     count, count x (hash: 16 bytes, [damage], has all rows: bool, [problem])
+/// reports     count, count x (hash: 16 bytes, [damage], has all rows: bool, [problem], origin: 8 bytes)
 /// result      index, duration in ms, repairs: bool, outcome: byte, count, count x verdict, count, count x difference,
-///             scope: byte, [database], first index, listed at, database count, checks indexes: bool
+///             scope: byte, [database], first index, listed at, database count, checks indexes: bool, is decided by an operator: bool
 /// verdict     node, health: byte, [damage], [problem]
 /// difference  database: text, table: text, count, count x node, keys: count, count x text, detail: text
 /// </code>
@@ -27,6 +27,7 @@ internal static class VerificationCodec
             writer.WriteOptionalText(report.Damage);
             writer.WriteBool(report.HasAllRows);
             writer.WriteOptionalText(report.Problem);
+            writer.WriteFixed64(report.Origin);
         });
         return writer.ToArray();
     }
@@ -36,7 +37,7 @@ internal static class VerificationCodec
     {
         var reader = new WireReader(bytes);
         return ReadList<DatabaseReport>(ref reader, (ref r) =>
-            new(ContentCodec.ReadHash(ref r), r.ReadOptionalText(), r.ReadBool(), r.ReadOptionalText())
+            new(ContentCodec.ReadHash(ref r), r.ReadOptionalText(), r.ReadBool(), r.ReadOptionalText()) { Origin = r.ReadFixed64() }
         );
     }
 
@@ -68,6 +69,7 @@ internal static class VerificationCodec
         writer.WriteSigned(result.ListedAt);
         writer.WriteSigned(result.DatabaseCount);
         writer.WriteBool(result.ChecksIndexes);
+        writer.WriteBool(result.IsOperatorsChoice);
         return writer.ToArray();
     }
 
@@ -97,6 +99,7 @@ internal static class VerificationCodec
             ListedAt = reader.ReadSigned(),
             DatabaseCount = reader.ReadInt32(),
             ChecksIndexes = reader.ReadBool(),
+            IsOperatorsChoice = reader.ReadBool(),
         };
     }
 

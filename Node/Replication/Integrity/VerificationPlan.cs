@@ -1,4 +1,5 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Raft;
 
 namespace DistDb.Node.Replication.Integrity;
 
@@ -33,6 +34,9 @@ internal sealed record VerificationPlan(
 
     /// <summary>Bytes in a comparison of several databases. If one of them differs, it is read again.</summary>
     public const long BytesMax = 16 << 20;
+
+    /// <summary>The node whose content is right by an operator's decision; null if the majority decides.</summary>
+    public NodeId? Kept { get; init; }
 
     /// <summary>Groups the databases into comparisons, of which there is at least one.</summary>
     /// <param name="bytesOf">Returns the size of a database.</param>

@@ -37,6 +37,9 @@ internal sealed record VerificationResult(
     /// <summary>Whether all indexes of its databases were checked.</summary>
     public bool ChecksIndexes { get; init; }
 
+    /// <summary>Whether an operator has chosen the right content. All nodes that are not known to have it then replace theirs.</summary>
+    public bool IsOperatorsChoice { get; init; }
+
     /// <summary>The entry of its first comparison.</summary>
     public LogIndex FirstIndex { get; init; }
 

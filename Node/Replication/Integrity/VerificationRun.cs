@@ -178,7 +178,7 @@ internal sealed class VerificationRun(
         }
 
         // Also without databases, the result shows who took part.
-        Add(ResultOf(index, Tally(_ => new(Hash: 0))));
+        Add(ResultOf(index, Tally(node => new(Hash: 0) { Origin = (ulong)node.Value })));
         List<string> suspects = [];
         foreach (var (position, name) in operation.Databases.Index())
         {
@@ -207,7 +207,8 @@ internal sealed class VerificationRun(
                 _nodes.ToDictionary(
                     node => node,
                     node => _leftOut.TryGetValue(node, out var why) ? DatabaseReport.Unchecked(why) : reportOf(node)
-                )
+                ),
+                plan.Kept
             );
     }
 
@@ -270,6 +271,7 @@ internal sealed class VerificationRun(
         new(index, time.GetUtcNow(), TimeSpan.Zero, plan.Repairs, tally.Outcome, tally.Verdicts, [])
         {
             FirstIndex = index,
+            IsOperatorsChoice = tally.Kept is not null,
             ListedAt = plan.ListedAt,
         };
 

@@ -19,9 +19,6 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
     private const long BackoffMinMs = 5000;
     private const long BackoffMaxMs = 600_000;
 
-    /// <summary>A peer that needs a copy requests one every second.</summary>
-    private const long UrgentMs = 2000;
-
     /// <summary>Clients can raise a suspicion at will. After each comparison for one, the next waits this many times as long.</summary>
     private const int SuspicionPauseFactor = 20;
 
@@ -38,12 +35,11 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
     private long? _examiningSinceMs;
     private long _examineAtMs = startMs;
 
-    private bool _isAllConfirmed = options.VerifyInterval == TimeSpan.Zero;
+    private bool _isAllConfirmed;
     private bool _isNeeded = options.VerifyInterval > TimeSpan.Zero;
     private LogIndex? _neededAfter;
     private long _askAtMs = startMs;
     private long _backoffMs = BackoffMinMs;
-    private long _urgentUntilMs = startMs;
     private long _regularAtMs = startMs + (long)options.VerifyInterval.TotalMilliseconds;
     private DateTimeOffset _scrubbedUntil = start;
 
@@ -53,14 +49,15 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
     /// <summary>The databases that a regular verification must cover even if they have not changed. Some may have been dropped.</summary>
     public IReadOnlySet<string> Differing => _differing;
 
-    /// <summary>
-    /// Whether a database was found equal to a majority's since this node's start or its last copy. Always true without verifications.
-    /// </summary>
-    /// <param name="database">Its name; null for all.</param>
-    public bool IsConfirmed(string? database = null) => _isAllConfirmed || (database is not null && _confirmed.Contains(database));
+    /// <summary>Whether a database was found equal to a majority's since this node's start or its last copy.</summary>
+    public bool IsConfirmed(string database) => !_bad.Contains(database) && (_isAllConfirmed || _confirmed.Contains(database));
 
-    /// <summary>Whether the last comparison of a database alone found the same damage on a majority.</summary>
-    public bool IsDamagedEverywhere(string database) => _damagedEverywhere.Contains(database);
+    /// <summary>Whether damage in a database is new, and so not caused by the log. Without verifications, that is assumed once.</summary>
+    public bool WasIntact(string database) =>
+        !_damagedEverywhere.Contains(database)
+        && (
+            IsConfirmed(database) || (options.VerifyInterval == TimeSpan.Zero && !_bad.Contains(database) && !_differing.Contains(database))
+        );
 
     /// <summary>The request to send to the leader now, if this node needs a verification of all databases.</summary>
     /// <param name="nowMs">The time.</param>
@@ -74,7 +71,7 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
         }
 
         _askAtMs = nowMs + AskAgainMs;
-        return new(_neededAfter ??= applied, IsUrgent: nowMs < _urgentUntilMs);
+        return new(_neededAfter ??= applied);
     }
 
     /// <summary>Whether the leader should begin a regular verification now. If so, the next one is due after the interval.</summary>
@@ -123,8 +120,12 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
     public void Examined(long nowMs) =>
         (_examineAtMs, _examiningSinceMs) = (nowMs + (SuspicionPauseFactor * (nowMs - _examiningSinceMs!.Value)), null);
 
-    /// <summary>A peer waits for a copy that this node can send only when it is confirmed.</summary>
-    public void Hurry(long nowMs) => (_isNeeded, _urgentUntilMs) = (true, nowMs + UrgentMs);
+    /// <summary>A database was replaced with a copy, which is not confirmed. <see cref="Demand"/> must follow.</summary>
+    public void Replaced(string database)
+    {
+        _bad.Add(database);
+        _confirmed.Remove(database);
+    }
 
     /// <summary>Requests a verification at once, because the content was copied, or other nodes had another result.</summary>
     public void Demand(long nowMs)
@@ -223,8 +224,8 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
         }
         else if (result.FirstIndex > _neededAfter)
         {
-            // If there was no majority, the same nodes would have none again.
-            _isNeeded = health == NodeHealth.Silent || !result.Repairs;
+            // If all nodes took part and had no majority, they would have none again.
+            _isNeeded = health == NodeHealth.Silent || !result.Repairs || result.Nodes.Any(node => node.Health == NodeHealth.Silent);
             (_neededAfter, _askAtMs, _backoffMs) = (null, nowMs + _backoffMs, Math.Min(2 * _backoffMs, BackoffMaxMs));
         }
     }

@@ -26,11 +26,17 @@ internal sealed class PeerReports(IPeerTransport transport, TimeProvider time)
     public ReadOnlyMemory<byte>? StatusOf(NodeId peer) =>
         _reports.TryGetValue(peer, out var report) ? report.Status : default(ReadOnlyMemory<byte>?);
 
-    /// <summary>Whether a peer's last report says that its content is in doubt.</summary>
-    public bool IsDoubted(NodeId peer) => _reports.GetValueOrDefault(peer) is { IsTrusted: false };
+    /// <summary>Whether a peer's last report says that its cluster's file is in doubt, so that it executes no writes at all.</summary>
+    public bool IsDoubted(NodeId peer) => _reports.GetValueOrDefault(peer) is { Trouble: int.MaxValue };
 
-    /// <summary>Whether a peer is connected and reports that its content is not in doubt.</summary>
-    public bool IsTrusted(NodeId peer) =>
-        transport.StateOf(peer) is { IsConnected: true } link
-        && (_reports.TryGetValue(peer, out var report) ? report.IsTrusted : link.Identity is { IsTrusted: true });
+    /// <summary>A peer's <see cref="NodeReport.Trouble"/>; the worst if it is not connected, or has stopped reporting.</summary>
+    public int TroubleOf(NodeId peer) =>
+        transport.StateOf(peer) is not { IsConnected: true } link ? int.MaxValue
+        : _reports.TryGetValue(peer, out var report) ? (DiskOf(peer) is null ? int.MaxValue : report.Trouble)
+        : link.Identity is { IsTrusted: true } ? 0
+        : int.MaxValue;
+
+    /// <summary>Whether a peer is connected, and is not known to lack or doubt a file.</summary>
+    public bool IsTrusted(NodeId peer, string name) =>
+        transport.StateOf(peer).IsConnected && !IsDoubted(peer) && _reports.GetValueOrDefault(peer)?.Doubted.Contains(name) != true;
 }

@@ -111,8 +111,8 @@ internal sealed class TentativeCopies(
 
     /// <summary>Deletes the copies that are no longer needed. Called every few dozen milliseconds.</summary>
     /// <param name="isCutOff">Whether more offline writes are likely.</param>
-    /// <param name="keepsAny">False if the replica, from which they were made, is in doubt, or needs their space.</param>
-    public void Sweep(bool isCutOff, bool keepsAny)
+    /// <param name="keeps">Whether the copy of a database may stay. It may not if the original is bad, or the disk is full.</param>
+    public void Sweep(bool isCutOff, Func<string, bool> keeps)
     {
         var isEmpty = outbox.Totals.WaitingCount == 0;
         List<TentativeDatabase> unused = [];
@@ -120,7 +120,7 @@ internal sealed class TentativeCopies(
         {
             foreach (var (database, slot) in _slots.Where(s => s.Value.UserCount == 0).OrderBy(s => s.Value.UsedAt).ToList())
             {
-                if (_slots.Count > CopiesMax || !keepsAny || slot.Copy?.Revision != slot.Revision || (isEmpty && !isCutOff))
+                if (_slots.Count > CopiesMax || !keeps(database) || slot.Copy?.Revision != slot.Revision || (isEmpty && !isCutOff))
                 {
                     _slots.Remove(database);
                     unused.AddRange(slot.Copy is { } copy ? [copy.Database] : []);

@@ -41,7 +41,7 @@ internal sealed class ReadBarrier(
         CancellationToken cancellationToken
     )
     {
-        if (availability.Refusal() is { } refusal)
+        if (availability.Refusal(database) is { } refusal)
         {
             return refusal;
         }
@@ -56,7 +56,7 @@ internal sealed class ReadBarrier(
         var (isStrong, acknowledged) = (consistency.IsStrong || isTooOld, position.AcknowledgedOf(database));
         var minIndex = LogIndex.Max(consistency.MinIndex, acknowledged);
         deadline = isStrong || minIndex > acknowledged ? deadline.Earlier(time.DeadlineAfter(waitMax)) : deadline;
-        if (isStrong && !health.Current.IsTrusted && await WaitUntilTrustedAsync(deadline, cancellationToken) is { } doubt)
+        if (isStrong && !health.IsTrusted(database) && await WaitUntilTrustedAsync(database, deadline, cancellationToken) is { } doubt)
         {
             return doubt;
         }
@@ -119,21 +119,21 @@ internal sealed class ReadBarrier(
         }
     }
 
-    private async Task<Failure?> WaitUntilTrustedAsync(Deadline deadline, CancellationToken cancellationToken)
+    private async Task<Failure?> WaitUntilTrustedAsync(string? database, Deadline deadline, CancellationToken cancellationToken)
     {
         using var timeout = deadline.CancelAfter(cancellationToken, availability.Stopped);
         try
         {
-            await health.WaitForAsync(h => h.IsTrusted || !h.CanServe, timeout.Token);
-            return health.Current.CanServe ? null : availability.Unavailable();
+            await health.WaitForAsync(() => health.IsTrusted(database) || !health.CanServe(database), timeout.Token);
+            return health.CanServe(database) ? null : availability.Unavailable(database);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
             return availability.Stopped.IsCancellationRequested ? NodeAvailability.Stopping
-                : !health.Current.CanServe ? availability.Unavailable()
+                : !health.CanServe(database) ? availability.Unavailable(database)
                 : new(
                     FailureCode.NoQuorum,
-                    health.Current.IsDisputed
+                    health.FindFailing(database, file => !file.IsDisputed) is not null
                         ? "Nodes disagree about the result of a log entry, and no majority confirmed this node's "
                             + "result in time; see \"repair\" in GET /status of the other nodes. Use consistency "
                             + "\"local\" to read this node's data."

@@ -127,12 +127,12 @@ internal sealed class ReadService(
             cancellationToken
         );
         var refusal = authority.Check(limits.Caller, database, limits.AsOf ?? id?.Creation);
-        if (refusal is not null || outcome is null || !health.Current.CanServe)
+        if (refusal is not null || outcome is null || !health.CanServe(database))
         {
             // The token or the database has ended in the meantime, or the content was found to be bad.
             (outcome as ReadOutcome.RowsBegun)?.Rest.Dispose();
             lease?.Dispose();
-            return new QueryResult.NotDone(refusal ?? availability.Unavailable());
+            return new QueryResult.NotDone(refusal ?? availability.Unavailable(database));
         }
 
         if (outcome is ReadOutcome.RowsRead or ReadOutcome.RowsBegun)
@@ -148,7 +148,7 @@ internal sealed class ReadService(
             ReadOutcome.RowsBegun { First: var first, Rest: var rest } => new QueryResult.Begun(
                 index,
                 first,
-                new(rest, lease!, ReadOn, availability.Unavailable, read)
+                new(rest, lease!, ReadOn, () => availability.Unavailable(database), read)
             ),
             ReadOutcome.NotARead { IsSchema: var isSchema, ReturnsRows: var returnsRows } => new QueryResult.NotARead(
                 isSchema,
@@ -221,7 +221,7 @@ internal sealed class ReadService(
             goesOn: _ => false,
             cancellationToken
         );
-        return result is null || !health.Current.CanServe ? new ChangesResult.NotDone(availability.Unavailable()) : result;
+        return result is null || !health.CanServe(database) ? new ChangesResult.NotDone(availability.Unavailable(database)) : result;
     }
 
     /// <summary>Returns the parameters and columns of a statement without executing it.</summary>
@@ -242,7 +242,7 @@ internal sealed class ReadService(
             goesOn: _ => false,
             cancellationToken
         );
-        return outcome ?? new ReadOutcome.Failed(availability.Unavailable());
+        return outcome ?? new ReadOutcome.Failed(availability.Unavailable(database));
     }
 
     /// <summary>Begins a read transaction. The caller disposes the snapshot and the lease.</summary>
@@ -292,9 +292,9 @@ internal sealed class ReadService(
                 new(FailureCode.Overloaded, "The database was dropped or replaced during the request. Nothing was done; try again.")
             );
         }
-        catch (StorageFailedException e) when (!health.Current.CanServe || e.IsDamage)
+        catch (StorageFailedException e) when (!health.CanServe(database) || e.IsDamage)
         {
-            return (null, null, OnUnreadable(e) ?? availability.Unavailable());
+            return (null, null, OnUnreadable(database, e) ?? availability.Unavailable(database));
         }
         finally
         {
@@ -317,9 +317,9 @@ internal sealed class ReadService(
     {
         try
         {
-            if (!health.Current.CanServe)
+            if (!health.CanServe(lease.Name))
             {
-                return new ReadOutcome.Failed(availability.Unavailable());
+                return new ReadOutcome.Failed(availability.Unavailable(lease.Name));
             }
 
             using var slot = await lease.Readers.EnterAsync(
@@ -342,9 +342,9 @@ internal sealed class ReadService(
                 cancellationToken
             );
         }
-        catch (StorageFailedException e) when (lease.IsOver || !health.Current.CanServe || e.IsDamage)
+        catch (StorageFailedException e) when (lease.IsOver || !health.CanServe(lease.Name) || e.IsDamage)
         {
-            if (!lease.IsOver && OnUnreadable(e) is { } failure)
+            if (!lease.IsOver && OnUnreadable(lease.Name, e) is { } failure)
             {
                 return new ReadOutcome.Failed(failure);
             }
@@ -411,9 +411,9 @@ internal sealed class ReadService(
             {
                 // The database was dropped or replaced during the request. Try once more with the new content.
             }
-            catch (StorageFailedException e) when (!health.Current.CanServe || e.IsDamage)
+            catch (StorageFailedException e) when (!health.CanServe(database) || e.IsDamage)
             {
-                return (OnUnreadable(e) is { } failure ? refuse(failure) : null, null);
+                return (OnUnreadable(database, e) is { } failure ? refuse(failure) : null, null);
             }
             finally
             {
@@ -431,29 +431,29 @@ internal sealed class ReadService(
         try
         {
             var batch = read();
-            return !health.Current.CanServe ? null : batch;
+            return !health.CanServe(lease.Name) ? null : batch;
         }
         catch (StorageFailedException) when (lease.IsOver)
         {
             return new([], IsLast: true, ReadPool.Dropped);
         }
-        catch (StorageFailedException e) when (!health.Current.CanServe || e.IsDamage)
+        catch (StorageFailedException e) when (!health.CanServe(lease.Name) || e.IsDamage)
         {
-            return OnUnreadable(e) is { } failure ? new([], IsLast: true, failure) : null;
+            return OnUnreadable(lease.Name, e) is { } failure ? new([], IsLast: true, failure) : null;
         }
     }
 
     /// <summary>
-    /// Handles damage found by a query. Returns the error for the client, or null if this node's files are being replaced.
+    /// Handles damage found by a query. Returns the error for the client, or null if the file is being replaced.
     /// </summary>
-    private Failure? OnUnreadable(StorageFailedException e)
+    private Failure? OnUnreadable(string database, StorageFailedException e)
     {
         if (copies.OnUnreadable(e) is { } ofCopy)
         {
             return ofCopy;
         }
 
-        if (health.Current.CanServe)
+        if (health.CanServe(database))
         {
             if (damage.KeepsDamaged(e))
             {
@@ -461,8 +461,8 @@ internal sealed class ReadService(
             }
 
             var reason = $"A query found damage. {databases.DescribeDamage(e)}";
-            health.Update(h => h.MustBeReplaced(reason, runtime.Time.GetUtcNow()));
-            scheduler.Repair(new(reason, databases.NameOf(e.Path)));
+            health.Update(database, h => h.MustBeReplaced(reason, runtime.Time.GetUtcNow()));
+            scheduler.Repair(new(reason, database));
         }
 
         return null;

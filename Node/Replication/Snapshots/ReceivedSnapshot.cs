@@ -1,6 +1,7 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Raft;
+using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Snapshots;
 
@@ -11,6 +12,12 @@ internal sealed record ReceivedSnapshot(string Folder, LogIndex Index, Term Term
 {
     /// <summary>The only database in it; null if it has all.</summary>
     public string? Database { get; init; }
+
+    /// <summary>Its files.</summary>
+    public IReadOnlyList<SnapshotPart> Parts { get; init; } = [];
+
+    /// <inheritdoc cref="SnapshotOffer.Omitted"/>
+    public IReadOnlyDictionary<string, long> Omitted { get; init; } = new Dictionary<string, long>();
 
     /// <summary>The cluster's file.</summary>
     public string ClusterPath => DatabaseFile.PathIn(Folder, DatabaseName.Cluster);

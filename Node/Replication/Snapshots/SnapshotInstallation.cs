@@ -20,7 +20,11 @@ internal static class SnapshotInstallation
     /// <summary>Records the installation on disk. From here on it is completed, even after a restart.</summary>
     public static void Begin(NodeFolder folder, ReceivedSnapshot snapshot)
     {
-        DatabaseFile.SealFolder(snapshot.Folder, snapshot.Index.Value);
+        var positions = snapshot
+            .Parts.Select(part => KeyValuePair.Create(part.Name, part.Position))
+            .Concat(snapshot.Omitted)
+            .ToDictionary();
+        DatabaseFile.SealFolder(snapshot.Folder, snapshot.Index.Value, positions);
 
         // The names of the marker and of the snapshot folder must be on disk before the databases are changed.
         DurableFile.Write(

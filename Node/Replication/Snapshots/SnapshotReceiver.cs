@@ -13,10 +13,12 @@ namespace DistDb.Node.Replication.Snapshots;
 /// connection or a restart, it continues where it stopped if the same snapshot is still offered. Thread safe.
 /// </summary>
 /// <param name="partCountOf">Returns a counter that increases while an offer or chunk from a node is arriving.</param>
+/// <param name="isConnected">Whether a node is connected.</param>
 internal sealed class SnapshotReceiver(
     string folder,
     Action<NodeId, PeerMessage> send,
     Func<NodeId, long> partCountOf,
+    Func<NodeId, bool> isConnected,
     Action<ReceivedSnapshot> received,
     Action<string> problem,
     NodeRuntime runtime,
@@ -26,6 +28,9 @@ internal sealed class SnapshotReceiver(
     private const int ChunksUnderWay = 4;
     private const long SilenceMs = 1000;
     private const long ResponseTimeoutMs = 10_000;
+
+    // If another node could send it. A transfer that is given up begins again.
+    private const long ReplacementTimeoutMs = 3000;
 
     // A full disk causes the same error at every attempt, which is every second.
     private const long RepeatProblemMs = 60_000;
@@ -70,19 +75,19 @@ internal sealed class SnapshotReceiver(
     /// Requests a snapshot, for a repair or because the leader's log lacks what this node needs. Called repeatedly until one is installed.
     /// </summary>
     /// <param name="from">The node to ask.</param>
-    /// <param name="minIndex">The last entry that it must include.</param>
-    /// <param name="database">The only database that is needed; null for all.</param>
-    public void Want(NodeId from, LogIndex minIndex, string? database = null)
+    /// <param name="request">What it should contain.</param>
+    public void Want(NodeId from, SnapshotRequest request)
     {
         lock (_lock)
         {
             NoteParts();
             var now = NowMs;
-            if (
-                _isHandedOn
-                || (_transfer is { } t && now - t.ReceivedAtMs < ResponseTimeoutMs)
-                || (_requestedAtMs is { } at && now - at < SilenceMs)
-            )
+            var isArriving =
+                _transfer is { } t
+                && (t.Offer.Database is null || request.Database is not null)
+                && (t.From == from || isConnected(t.From))
+                && now - t.ReceivedAtMs < (t.From == from ? ResponseTimeoutMs : ReplacementTimeoutMs);
+            if (_isHandedOn || isArriving || (_sender?.Node == from && now - _requestedAtMs < SilenceMs))
             {
                 return;
             }
@@ -92,7 +97,7 @@ internal sealed class SnapshotReceiver(
             _sender = (from, partCountOf(from));
         }
 
-        send(from, new SnapshotRequest(minIndex, database));
+        send(from, request);
     }
 
     public void OnOffer(NodeId from, SnapshotOffer offer)
@@ -280,7 +285,14 @@ internal sealed class SnapshotReceiver(
                 // Only after the files are closed: closing them later would release SQLite's POSIX locks on the same files.
                 FolderSync.Flush(transfer.Folder);
                 instruments?.SnapshotReceived(TimeSpan.FromMilliseconds(NowMs - transfer.BegunAtMs));
-                received(new(transfer.Folder, transfer.Offer.Index, transfer.Offer.Term) { Database = transfer.Offer.Database });
+                received(
+                    new(transfer.Folder, transfer.Offer.Index, transfer.Offer.Term)
+                    {
+                        Database = transfer.Offer.Database,
+                        Parts = transfer.Offer.Parts,
+                        Omitted = transfer.Offer.Omitted,
+                    }
+                );
                 return;
             }
 
@@ -354,10 +366,8 @@ internal sealed class SnapshotReceiver(
         /// <summary>Continues an earlier transfer of the same snapshot, and deletes all others.</summary>
         public static Transfer Begin(string parent, NodeId from, SnapshotOffer offer, long nowMs)
         {
-            if (
-                offer.Parts.FirstOrDefault(p => p.ByteCount < 0 || !DatabaseName.TryParse(p.Name, out var name) || name.Value != p.Name) is
-                { Name: { } wrong }
-            )
+            var names = offer.Parts.Select(part => part.Name).Concat(offer.Omitted.Keys);
+            if (names.FirstOrDefault(text => !DatabaseName.TryParse(text, out var name) || name.Value != text) is { } wrong)
             {
                 throw new IOException($"Node {from} sent an invalid database name: \"{wrong}\".");
             }

@@ -1,3 +1,4 @@
+using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Comparison;
 using DistDb.Node.Database.Files;
@@ -12,12 +13,14 @@ namespace DistDb.Node.Replication.Snapshots;
 
 /// <summary>
 /// Provides snapshots for peers that repair a database, or need entries which the log no longer contains. It makes a consistent copy of one
-/// or all databases while they are in use, and sends the chunks that a peer requests. All peers share a copy. It is deleted after a minute
-/// without requests, or if it forces this node to keep too much of its log. Thread safe.
+/// database, or of all that the peer lacks, while they are in use, and sends the chunks that the peer requests. Peers share a copy. It is
+/// deleted after a minute without requests, or if it forces this node to keep too much of its log. Thread safe.
 /// </summary>
 /// <param name="folder">The folder for the copies.</param>
 /// <param name="position">How far the databases have applied the log.</param>
 /// <param name="pin">Takes a read snapshot of a database, or of all files for null; returns null if that is not possible now.</param>
+/// <param name="originOf">Returns the <see cref="SnapshotPart.Origin"/> of a file; null if it must not be copied.</param>
+/// <param name="onDamage">Called with a database that cannot be opened, and the reason. Later snapshots omit it.</param>
 /// <param name="termAt">Returns the term of an entry.</param>
 /// <param name="currentTerm">Returns this node's term.</param>
 /// <param name="send">Sends a message to a peer.</param>
@@ -30,6 +33,8 @@ internal sealed class SnapshotSender(
     DatabaseSet databases,
     ReplicaPosition position,
     Func<string?, Task<ContentSnapshot?>> pin,
+    Func<string, ulong?> originOf,
+    Action<string, string> onDamage,
     Func<LogIndex, Term> termAt,
     Func<Term> currentTerm,
     Action<NodeId, PeerMessage> send,
@@ -86,23 +91,28 @@ internal sealed class SnapshotSender(
         }
     }
 
-    /// <summary>Discards the copies, because the databases that they were made from are bad.</summary>
-    public void Discard()
+    /// <summary>Discards the copies of a file, because it is bad; all copies for the cluster's.</summary>
+    public void Discard(string name)
     {
         lock (_lock)
         {
             _generation++;
-            Discard(_ => true);
+            Discard(s => name == DatabaseName.Cluster || s.Parts.Any(part => part.Name == name));
         }
     }
 
-    /// <summary>Offers a snapshot to a peer. Makes a new one if the current one is too old, unless that is in progress.</summary>
+    /// <summary>Offers a snapshot to a peer. Makes a new one if the current one does not fit, unless that is in progress.</summary>
     /// <param name="to">The peer, which repeats its request.</param>
-    /// <param name="minIndex">The last entry that it must include.</param>
-    /// <param name="database">The only database to include; null for all.</param>
-    public async Task OfferAsync(NodeId to, LogIndex minIndex, string? database = null)
+    /// <param name="request">What it needs. It gets no answer if this node has no good copy of that.</param>
+    public async Task OfferAsync(NodeId to, SnapshotRequest request)
     {
-        var snapshot = Find(s => s.Database == database && s.Index >= minIndex);
+        var database = request.Database;
+        if (originOf(database ?? DatabaseName.Cluster) is null || (database is not null && !databases.Names.Contains(database)))
+        {
+            return;
+        }
+
+        var snapshot = Find(s => s.Database == database && s.Index >= request.MinIndex && s.After <= request.After);
         lock (_lock)
         {
             if (snapshot is null && !_making.Add(database))
@@ -113,12 +123,13 @@ internal sealed class SnapshotSender(
 
         try
         {
-            snapshot ??= await runtime.Run(() => MakeAsync(database));
+            snapshot ??= await runtime.Run(() => MakeAsync(request));
             send(
                 to,
                 new SnapshotOffer(snapshot.Id, snapshot.Index, snapshot.Term, snapshot.CreatedIn, snapshot.Parts, snapshot.Sha256)
                 {
                     Database = database,
+                    Omitted = snapshot.Omitted,
                 }
             );
         }
@@ -143,6 +154,12 @@ internal sealed class SnapshotSender(
             // The database was discarded at this moment, the disk failed, or this node itself installed a snapshot and its log begins after
             // the copy. This node continues without a copy; the peer retries, here or with another node.
             problem(e.Message);
+            var path = e is StorageFailedException { IsDamage: true } failed ? failed.Path : (e as DatabaseTamperedException)?.Path;
+            if (databases.NameOf(path) is { } damaged)
+            {
+                // A comparison could not confirm this: it needs a majority, which may need this snapshot.
+                onDamage(damaged, e.Message);
+            }
         }
     }
 
@@ -210,7 +227,7 @@ internal sealed class SnapshotSender(
 
     public void Dispose()
     {
-        Discard();
+        Discard(DatabaseName.Cluster);
         Sweep();
     }
 
@@ -240,8 +257,9 @@ internal sealed class SnapshotSender(
         }
     }
 
-    private async Task<Snapshot> MakeAsync(string? database)
+    private async Task<Snapshot> MakeAsync(SnapshotRequest request)
     {
+        var database = request.Database;
         lock (_lock)
         {
             _makingFrom = database is null ? position.Applied : _makingFrom;
@@ -253,9 +271,8 @@ internal sealed class SnapshotSender(
         try
         {
             var generation = Volatile.Read(ref _generation);
-            databases.RequireRoomToCopy(database);
             using var content = await pin(database);
-            var snapshot = Copy(content, id, path, database);
+            var snapshot = Copy(content, id, path, request);
             lock (_lock)
             {
                 if (generation != _generation)
@@ -287,22 +304,40 @@ internal sealed class SnapshotSender(
         }
     }
 
-    private Snapshot Copy(ContentSnapshot? content, ulong id, string path, string? database)
+    private Snapshot Copy(ContentSnapshot? content, ulong id, string path, SnapshotRequest request)
     {
-        Directory.CreateDirectory(path);
-        if (content is not { Names.Count: > 0 })
+        // Only now, because a file may have been found bad while the lanes reached the snapshot's entry.
+        var origins = (content?.Names ?? []).ToDictionary(name => name, originOf);
+        if (content is null || origins.GetValueOrDefault(request.Database ?? DatabaseName.Cluster) is null)
         {
-            throw new InvalidOperationException("This node cannot send a snapshot now: it is replaying its log, or dropped the database.");
+            throw new InvalidOperationException("This node cannot send a snapshot now: it is replaying its log, or lacks the database.");
         }
+
+        var omitted = content.Omit(
+            (name, changedAt) =>
+                name != DatabaseName.Cluster
+                && (origins[name] is null || (request.After > LogIndex.Zero && changedAt <= request.After.Value))
+        );
+        DiskAccount.Of(folder).Require(content.Names.Sum(databases.ByteCount));
+        Directory.CreateDirectory(path);
 
         // The log may be truncated beyond a single database's copy, so the term is needed now.
         var (index, term) = (new LogIndex(content.Index), termAt(new(content.Index)));
         content.CopyTo(name => DatabaseFile.PathIn(path, name));
         string[] files = [.. content.Names.Select(name => DatabaseFile.PathIn(path, name))];
-        SnapshotPart[] parts = [.. content.Names.Zip(files, (name, file) => new SnapshotPart(name, new FileInfo(file).Length))];
+        SnapshotPart[] parts =
+        [
+            .. content.Names.Zip(files, (name, file) =>
+                new SnapshotPart(name, new FileInfo(file).Length, origins[name]!.Value, content.PositionOf(name))
+            ),
+        ];
 
         // Read after the copy was made: everything in the copy was committed in this term or earlier.
-        return new(id, index, database is null ? termAt(index) : term, currentTerm(), parts, Hash(files), path, database);
+        return new(id, index, request.Database is null ? termAt(index) : term, currentTerm(), parts, Hash(files), path, request.Database)
+        {
+            After = request.After,
+            Omitted = omitted,
+        };
     }
 
     private static byte[] Hash(string[] files)
@@ -332,6 +367,10 @@ internal sealed class SnapshotSender(
         private readonly long[] _ends = FindEnds(Parts);
 
         public long ByteCount => _ends[^1];
+
+        public LogIndex After { get; init; }
+
+        public required IReadOnlyDictionary<string, long> Omitted { get; init; }
 
         public long UsedAtMs { get; set; }
 

@@ -62,7 +62,7 @@ internal sealed class TransactionRegistry(
     public Transaction? Open(TransactionOptions transaction, out Failure? failure)
     {
         // Some begin at the leader, which knows new databases before this node does.
-        failure = availability.Refusal()
+        failure = availability.Refusal(transaction.Database)
             ?? (
                 !transaction.BeginsOnLeader && !databases.Names.Contains(transaction.Database)
                     ? DatabaseSet.NoSuchDatabase(transaction.Database)

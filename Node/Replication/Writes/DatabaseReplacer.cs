@@ -6,18 +6,18 @@ using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Snapshots;
+using DistDb.Node.Replication.Transactions;
 using DistDb.Node.Storage;
+using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Writes;
 
-/// <summary>A request to replace bad databases.</summary>
+/// <summary>A request to replace a bad file.</summary>
 /// <param name="Reason">The problem, as a sentence.</param>
-/// <param name="Database">The bad database; null if it is unknown, or not the only one.</param>
-internal sealed record RepairRequest(string Reason, string? Database = null);
+/// <param name="Database">The file. With the cluster's, which lists the databases, all of them are replaced.</param>
+internal sealed record RepairRequest(string Reason, string Database = DatabaseName.Cluster);
 
-/// <summary>
-/// Moves bad databases to quarantine, and installs snapshots. Its members need all lanes, unless stated otherwise.
-/// </summary>
+/// <summary>Moves bad files to quarantine, and installs snapshots. Its members need all lanes, unless stated otherwise.</summary>
 internal sealed class DatabaseReplacer(
     NodeFolder folder,
     DatabaseSet databases,
@@ -28,6 +28,9 @@ internal sealed class DatabaseReplacer(
     ReplicaPosition position,
     AppliedState applied,
     LocalReplayResults replayed,
+    CopyRecords copies,
+    EntryApplier entries,
+    TransactionManager transactions,
     HealthMonitor health,
     IWriteEvents events,
     RepairTask? unfinished,
@@ -37,34 +40,97 @@ internal sealed class DatabaseReplacer(
 {
     private RepairTask? _repair = unfinished;
 
-    // If a database is bad for the second time, the cause may be in another one.
-    private readonly HashSet<string> _replacedAlone = [];
-
-    /// <summary>Set while the databases are being replaced. Nothing is applied until a snapshot is installed. Thread safe.</summary>
+    /// <summary>Set while all files are being replaced. Nothing is applied until a snapshot is installed. Thread safe.</summary>
     public RepairTask? Repair => Volatile.Read(ref _repair);
 
     /// <summary>Lets the lanes continue with files that were just opened.</summary>
     /// <param name="known">The last entry that any of them has.</param>
     public void Resume(LogIndex known)
     {
-        replayed.Begin(LogIndex.Max(log.BaseIndex, DatabaseQuarantine.FindCopied(folder)), databases.Cluster.ReadOverruled());
+        replayed.Begin(log.BaseIndex, databases.Cluster.ReadOverruled());
         // The log takes precedence: after a recovery, the file gets its new cluster id from it.
         applied.Refresh(log.ClusterId ?? databases.Cluster.Id);
         scheduler.Restart(new(databases.OpenedIndex), known);
         Volatile.Write(ref _repair, null);
     }
 
-    /// <summary>A step has found a bad file. It need not have all lanes.</summary>
-    public void OnDamage(WriteStep step, RepairRequest request)
+    /// <summary>A step has found a bad file. It need not have any lane.</summary>
+    /// <param name="worker">The step's worker.</param>
+    /// <param name="reason">The problem, as a sentence.</param>
+    /// <param name="path">The file; null if it is unknown.</param>
+    public void OnDamage(Worker worker, string reason, string? path)
     {
-        if (step.Scope is { IsExclusive: true })
+        if (worker.Step!.Scope is { IsExclusive: true })
         {
-            BeginRepair(request);
+            BeginRepair(reason);
+            return;
         }
-        else
+
+        // The whole folder may have been deleted.
+        var request = new RepairRequest(
+            reason,
+            (File.Exists(databases.ClusterPath) ? databases.NameOf(path) : null) ?? DatabaseName.Cluster
+        );
+        scheduler.Repair(request);
+        if (worker.Step.Scope?.Lane == DatabaseName.Cluster && request.Database != DatabaseName.Cluster)
         {
-            scheduler.Repair(request);
+            // The operation runs again when the database is set aside.
+            scheduler.Discard(worker);
+            databases.RollBackCluster();
         }
+    }
+
+    /// <summary>Moves a database's bad file to quarantine. Needs only its lane, which skips its entries from now on.</summary>
+    public void SetAside(Worker worker, RepairRequest request)
+    {
+        var name = request.Database;
+        foreach (var (write, _) in scheduler.Discard(worker)?.Batch?.Succeeded.Where(s => s.Write.Command.Interactive is not null) ?? [])
+        {
+            // The log decides about the commit.
+            transactions.Committed(write.Command);
+        }
+
+        if (!databases.Names.Contains(name))
+        {
+            health.Update(name, _ => FileHealth.Good);
+            return;
+        }
+
+        events.ReplacementBegins(request);
+        transactions.DatabaseGone(name);
+        folder.Create();
+        databases.Missing.SetAside(name, request.Reason);
+        health.Update(name, file => file.DivergenceEnded());
+    }
+
+    /// <summary>Installs the copy of a missing database. Needs only its lane.</summary>
+    public void InstallOne(Worker worker, ReceivedSnapshot snapshot)
+    {
+        var (name, isInstalled) = (snapshot.Database!, false);
+        if (databases.Missing.Contains(name))
+        {
+            // Until it has caught up, the copy lacks entries that a start would not apply.
+            Record(snapshot, snapshot.Parts, isComplete: false);
+            try
+            {
+                var file = DatabaseFile.PathIn(snapshot.Folder, name);
+                isInstalled = databases.Missing.TryInstall(name, file, () => entries.TryCatchUp(worker, snapshot.Index));
+            }
+            catch (Exception e) when (e is DatabaseTamperedException or StorageFailedException { IsDamage: true })
+            {
+                events.SnapshotDamaged(snapshot, e.Message);
+            }
+
+            Record(snapshot, snapshot.Parts, isComplete: true);
+        }
+
+        if (isInstalled)
+        {
+            databases.Missing.Found(name);
+        }
+
+        FileRemoval.DeleteFolder(snapshot.Folder);
+        Finish(snapshot, isInstalled);
     }
 
     /// <summary>Deletes a snapshot that cannot be used. Needs no lane.</summary>
@@ -74,18 +140,10 @@ internal sealed class DatabaseReplacer(
         events.SnapshotDone(snapshot, isInstalled: false);
     }
 
-    /// <summary>Replaces one database with a snapshot; or all of them, and starts the log after it.</summary>
+    /// <summary>Replaces the files that a snapshot of all contains, and starts the log after it.</summary>
     public void Install(ReceivedSnapshot snapshot)
     {
         var repair = Repair;
-        if (snapshot.Database is { } name)
-        {
-            var isInstalled = repair?.Database == name && snapshot.Index >= repair.MinIndex && InstallOne(snapshot, repair);
-            FileRemoval.DeleteFolder(snapshot.Folder);
-            events.SnapshotDone(snapshot, isInstalled);
-            return;
-        }
-
         var isAhead = snapshot.Index > position.Applied;
         var isNeeded = repair is null ? isAhead : snapshot.Index >= repair.MinIndex;
         if (isNeeded && !TryReadMembership(ref snapshot))
@@ -104,6 +162,8 @@ internal sealed class DatabaseReplacer(
 
         if (isNeeded)
         {
+            databases.KeepCurrent(snapshot.Omitted);
+            Record(snapshot, snapshot.Parts.Where(part => part.Origin != 0), isComplete: true);
             SnapshotInstallation.Begin(folder, snapshot);
             if (repair is not null)
             {
@@ -117,8 +177,10 @@ internal sealed class DatabaseReplacer(
             }
             catch (StorageFailedException e) when (e.IsDamage)
             {
-                // Another snapshot is needed, and this one is no longer in the way.
-                BeginRepair(new($"The snapshot at entry {snapshot.Index} is damaged: {e.Reason}."));
+                // It counts as a bad copy, or a donor that keeps sending it would fill the quarantine.
+                var reason = $"The snapshot at entry {snapshot.Index} is damaged: {e.Reason}.";
+                health.Update(DatabaseName.Cluster, file => file.Replaced().MustBeReplaced(reason, runtime.Time.GetUtcNow()));
+                BeginRepair(reason);
                 events.SnapshotDone(snapshot, false);
                 return;
             }
@@ -141,7 +203,7 @@ internal sealed class DatabaseReplacer(
             }
 
             Resume(known: snapshot.Index);
-            events.SnapshotDone(snapshot, isInstalled: true);
+            Finish(snapshot, isInstalled: true);
         }
         else
         {
@@ -150,37 +212,19 @@ internal sealed class DatabaseReplacer(
         }
     }
 
-    /// <summary>
-    /// Puts the copy of one database in place, and opens all of them as after a crash. The copy is ahead of the others, so it skips the
-    /// entries that it has.
-    /// </summary>
-    /// <returns>False if the others cannot be used either; then another repair has begun.</returns>
-    private bool InstallOne(ReceivedSnapshot snapshot, RepairTask repair)
+    private void Finish(ReceivedSnapshot snapshot, bool isInstalled)
     {
-        DatabaseQuarantine.NoteCopied(folder, repair, snapshot.Index);
-        DatabaseFile.MoveTo(DatabaseFile.PathIn(snapshot.Folder, repair.Database!), databases.Folder);
-        try
+        // A database that is still missing may have its last copy there.
+        if (isInstalled && databases.Missing.All.IsEmpty)
         {
-            databases.Open(log.BaseIndex.Value, findChanged: after => log.FindChanged(new(after), raft.CommitIndex));
-        }
-        catch (StorageFailedException e) when (e.IsDamage)
-        {
-            BeginRepair(new(databases.DescribeDamage(e), databases.NameOf(e.Path)));
-            return false;
+            DatabaseQuarantine.DeleteOldest(folder);
         }
 
-        if (databases.OpenedIndex < log.BaseIndex.Value || databases.PositionOf(DatabaseName.Cluster) > log.LastIndex.Value)
-        {
-            BeginRepair(new($"The databases in {databases.Folder} do not match the log."));
-            return false;
-        }
-
-        DatabaseQuarantine.End(folder);
-        pending.Skipped();
-        // Reads must wait until the other databases have reached the copy.
-        Resume(known: snapshot.Index);
-        return true;
+        events.SnapshotDone(snapshot, isInstalled);
     }
+
+    private void Record(ReceivedSnapshot snapshot, IEnumerable<SnapshotPart> parts, bool isComplete) =>
+        copies.Add(snapshot.Index, parts.Select(part => (part.Name, part.Origin)), isComplete);
 
     /// <summary>Returns false if the snapshot is not a DistDb database.</summary>
     private static bool TryReadMembership(ref ReceivedSnapshot snapshot)
@@ -200,26 +244,27 @@ internal sealed class DatabaseReplacer(
     }
 
     /// <summary>
-    /// Moves the bad databases to quarantine. Nothing is executed or applied until a snapshot from a peer is installed; the log continues.
+    /// Moves all files to quarantine. Nothing is executed or applied until a snapshot from a peer is installed; the log continues.
     /// Whether proposed writes are committed is decided by the log and the other nodes.
     /// </summary>
-    public void BeginRepair(RepairRequest request)
+    /// <param name="reason">The problem, as a sentence.</param>
+    public void BeginRepair(string reason)
     {
-        var reason = request.Reason;
-        var database = request.Database is { } name && _replacedAlone.Add(name) ? name : null;
         scheduler.DiscardAll();
-        replayed.End();
-        events.ReplacementBegins(reason);
-        health.Update(h => h.DivergenceEnded());
+        events.ReplacementBegins(new(reason));
+        foreach (var name in health.Files.Keys)
+        {
+            health.Update(name, file => file.DivergenceEnded());
+        }
+
         // Deleted or damaged folders may be the cause.
         folder.Create();
 
         // Not the last applied entry: an entry that changes no data is not recorded in any file, so no copy might ever include it.
-        // Operations that the cluster's file has are not executed again for a single database.
         var reached = Repair?.MinIndex ?? new(databases.FindLastIndex());
-        var repair = DatabaseQuarantine.Begin(folder, runtime.Time.GetUtcNow(), reason, LogIndex.Max(reached, log.BaseIndex), database);
+        var repair = DatabaseQuarantine.Begin(folder, runtime.Time.GetUtcNow(), reason, LogIndex.Max(reached, log.BaseIndex));
         Volatile.Write(ref _repair, repair);
-        databases.MoveAside(repair.QuarantineFolder, repair.Database);
+        databases.MoveAside(repair.QuarantineFolder);
         events.MovedAside(repair);
 
         // A snapshot that could not be opened was being installed.

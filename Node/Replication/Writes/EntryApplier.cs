@@ -38,7 +38,11 @@ internal sealed class EntryApplier(
     {
         var batch = (WriteBatch)entry.ReadCommand()!;
         var run = new Run(batch.Scope, worker.Interruption);
-        if (!databases.Names.Contains(run.Scope.Lane) || databases.PositionOf(run.Scope.Lane) != batch.Previous)
+        if (
+            !databases.Names.Contains(run.Scope.Lane)
+            || databases.Missing.Contains(run.Scope.Lane)
+            || databases.PositionOf(run.Scope.Lane) != batch.Previous
+        )
         {
             return;
         }
@@ -146,14 +150,52 @@ internal sealed class EntryApplier(
     {
         var entries = log.Read(first, last, LogEntries.BytesAtOnce);
         using var disk = new DiskScope(DiskUse.Replay) { Waits = true };
-        databases.Record(
-            from entry in entries
-            where entry.ReadScope() is { } scope && !DatabaseName.IsStaging(scope.Lane)
-            let batch = entry.ReadCommand() as WriteBatch
-            where batch is not null
-            select (entry.Index.Value, batch)
-        );
+        Record(entries);
         scheduler.Recorded(worker, entries[^1].Index);
+    }
+
+    /// <summary>Applies the entries that a lane has skipped to the copy that is being installed.</summary>
+    /// <param name="worker">Has the lane.</param>
+    /// <param name="after">The last entry that the copy includes.</param>
+    /// <returns>False if a later copy is needed, because an entry is gone, is an operation, or has failed.</returns>
+    public bool TryCatchUp(Worker worker, LogIndex after)
+    {
+        var scope = worker.Step!.Scope!;
+        using var disk = new DiskScope(DiskUse.Replay);
+        try
+        {
+            for (var last = position.AppliedOf(scope.Lane); after < last; )
+            {
+                var entries = log.Read(after.Next, last, LogEntries.BytesAtOnce);
+                Entry[] own = [.. entries.Where(entry => entry.ReadScope()?.Includes(scope.Lane) == true)];
+                if (own.Any(entry => entry.ReadScope() != scope))
+                {
+                    return false;
+                }
+
+                Record(scope.Lane == DatabaseName.HistoryQuery.Value ? entries : []);
+                foreach (var entry in own)
+                {
+                    var run = new Run(scope, worker.Interruption);
+                    Execute(run, entry, entry.ReadCommand());
+                    Commit(run.Transaction!);
+                }
+
+                after = entries[^1].Index;
+            }
+
+            return true;
+        }
+        catch (Exception e)
+            when (e
+                    is ArgumentOutOfRangeException
+                        or ReplayMismatchException
+                        or OperationCanceledException
+                        or StorageFailedException { IsDiskFull: true }
+            )
+        {
+            return false;
+        }
     }
 
     /// <summary>Either this node's file is bad or the leader's was. Its lane waits until the voters have decided.</summary>
@@ -164,27 +206,19 @@ internal sealed class EntryApplier(
             return;
         }
 
-        var divergence = new Divergence(
-            new(e.Entry),
-            e.Effect,
-            e.Message,
-            runtime.Time.GetUtcNow(),
-            IsOfCommit: e.CommitFailure is not null
-        )
-        {
-            Database = databases.NameOf(e.Path),
-        };
-        replayed.OnDivergence(divergence);
-        UpdateHealth();
+        var (name, now) = (worker.Step!.Scope!.Lane, runtime.Time.GetUtcNow());
+        var divergence = new Divergence(new(e.Entry), e.Effect, e.Message, now, IsOfCommit: e.CommitFailure is not null, name);
+        health.Update(name, file => file.Diverged(divergence));
         events.Diverged(divergence);
     }
 
     /// <summary>A majority sees the same effect as this node, so the entry is applied with it. This is never interrupted.</summary>
     public void Overrule(Worker worker, LaneEntry next)
     {
-        var divergence = replayed.DivergenceAt(next.Index)!;
+        var divergence = health.Of(next.Scope.Lane).Divergence!;
         var batch = (WriteBatch)Read(next.Index).ReadCommand()!;
         databases.RecordOverruled(next.Index.Value, divergence.Effect);
+        replayed.Overrule(divergence);
         List<(WriteId, IReadOnlyList<StatementResult>)> own = [];
         foreach (var (id, outcome) in Apply(EntryContext.Of(next.Index.Value, batch), batch))
         {
@@ -202,8 +236,7 @@ internal sealed class EntryApplier(
         applied.Count(batch.Writes.Count);
         scheduler.Opened(worker, overruled);
         scheduler.Applied(worker, overruled);
-        replayed.Overruled(divergence);
-        UpdateHealth();
+        health.Update(divergence.Database, file => file.DivergenceEnded());
         events.Overruled(divergence);
     }
 
@@ -216,8 +249,14 @@ internal sealed class EntryApplier(
 
     private Entry Read(LogIndex index) => log.Read(index, index, bytesMax: 0)[0];
 
-    /// <summary>Several lanes may diverge at once, so the first divergence is read under the monitor's lock.</summary>
-    private void UpdateHealth() => health.Update(h => replayed.Divergence is { } first ? h.Diverged(first) : h.DivergenceEnded());
+    private void Record(IEnumerable<Entry> entries) =>
+        databases.Record(
+            from entry in entries
+            where entry.ReadScope() is { } scope && !DatabaseName.IsStaging(scope.Lane)
+            let batch = entry.ReadCommand() as WriteBatch
+            where batch is not null
+            select (entry.Index.Value, batch)
+        );
 
     private void Commit(EntryTransaction transaction)
     {
@@ -227,9 +266,16 @@ internal sealed class EntryApplier(
             applied.Refresh(transaction.IsBootstrap ? databases.Cluster.Id : null);
         }
 
-        if (transaction.Operation?.Operation is DropDatabaseOperation drop)
+        switch (transaction.Operation?.Operation)
         {
-            instruments.ForgetDatabase(drop.Name);
+            case DropDatabaseOperation drop:
+                instruments.ForgetDatabase(drop.Name);
+                health.Update(drop.Name, _ => FileHealth.Good);
+                break;
+            case LoadDatabaseOperation load:
+                health.Update(load.Staging, _ => FileHealth.Good);
+                health.Update(load.Name, file => databases.Missing.Contains(load.Name) ? file : FileHealth.Good);
+                break;
         }
     }
 
@@ -254,7 +300,7 @@ internal sealed class EntryApplier(
         );
     }
 
-    /// <summary>Executes an entry as recorded, after the open ones. Does nothing if its file has it.</summary>
+    /// <summary>Executes an entry as recorded, after the open ones. Does nothing if its file has it, or is missing.</summary>
     private void Execute(Run run, Entry entry, LogCommand? command)
     {
         var started = runtime.Time.GetTimestamp();
@@ -264,6 +310,12 @@ internal sealed class EntryApplier(
         run.Transaction?.BeginNext(context);
         if ((run.Transaction ??= databases.Begin(run.Scope.Lane, context)) is not { } transaction)
         {
+            databases.SkipOperation(batch?.Writes is [var only] ? only.Command.Operation : null, run.Scope, context);
+            foreach (var write in databases.Missing.Skips(run.Scope.Lane) ? batch!.Writes : [])
+            {
+                pending.Skipped(write.Command.Id, entry.Index);
+            }
+
             return;
         }
 
@@ -278,7 +330,6 @@ internal sealed class EntryApplier(
             default:
                 transaction.RequirePrevious(batch!.Previous);
                 ReplayWrites(run, transaction, batch.Writes);
-                replayed.OnExecuted(entry.Index);
                 break;
         }
 

@@ -24,14 +24,16 @@ internal interface IWriteEvents
     void ComparisonCommitted(LogIndex index, CompareOperation operation);
 
     /// <summary>
-    /// The databases are bad and are about to be moved. Returns when this node is no longer the leader, if another node can lead.
+    /// A file is bad and is about to be moved. For the cluster's, returns when this node is no longer the leader, if another node can lead.
     /// </summary>
-    /// <param name="reason">The problem, as a sentence.</param>
-    /// <exception cref="Database.DatabaseTamperedException">There is no other node to copy them from.</exception>
-    void ReplacementBegins(string reason);
+    /// <exception cref="Database.DatabaseTamperedException">There is no other node to copy it from.</exception>
+    void ReplacementBegins(RepairRequest request);
 
-    /// <summary>The bad files were moved to quarantine.</summary>
+    /// <summary>All files were moved to quarantine.</summary>
     void MovedAside(RepairTask task);
+
+    /// <summary>The copy of a database has turned out to be damaged. <see cref="SnapshotDone"/> follows.</summary>
+    void SnapshotDamaged(ReceivedSnapshot snapshot, string reason);
 
     /// <summary>A snapshot was installed, or was no longer needed.</summary>
     void SnapshotDone(ReceivedSnapshot snapshot, bool isInstalled);

@@ -42,6 +42,9 @@ internal sealed class Lane(string name, TimeProvider time)
     /// <summary>Whether its next entry has another effect here than recorded.</summary>
     public bool HasDiverged { get; set; }
 
+    /// <summary>Why its file must be set aside before any other step, or null.</summary>
+    public RepairRequest? Repair { get; set; }
+
     /// <summary>Whether the voters have confirmed that effect.</summary>
     public bool MayOverrule { get; set; }
 
@@ -75,7 +78,7 @@ internal sealed class Lane(string name, TimeProvider time)
     public LinkedListNode<Lane>? Turn { get; set; }
 
     /// <summary>Whether a step may begin an entry in it, or sync it.</summary>
-    public bool IsFree => Worker is null && Open is null;
+    public bool IsFree => Worker is null && Open is null && Repair is null;
 
     /// <summary>Whether it has applied all committed entries, and is doing nothing.</summary>
     public bool IsDrained => IsFree && Backlog.Count == 0;

@@ -223,6 +223,20 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     public void Applied(WriteId id, LogIndex index, IReadOnlyList<StatementResult> results) =>
         Complete(id, null, new WriteResult.Done(index, results));
 
+    /// <summary>Completes a write of this node whose entry was skipped, because its database is missing.</summary>
+    public void Skipped(WriteId id, LogIndex index) =>
+        Complete(
+            id,
+            null,
+            new WriteResult.NotDone(
+                new(
+                    FailureCode.OutcomeUnknown,
+                    $"The write is in entry {index}, but this node cannot tell its result, because its copy of the database is being "
+                        + "replaced. Read the data on another node. Send the write again only if it has an \"id\"."
+                )
+            )
+        );
+
     /// <summary>An entry of a term is committed. Reports may arrive in any order.</summary>
     /// <param name="term">The term.</param>
     /// <param name="behind">The lanes that may still have entries of earlier terms. All others have reported theirs with

@@ -49,6 +49,7 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
         ReplicaPosition position,
         AppliedState applied,
         LocalReplayResults replayed,
+        CopyRecords copies,
         HealthMonitor health,
         MemberDirectory directory,
         EntryClock clock,
@@ -63,15 +64,7 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
         ILogger logger
     )
     {
-        (_databases, _log, _raft, _retention, _events, Applied, ReplayResults) = (
-            databases,
-            log,
-            raft,
-            retention,
-            events,
-            applied,
-            replayed
-        );
+        (_databases, _log, _raft, _retention, _events, Applied) = (databases, log, raft, retention, events, applied);
         (_disks, _runtime, _ended) = (disks, options.Runtime, options.Runtime.NewCompletion());
         var time = options.Runtime.Time;
         Authority = new(applied, databases, time);
@@ -116,6 +109,9 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
             position,
             applied,
             replayed,
+            copies,
+            _entries,
+            _transactions,
             health,
             events,
             repair,
@@ -124,7 +120,7 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
         );
         if (databases.IsOpen)
         {
-            _replacer.Resume(known: new(databases.FindLastIndex(DatabaseQuarantine.FindCopied(folder).Value)));
+            _replacer.Resume(known: new(databases.FindLastIndex()));
         }
     }
 
@@ -142,9 +138,6 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
 
     /// <inheritdoc cref="DatabaseReplacer.Repair"/>
     public RepairTask? Repair => _replacer.Repair;
-
-    /// <summary>The effects of entries on this node. While there is a divergence, its lane waits and clients are not served.</summary>
-    public LocalReplayResults ReplayResults { get; }
 
     bool ILaneHost.IsUnformed => !Applied.IsFormed;
 
@@ -302,13 +295,13 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
             (step as WriteStep.Commit)?.Entry.Transaction!.Rollback();
             _entries.OnMismatch(worker, e);
         }
-        catch (DatabaseTamperedException e) when (step is not WriteStep.Repair)
+        catch (DatabaseTamperedException e) when (step is not (WriteStep.Repair or WriteStep.SetAside))
         {
-            _replacer.OnDamage(step, new(e.Message, _databases.NameOf(e.Path)));
+            _replacer.OnDamage(worker, e.Message, e.Path);
         }
         catch (StorageFailedException e) when (e.IsDamage)
         {
-            _replacer.OnDamage(step, new(_databases.DescribeDamage(e), _databases.NameOf(e.Path)));
+            _replacer.OnDamage(worker, _databases.DescribeDamage(e), e.Path);
         }
     }
 
@@ -348,7 +341,13 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
                 _entries.Overrule(worker, entry);
                 break;
             case WriteStep.Repair(var request):
-                _replacer.BeginRepair(request);
+                _replacer.BeginRepair(request.Reason);
+                break;
+            case WriteStep.SetAside(var request):
+                _replacer.SetAside(worker, request);
+                break;
+            case WriteStep.InstallOne(var snapshot):
+                _replacer.InstallOne(worker, snapshot);
                 break;
             case WriteStep.Install(var snapshot):
                 _replacer.Install(snapshot);

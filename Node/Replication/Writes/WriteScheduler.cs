@@ -69,6 +69,7 @@ internal sealed class WriteScheduler
     // What other threads want the workers to do.
     private ProposedMembership? _membership;
     private ReceivedSnapshot? _snapshot;
+    private bool _isSnapshotVoid;
     private RepairRequest? _repair;
 
     // Found by the last Choose: the lanes that waiting operations need, and when the first delay ends.
@@ -132,7 +133,10 @@ internal sealed class WriteScheduler
     }
 
     /// <summary>Whether all lanes must end their entries, and begin no others.</summary>
-    private bool IsClosing => _isStopping || _snapshot is not null;
+    private bool IsClosing => _isStopping || IsInstalling;
+
+    /// <summary>Whether a snapshot of all files waits for the lanes.</summary>
+    private bool IsInstalling => _snapshot is { Database: null };
 
     /// <summary>Whether this node leads, and knows all entries that precede its next proposal and are not its own.</summary>
     private bool MayPropose =>
@@ -238,17 +242,43 @@ internal sealed class WriteScheduler
     public void Install(ReceivedSnapshot snapshot)
     {
         using var turn = Enter();
-        _snapshot = snapshot;
+        (_snapshot, _isSnapshotVoid) = (snapshot, false);
         _lanes.TouchAll();
-        Interrupt(_ => IsNeeded(snapshot));
+        Interrupt(_ => IsInstalling && IsNeeded(snapshot));
     }
 
-    /// <summary>Discards bad content as soon as possible, and waits for a snapshot. Ignored during another repair.</summary>
+    /// <summary>The leader lacks this node's next entries, so a database's copy that waits for them is rejected.</summary>
+    public void LacksEntries()
+    {
+        using var turn = Enter();
+        _isSnapshotVoid = _snapshot is { Database: not null } snapshot && snapshot.Index > _committed;
+    }
+
+    /// <summary>Whether an operation waits for a lane, which waits for the voters' decision.</summary>
+    public bool BlocksOperation(string name)
+    {
+        lock (_lock)
+        {
+            return _lanes.Find(name) is { HasDiverged: true } lane && lane.Backlog.Any(entry => entry.Scope.Lane != name);
+        }
+    }
+
+    /// <summary>Discards a bad file as soon as possible; with the cluster's, all of them. Ignored while there are none.</summary>
     public void Repair(RepairRequest request)
     {
         using var turn = Enter();
-        _repair ??= request;
-        Interrupt(_ => true);
+        if (request.Database == DatabaseName.Cluster)
+        {
+            _repair ??= request;
+            Interrupt(_ => true);
+        }
+        else if (_hasContent)
+        {
+            var lane = _lanes[request.Database];
+            lane.Repair ??= request;
+            _lanes.Touch(lane);
+            Interrupt(step => step is not WriteStep.InstallOne && step.Scope?.Lane == lane.Name);
+        }
     }
 
     /// <summary>Applies a divergent entry with the effect that it has on this node. Ignored if no lane is waiting at it.</summary>
@@ -343,12 +373,13 @@ internal sealed class WriteScheduler
     /// <param name="blocker">The id of the transaction or write that has its database, or null.</param>
     public Failure TimedOut(WriteCommand write, string? blocker)
     {
-        if (!_health.Current.IsTrusted)
+        if (!_health.IsTrusted(write.Lane))
         {
             return new(
                 FailureCode.Timeout,
-                "The leader does not accept writes, because another node observed a different result and no majority has "
-                    + "confirmed its data. The write was not executed; send it again in a moment."
+                "The leader does not accept writes to this database, because its copy is being replaced, or another node observed a "
+                    + "different result and no majority has confirmed its data. "
+                    + "The write was not executed; send it again in a moment."
             );
         }
 
@@ -379,7 +410,14 @@ internal sealed class WriteScheduler
         var own = End(worker);
         Dispatch();
         // Its own entry comes first, because another worker would have to be woken for it.
-        if ((own is { Open: { } open } && _repair is null && !_workers.IsExclusive ? Close(own, open) ?? Choose() : Choose()) is { } step)
+        if (
+            (
+                own is { Open: { } open, Repair: null } && _repair is null && !_workers.IsExclusive
+                    ? Close(own, open) ?? Choose()
+                    : Choose()
+            ) is
+            { } step
+        )
         {
             Begin(worker, step);
             return step;
@@ -387,7 +425,9 @@ internal sealed class WriteScheduler
 
         var rest = _workers.Rest(worker, _dueIn, _isStopping);
         Invariant.Check(
-            _workers.Count > 0 || _repair is not null || !_lanes.All.Any(lane => lane.Open is { Stage: EntryStage.Acknowledged }),
+            _workers.Count > 0
+                || _repair is not null
+                || !_lanes.All.Any(lane => lane is { Open.Stage: EntryStage.Acknowledged, Repair: null }),
             "at an orderly stop, all acknowledged entries are applied"
         );
         return rest;
@@ -452,9 +492,33 @@ internal sealed class WriteScheduler
             Invariant.Check(_workers.IsExclusive, "files are closed only while no lane runs");
             entries = [.. _lanes.All.Select(Discard).OfType<OpenEntry>()];
             _hasContent = false;
+            foreach (var lane in _lanes.All)
+            {
+                lane.Repair = null;
+            }
         }
 
         entries.ForEach(PutBack);
+    }
+
+    /// <summary>A worker abandons the open entry of its lane because of a bad file. If it is committed, the lane gets it again.</summary>
+    /// <returns>That entry, or null.</returns>
+    public OpenEntry? Discard(Worker worker)
+    {
+        OpenEntry? entry;
+        using (Enter())
+        {
+            var lane = Held(worker, worker.Step!.Scope!.Lane);
+            entry = Discard(lane);
+            (lane.HasDiverged, lane.MayOverrule, lane.PostponedAt) = (false, false, null);
+        }
+
+        if (entry is not null)
+        {
+            PutBack(entry);
+        }
+
+        return entry;
     }
 
     /// <summary>Returns the <see cref="OpenEntry.Unsent"/> writes of an entry that was rolled back to the queue.</summary>
@@ -462,7 +526,7 @@ internal sealed class WriteScheduler
 
     /// <summary>
     /// The files were opened, at the start or with a snapshot. Earlier requests for a repair were about the old content. If entries were
-    /// skipped, <see cref="PendingWrites.Skipped"/> must precede this.
+    /// skipped, <see cref="PendingWrites.Skipped()"/> must precede this.
     /// </summary>
     /// <param name="index">The last entry that all of them have on disk.</param>
     /// <param name="known">The last entry that any of them has. Reads wait until all have it, because clients may know it.</param>
@@ -523,7 +587,15 @@ internal sealed class WriteScheduler
                 return new WriteStep.Reject(snapshot);
             }
 
-            if (_workers.Running.Count == 0 && _lanes.All.All(lane => lane.IsFree))
+            if (snapshot.Database is { } name)
+            {
+                // Only when its lane has passed the copy's entry, so that no file is ever ahead of the log.
+                if (IsFree(name) && _position.AppliedOf(name) >= snapshot.Index)
+                {
+                    return new WriteStep.InstallOne(snapshot);
+                }
+            }
+            else if (_workers.Running.Count == 0 && _lanes.All.All(lane => lane.IsFree))
             {
                 return new WriteStep.Install(snapshot);
             }
@@ -568,7 +640,7 @@ internal sealed class WriteScheduler
             return IsDrained(EntryScope.All) ? new WriteStep.Form(_leadership.Term) : null;
         }
 
-        foreach (var write in _health.Current.IsTrusted ? _queue.PeekOperations() : [])
+        foreach (var write in _health.IsTrusted(DatabaseName.Cluster) ? _queue.PeekOperations() : [])
         {
             var scope = EntryScope.Of(write, _host.Databases);
             if (IsDrained(scope))
@@ -612,7 +684,7 @@ internal sealed class WriteScheduler
         if (
             recorded < dispatched
             && _lanes.History.IsFree
-            && (_snapshot is null || _isStopping)
+            && (!IsInstalling || _isStopping)
             && (recorded < _historyDue || _isStopping || _position.IsAwaited(dispatched, _lanes.History.Name))
         )
         {
@@ -626,8 +698,7 @@ internal sealed class WriteScheduler
     private WriteStep? ChooseLane()
     {
         // A write must see the cluster's state. But an operation with databases can take long, and the rules anticipate later entries.
-        var mayExecute =
-            MayPropose && _health.Current.IsTrusted && !(_lanes.Cluster.Backlog.TryPeek(out var first) && first.Scope.Others.Count == 0);
+        var mayExecute = MayPropose && !(_lanes.Cluster.Backlog.TryPeek(out var first) && first.Scope.Others.Count == 0);
         for (
             var (node, next) = (_lanes.Candidates.First, _lanes.Candidates.First?.Next);
             node is not null;
@@ -635,7 +706,10 @@ internal sealed class WriteScheduler
         )
         {
             var lane = node.Value;
-            if (StepOf(lane, mayExecute && (_claims.Count == 0 || !IsClaimed(lane)), out var isWaiting) is { } step)
+            if (
+                StepOf(lane, mayExecute && _health.IsTrusted(lane.Name) && (_claims.Count == 0 || !IsClaimed(lane)), out var isWaiting) is
+                { } step
+            )
             {
                 return step;
             }
@@ -659,6 +733,11 @@ internal sealed class WriteScheduler
         if (lane.Worker is not null)
         {
             return null;
+        }
+
+        if (lane.Repair is { } request)
+        {
+            return _isStopping ? null : new WriteStep.SetAside(request);
         }
 
         if (lane.Open is { } open)
@@ -735,7 +814,7 @@ internal sealed class WriteScheduler
         }
 
         var isReplaced = lane.Backlog.Count > 0 || open.Term < _lanes.Term || lane.Received?.Term > open.Term;
-        var isAbandoned = open.Batch is null ? _snapshot is not null || _lanes.HasBarrier : open.IsRefused || !_leadership.Leads(open.Term);
+        var isAbandoned = open.Batch is null ? IsInstalling || _lanes.HasBarrier : open.IsRefused || !_leadership.Leads(open.Term);
         return (isReplaced || isAbandoned) && !_isStopping ? new WriteStep.RollBack(open) : null;
     }
 
@@ -748,7 +827,12 @@ internal sealed class WriteScheduler
         {
             Invariant.Check(
                 held.Open is null
-                    || step is WriteStep.Commit or WriteStep.RollBack or WriteStep.Repair or WriteStep.Transact { IsOnEntry: true },
+                    || step
+                        is WriteStep.Commit
+                            or WriteStep.RollBack
+                            or WriteStep.Repair
+                            or WriteStep.SetAside
+                            or WriteStep.Transact { IsOnEntry: true },
                 "an open entry has its file to itself"
             );
             held.Worker = worker;
@@ -777,7 +861,10 @@ internal sealed class WriteScheduler
             case WriteStep.Configure:
                 _membership = null;
                 break;
-            case WriteStep.Install or WriteStep.Reject:
+            case WriteStep.SetAside:
+                lane!.Repair = null;
+                break;
+            case WriteStep.Install or WriteStep.InstallOne or WriteStep.Reject:
                 _snapshot = null;
                 break;
             case WriteStep.Sync or WriteStep.Checkpoint:
@@ -866,7 +953,7 @@ internal sealed class WriteScheduler
         open.Commit();
         // Counted before the answers, because their clients send the next writes at once.
         lane.WaitingCount = open.Batch is null ? 0 : _queue.LoadOf(lane.Name).Count;
-        if (open.IsFinal && !_isStopping && _health.Current.CanServe)
+        if (open.IsFinal && !_isStopping && _health.CanServe(lane.Name))
         {
             open.Acknowledge();
             _position.Acknowledge(lane.Name, open.Index);
@@ -918,7 +1005,7 @@ internal sealed class WriteScheduler
 
     /// <summary>Whether a snapshot has anything that this node cannot get from its log.</summary>
     private bool IsNeeded(ReceivedSnapshot snapshot) =>
-        !_hasContent || _repair is not null || (snapshot.Database is null && snapshot.Index > _committed);
+        snapshot.Database is null ? !_hasContent || _repair is not null || snapshot.Index > _committed : _hasContent && !_isSnapshotVoid;
 
     private bool IsFree(string lane) => _lanes.Find(lane)?.IsFree != false;
 

@@ -79,7 +79,7 @@ internal sealed class WriteService(
         CancellationToken cancellationToken
     )
     {
-        if (availability.Refusal() is { } refusal)
+        if (availability.Refusal(write.Lane) is { } refusal)
         {
             return new WriteResult.NotDone(refusal);
         }

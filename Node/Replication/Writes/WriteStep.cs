@@ -42,8 +42,14 @@ internal abstract record WriteStep(EntryScope? Scope)
     /// <summary>Apply a divergent entry with the effect that it has on this node, and record that in the cluster's file.</summary>
     public sealed record Overrule(EntryScope Scope, LaneEntry Entry) : WriteStep(Scope);
 
-    /// <summary>Call <see cref="WriteScheduler.DiscardAll"/>, and move bad databases away.</summary>
+    /// <summary>Call <see cref="WriteScheduler.DiscardAll"/>, and move all files away, because the cluster's is bad.</summary>
     public sealed record Repair(RepairRequest Request) : WriteStep(EntryScope.All);
+
+    /// <summary>Call <see cref="WriteScheduler.Discard(Worker)"/>, and move the bad file of a database away.</summary>
+    public sealed record SetAside(RepairRequest Request) : WriteStep(new EntryScope(Request.Database));
+
+    /// <summary>Install the copy of a missing database, and apply the entries that its lane has skipped since.</summary>
+    public sealed record InstallOne(ReceivedSnapshot Snapshot) : WriteStep(new EntryScope(Snapshot.Database!));
 
     /// <summary>Install a snapshot if it fits, and call <see cref="WriteScheduler.Restart"/>.</summary>
     public sealed record Install(ReceivedSnapshot Snapshot) : WriteStep(EntryScope.All);

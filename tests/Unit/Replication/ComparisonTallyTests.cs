@@ -44,6 +44,24 @@ public sealed class ComparisonTallyTests
             .Be(verdicts);
     }
 
+    [Theory]
+    [InlineData("aba", "010", null, "")]
+    [InlineData("a-a", "010", null, "")]
+    [InlineData("aAa", "010", null, "02")] // the third file is known to be bad
+    [InlineData("aaa", "000", null, "012")]
+    [InlineData("aba", "010", 1, "1")]
+    [InlineData("aba", "012", 1, "1")]
+    [InlineData("aBa", "012", 1, "02")] // a damaged file cannot be chosen
+    public void A_copy_and_its_origin_are_one_witness_and_an_operator_may_decide(
+        string contents,
+        string origins,
+        int? kept,
+        string healthy
+    ) =>
+        string.Concat(Judge(contents, Membership.OfVoters(Ids(contents)), origins, kept is { } id ? new(id) : null).Healthy)
+            .Should()
+            .Be(healthy);
+
     [Fact]
     public void Learners_are_compared_but_do_not_count_towards_the_majority()
     {
@@ -76,8 +94,8 @@ public sealed class ComparisonTallyTests
 
     private static IEnumerable<NodeId> Ids(string contents) => Enumerable.Range(0, contents.Length).Select(i => new NodeId(i));
 
-    private static ComparisonTally Judge(string contents, Membership members) =>
-        new(members, Ids(contents).ToDictionary(id => id, id => Report(contents[id.Value])));
+    private static ComparisonTally Judge(string contents, Membership members, string origins = "01234", NodeId? kept = null) =>
+        new(members, Ids(contents).ToDictionary(id => id, id => Report(contents[id.Value]) with { Origin = origins[id.Value] }), kept);
 
     private static DatabaseReport Report(char content) =>
         content == '-'

@@ -2,15 +2,17 @@ using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Integrity;
+using DistDb.Node.Storage;
 using DistDb.Node.Transport;
 
 namespace DistDb.Tests.Unit.Replication;
 
 /// <summary>One node's part in resolving a divergence. The cluster has voters 0, 1 and 2 and learner 3.</summary>
-public sealed class DivergenceResolverTests
+public sealed class DivergenceResolverTests : IDisposable
 {
     private const ulong Recorded = LocalReplayResults.AsRecorded;
     private const ulong Other = 77;
+    private const string Main = "main";
 
     private static readonly NodeId _one = new(1);
     private static readonly NodeId _two = new(2);
@@ -21,14 +23,16 @@ public sealed class DivergenceResolverTests
     );
 
     private readonly ReplicaPosition _applied = new(NodeRuntime.Machine);
+    private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("distdb-votes-");
+    private readonly CopyRecords _copies;
     private readonly LocalReplayResults _own;
     private readonly List<(NodeId To, ReplayVote Opinion)> _sent = [];
-    private readonly HealthMonitor _health = new(new ReplicaHealth(), NodeRuntime.Machine);
+    private readonly HealthMonitor _health = new(NodeRuntime.Machine);
     private readonly DivergenceResolver _opinions;
 
     public DivergenceResolverTests()
     {
-        _own = new(_applied);
+        _own = new(_applied, _health, _copies = new(new(_folder.FullName, new(0)), logId: 100, NodeRuntime.Machine));
         _own.Begin(new(5), []);
         _opinions = new(
             new(0),
@@ -40,14 +44,13 @@ public sealed class DivergenceResolverTests
         );
     }
 
+    public void Dispose() => _folder.Delete(recursive: true);
+
     [Fact]
-    public void Overruled_results_are_available_when_the_entry_is_applied()
+    public void Overruled_results_are_remembered()
     {
         _own.Begin(new(5), new() { [3] = 33 });
-        _own.OnDivergence(new(_entry, Other, "", DateTimeOffset.UnixEpoch, IsOfCommit: false));
-        _applied.Dispatch(_entry);
-        _own.OverruledAt(_entry).Should().Be(Other, "the archive may look at this very moment");
-        _own.Overruled(_own.Divergence!);
+        _own.Overrule(Divergence);
         _own.OverruledAt(_entry).Should().Be(Other);
         _own.OverruledAt(new(3)).Should().Be(33);
         _own.OverruledAt(new(4)).Should().BeNull();
@@ -62,12 +65,12 @@ public sealed class DivergenceResolverTests
     public void Questions_are_answered_only_for_entries_that_the_node_has_applied(long index, long applied, ulong? expected)
     {
         _applied.Dispatch(new(applied));
-        _opinions.Receive(_learner, new(new(index), Other, IsQuestion: true), 0);
+        _opinions.Receive(_learner, Vote(_learner, new(index), Other, isQuestion: true), 0);
         _sent
             .Should()
             .Equal(
                 expected is { } opinion
-                    ? [.. ((NodeId[])[_one, _two, _learner]).Select(p => (p, new ReplayVote(new(index), opinion, IsQuestion: false)))]
+                    ? [.. ((NodeId[])[_one, _two, _learner]).Select(p => (p, Vote(new(0), new(index), opinion, isQuestion: false)))]
                     : Array.Empty<(NodeId, ReplayVote)>()
             );
     }
@@ -76,7 +79,7 @@ public sealed class DivergenceResolverTests
     public void Answers_receive_no_response()
     {
         _applied.Dispatch(new(20));
-        _opinions.Receive(_one, new(_entry, Recorded, IsQuestion: false), 0);
+        _opinions.Receive(_one, Vote(_one, _entry, Recorded, isQuestion: false), 0);
         _sent.Should().BeEmpty();
     }
 
@@ -84,22 +87,24 @@ public sealed class DivergenceResolverTests
     public void Votes_on_overruled_entries_contain_the_observed_result()
     {
         OnDivergence();
-        _own.At(_entry).Should().Be(Other);
+        EffectOf(10).Should().Be(Other);
+        _own.Overrule(Divergence);
         _applied.Dispatch(_entry);
-        _own.Overruled(_own.Divergence!);
-        _own.Divergence.Should().BeNull();
-        _own.At(_entry).Should().Be(Other);
-        _own.At(new(9)).Should().Be(Recorded);
-        _own.End();
-        _own.At(_entry).Should().BeNull();
-        _own.Begin(_entry, new() { [10] = Other, [12] = Other });
+        _health.Update(Main, file => file.DivergenceEnded());
+        (EffectOf(9), EffectOf(10)).Should().Be((Recorded, Other));
+        _health.Update(Main, file => file.MustBeReplaced("", DateTimeOffset.UnixEpoch));
+        EffectOf(10).Should().BeNull();
+
+        Directory.CreateDirectory(new NodeFolder(_folder.FullName, new(0)).Path);
+        _copies.Add(_entry, [(Main, 101)], isComplete: true);
+        _health.Update(Main, file => file.Replaced());
         _applied.Dispatch(new(12));
-        _own.At(_entry).Should().Be(Other, "the copy records the decision");
-        _own.At(new(9)).Should().BeNull("it came as a copy");
-        _own.OnExecuted(new(9));
-        _own.At(new(9)).Should().Be(Recorded, "it wrote only other databases");
-        _own.At(new(11)).Should().Be(Recorded);
-        _own.At(new(12)).Should().Be(Other);
+        EffectOf(10).Should().Be(Other, "this node knows the decision");
+        EffectOf(9).Should().BeNull("it came with the copy");
+        _own.At("other", new(9)).Should().Be(new ReplayOpinion(Recorded, Origin: 100));
+        _own.At(Main, new(11)).Should().Be(new ReplayOpinion(Recorded, Origin: 101));
+
+        ulong? EffectOf(long index) => _own.At(Main, new(index))?.Effect;
     }
 
     [Fact]
@@ -107,28 +112,28 @@ public sealed class DivergenceResolverTests
     {
         OnDivergence();
         _opinions.Sweep(0).Should().ContainSingle().Which.Majority.Should().BeNull();
-        _sent.Should().HaveCount(3).And.OnlyContain(s => s.Opinion == new ReplayVote(_entry, Other, IsQuestion: true));
+        _sent.Should().HaveCount(3).And.OnlyContain(s => s.Opinion == Vote(new(0), _entry, Other, isQuestion: true));
         _opinions.Sweep(100);
         _sent.Should().HaveCount(3, "not at every sweep");
         _opinions.Sweep(500);
         _sent.Should().HaveCount(6);
 
-        _opinions.Receive(_learner, new(_entry, Other, IsQuestion: false), 600);
+        _opinions.Receive(_learner, Vote(_learner, _entry, Other, isQuestion: false), 600);
         _opinions.Sweep(600).Single().Majority.Should().BeNull("a learner does not count");
-        _opinions.Receive(_one, new(_entry, Other, IsQuestion: true), 700);
+        _opinions.Receive(_one, Vote(_one, _entry, Other, isQuestion: true), 700);
         _opinions.Sweep(700).Single().Majority.Should().Be(Other);
-        _health.Current.IsDisputed.Should().BeFalse("nothing applied is in doubt");
+        _health.Of(Main).IsDisputed.Should().BeFalse("nothing applied is in doubt");
     }
 
     [Fact]
     public void Only_the_latest_vote_of_each_voter_counts_until_it_expires()
     {
         OnDivergence();
-        _opinions.Receive(_one, new(_entry, Recorded, IsQuestion: false), 0);
-        _opinions.Receive(_one, new(_entry, Other + 1, IsQuestion: false), 10);
-        _opinions.Receive(_two, new(_entry, Recorded, IsQuestion: false), 6000);
+        _opinions.Receive(_one, Vote(_one, _entry, Recorded, isQuestion: false), 0);
+        _opinions.Receive(_one, Vote(_one, _entry, Other + 1, isQuestion: false), 10);
+        _opinions.Receive(_two, Vote(_two, _entry, Recorded, isQuestion: false), 6000);
         _opinions.Sweep(6000).Single().Majority.Should().BeNull();
-        _opinions.Receive(_one, new(_entry, Recorded, IsQuestion: false), 6100);
+        _opinions.Receive(_one, Vote(_one, _entry, Recorded, isQuestion: false), 6100);
         _opinions.Sweep(6100).Single().Majority.Should().Be(Recorded);
     }
 
@@ -136,19 +141,19 @@ public sealed class DivergenceResolverTests
     public async Task A_disputed_node_requests_votes_until_a_majority_agrees_with_it()
     {
         _applied.Dispatch(new(20));
-        _opinions.Receive(_one, new(_entry, Other, IsQuestion: true), 0);
-        _health.Current.IsDisputed.Should().BeTrue();
+        _opinions.Receive(_one, Vote(_one, _entry, Other, isQuestion: true), 0);
+        _health.Of(Main).IsDisputed.Should().BeTrue();
         _sent.Clear();
         Positions(50).Should().Equal((_entry, Recorded, null));
-        _sent.Should().OnlyContain(s => s.Opinion == new ReplayVote(_entry, Recorded, IsQuestion: true)).And.HaveCount(3);
+        _sent.Should().OnlyContain(s => s.Opinion == Vote(new(0), _entry, Recorded, isQuestion: true)).And.HaveCount(3);
 
-        var waiting = _health.WaitForAsync(h => !h.IsDisputed, default);
+        var waiting = _health.WaitForAsync(() => !_health.Of(Main).IsDisputed, default);
         waiting.IsCompleted.Should().BeFalse();
-        _opinions.Receive(_two, new(_entry, Recorded, IsQuestion: false), 100);
-        _health.Current.IsDisputed.Should().BeFalse();
+        _opinions.Receive(_two, Vote(_two, _entry, Recorded, isQuestion: false), 100);
+        _health.Of(Main).IsDisputed.Should().BeFalse();
         await waiting;
-        _opinions.Receive(_one, new(_entry, Other, IsQuestion: true), 7000);
-        _health.Current.IsDisputed.Should().BeFalse("the decision stays, even if voters stop responding");
+        _opinions.Receive(_one, Vote(_one, _entry, Other, isQuestion: true), 7000);
+        _health.Of(Main).IsDisputed.Should().BeFalse("the decision stays, even if voters stop responding");
         _opinions.Sweep(7000).Should().BeEmpty();
     }
 
@@ -156,24 +161,24 @@ public sealed class DivergenceResolverTests
     public void Disputes_end_when_the_other_node_agrees_or_becomes_silent()
     {
         _applied.Dispatch(new(20));
-        _opinions.Receive(_one, new(_entry, Other, IsQuestion: true), 0);
+        _opinions.Receive(_one, Vote(_one, _entry, Other, isQuestion: true), 0);
         _opinions.Sweep(4900);
-        _health.Current.IsDisputed.Should().BeTrue();
+        _health.Of(Main).IsDisputed.Should().BeTrue();
         _opinions.Sweep(5100).Should().BeEmpty();
-        _health.Current.IsDisputed.Should().BeFalse();
+        _health.Of(Main).IsDisputed.Should().BeFalse();
 
-        _opinions.Receive(_one, new(_entry, Other, IsQuestion: true), 6000);
-        _health.Current.IsDisputed.Should().BeTrue();
-        _opinions.Receive(_one, new(_entry, Recorded, IsQuestion: false), 6100);
-        _health.Current.IsDisputed.Should().BeFalse();
+        _opinions.Receive(_one, Vote(_one, _entry, Other, isQuestion: true), 6000);
+        _health.Of(Main).IsDisputed.Should().BeTrue();
+        _opinions.Receive(_one, Vote(_one, _entry, Recorded, isQuestion: false), 6100);
+        _health.Of(Main).IsDisputed.Should().BeFalse();
     }
 
     [Fact]
     public void Learners_cannot_start_disputes()
     {
         _applied.Dispatch(new(20));
-        _opinions.Receive(_learner, new(_entry, Other, IsQuestion: true), 0);
-        _health.Current.IsDisputed.Should().BeFalse();
+        _opinions.Receive(_learner, Vote(_learner, _entry, Other, isQuestion: true), 0);
+        _health.Of(Main).IsDisputed.Should().BeFalse();
         _opinions.Sweep(50).Should().BeEmpty();
     }
 
@@ -181,17 +186,22 @@ public sealed class DivergenceResolverTests
     public void An_overruled_node_remains_disputed()
     {
         _applied.Dispatch(new(20));
-        _opinions.Receive(_one, new(_entry, Other, IsQuestion: true), 0);
-        _opinions.Receive(_two, new(_entry, Other, IsQuestion: true), 0);
+        _opinions.Receive(_one, Vote(_one, _entry, Other, isQuestion: true), 0);
+        _opinions.Receive(_two, Vote(_two, _entry, Other, isQuestion: true), 0);
         Positions(50).Should().Equal((_entry, Recorded, Other));
-        _health.Current.IsDisputed.Should().BeTrue();
-        _own.End();
+        _health.Of(Main).IsDisputed.Should().BeTrue();
+        _health.Update(Main, file => file.MustBeReplaced("", DateTimeOffset.UnixEpoch));
         _opinions.Sweep(100).Should().BeEmpty();
-        _health.Current.IsDisputed.Should().BeFalse();
+        _health.Of(Main).IsDisputed.Should().BeFalse();
     }
 
     private IEnumerable<(LogIndex Index, ulong Own, ulong? Majority)> Positions(long nowMs) =>
         _opinions.Sweep(nowMs).Select(q => (q.Index, q.Own, q.Majority));
 
-    private void OnDivergence() => _own.OnDivergence(new(_entry, Other, "", DateTimeOffset.UtcNow, IsOfCommit: false));
+    private static Divergence Divergence => new(_entry, Other, "", DateTimeOffset.UnixEpoch, IsOfCommit: false, Main);
+
+    private static ReplayVote Vote(NodeId from, LogIndex index, ulong effect, bool isQuestion) =>
+        new(index, effect, isQuestion, Main, Origin: 100 + (ulong)from.Value);
+
+    private void OnDivergence() => _health.Update(Main, file => file.Diverged(Divergence));
 }

@@ -36,6 +36,16 @@ public sealed class ReplayVoteTallyTests
         Judge(opinions, voters).Majority.Should().Be(majority is { } c ? Opinion(c) : null);
     }
 
+    [Theory]
+    [InlineData("rxr", "010", null)]
+    [InlineData("r-r", "010", null)]
+    [InlineData("xxx", "000", 'x')]
+    [InlineData("rrx", "011", 'r')]
+    [InlineData("rrrxx", "00234", null)]
+    [InlineData("rrrrx", "00234", 'r')]
+    public void A_copy_and_its_origin_are_one_witness(string opinions, string origins, char? majority) =>
+        Judge(opinions, opinions.Length, origins).Majority.Should().Be(majority is { } c ? Opinion(c) : null);
+
     [Fact]
     public void The_description_lists_the_votes_and_the_missing_nodes()
     {
@@ -53,10 +63,13 @@ public sealed class ReplayVoteTallyTests
         judge.Opponents(Opinion('x')).Should().Equal([new NodeId(0), new NodeId(5)], "members that do not vote may hold it as well");
     }
 
-    private static ReplayVoteTally Judge(string opinions, int voters) =>
+    private static ReplayVoteTally Judge(string opinions, int voters, string origins = "012345") =>
         new(
             new(Enumerable.Range(0, opinions.Length).Select(n => new Member(new(n), n < voters, LogId: 1, Address: ""))),
-            opinions.Select((c, n) => (c, n)).Where(o => o.c != '-').ToDictionary(o => new NodeId(o.n), o => Opinion(o.c))
+            opinions
+                .Select((c, n) => (c, n))
+                .Where(o => o.c != '-')
+                .ToDictionary(o => new NodeId(o.n), o => new ReplayOpinion(Opinion(o.c), origins[o.n]))
         );
 
     private static ulong Opinion(char c) => c == 'r' ? Recorded : c;

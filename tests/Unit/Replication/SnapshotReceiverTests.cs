@@ -36,8 +36,8 @@ public sealed class SnapshotReceiverTests : IDisposable
     public void Snapshots_are_requested_once_and_fetched_in_chunks()
     {
         using var inbox = Open();
-        inbox.Want(_sender, new(10));
-        inbox.Want(_sender, new(10));
+        inbox.Want(_sender, new(new(10)));
+        inbox.Want(_sender, new(new(10)));
         _sent.Should().Equal(new SnapshotRequest(new(10)));
         _sent.Clear();
 
@@ -241,7 +241,7 @@ public sealed class SnapshotReceiverTests : IDisposable
                 _time.Advance(TimeSpan.FromSeconds(1));
                 _partCount++;
                 inbox.Sweep();
-                inbox.Want(_sender, new(10));
+                inbox.Want(_sender, new(new(10)));
             }
 
             _sent.Should().BeEmpty();
@@ -284,7 +284,7 @@ public sealed class SnapshotReceiverTests : IDisposable
     }
 
     private SnapshotReceiver Open() =>
-        new(_folder.FullName, (_, message) => _sent.Enqueue(message), _ => _partCount, _received.Add, _problems.Add, new(_time));
+        new(_folder.FullName, (_, message) => _sent.Enqueue(message), _ => _partCount, _ => true, _received.Add, _problems.Add, new(_time));
 
     private SnapshotOffer Offer(ulong id) =>
         new(
@@ -314,7 +314,7 @@ public sealed class SnapshotReceiverTests : IDisposable
     private bool Wants(SnapshotReceiver inbox)
     {
         _sent.Clear();
-        inbox.Want(_sender, new(10));
+        inbox.Want(_sender, new(new(10)));
         return !_sent.IsEmpty;
     }
 

@@ -41,6 +41,8 @@ public sealed class SnapshotSenderTests : IDisposable
             _databases,
             _position,
             name => Task.FromResult<ContentSnapshot?>(_databases.PinNow(name is null ? null : [name])),
+            originOf: _ => 0,
+            (_, reason) => _problems.Enqueue(reason),
             index => index >= _logBase ? new(2) : throw new ArgumentOutOfRangeException(nameof(index)),
             () => new(7),
             (_, message) => _sent.Enqueue(message),
@@ -140,7 +142,7 @@ public sealed class SnapshotSenderTests : IDisposable
     {
         _logBase = new(6);
 
-        await _outbox.OfferAsync(_peer, new(3));
+        await _outbox.OfferAsync(_peer, new(new(3)));
 
         _sent.Should().BeEmpty();
         _problems.Should().ContainSingle();
@@ -155,7 +157,7 @@ public sealed class SnapshotSenderTests : IDisposable
     {
         _snapshots.Delete();
         await File.WriteAllTextAsync(_snapshots.FullName, "in the way");
-        await _outbox.OfferAsync(_peer, new(3));
+        await _outbox.OfferAsync(_peer, new(new(3)));
         _problems.Should().ContainSingle();
         File.Delete(_snapshots.FullName);
         _snapshots.Create();
@@ -192,7 +194,7 @@ public sealed class SnapshotSenderTests : IDisposable
 
     private async Task<SnapshotOffer> OfferAsync(long minIndex, string? database = null)
     {
-        await _outbox.OfferAsync(_peer, new(minIndex), database);
+        await _outbox.OfferAsync(_peer, new(new(minIndex), database));
         _sent.TryDequeue(out var message).Should().BeTrue(string.Join('\n', _problems));
         return message.Should().BeOfType<SnapshotOffer>().Subject;
     }

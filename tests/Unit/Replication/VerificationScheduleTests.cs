@@ -18,15 +18,15 @@ public sealed class VerificationScheduleTests
     [Fact]
     public void A_started_node_asks_until_it_is_confirmed()
     {
-        _schedule.TakeRequest(0, new(5)).Should().Be(new VerificationRequest(new(5), IsUrgent: false));
+        _schedule.TakeRequest(0, new(5)).Should().Be(new VerificationRequest(new(5)));
         _schedule.TakeRequest(100, new(6)).Should().BeNull();
-        _schedule.TakeRequest(1000, new(7)).Should().Be(new VerificationRequest(new(5), IsUrgent: false));
+        _schedule.TakeRequest(1000, new(7)).Should().Be(new VerificationRequest(new(5)));
 
         _schedule.OnVerified(Result(first: 4, NodeHealth.Healthy), isOfContent: false, _ => true, 1100);
-        _schedule.IsConfirmed().Should().BeFalse("that verification began before the start");
+        _schedule.IsConfirmed("main").Should().BeFalse("that verification began before the start");
 
         _schedule.OnVerified(Result(first: 8, NodeHealth.Healthy), isOfContent: true, _ => true, 1200);
-        _schedule.IsConfirmed().Should().BeTrue();
+        _schedule.IsConfirmed("main").Should().BeTrue();
         _schedule.TakeRequest(HourMs, new(9)).Should().BeNull();
     }
 
@@ -47,15 +47,11 @@ public sealed class VerificationScheduleTests
     }
 
     [Fact]
-    public void Without_a_majority_it_asks_again_only_for_a_waiting_peer()
+    public void Without_a_majority_it_does_not_ask_again()
     {
         _schedule.TakeRequest(0, new(5));
         _schedule.OnVerified(Result(first: 6, NodeHealth.Undecided), isOfContent: true, _ => true, 0);
         _schedule.TakeRequest(60_000, new(6)).Should().BeNull();
-
-        _schedule.Hurry(60_000);
-
-        _schedule.TakeRequest(60_000, new(6)).Should().Be(new VerificationRequest(new(6), IsUrgent: true));
     }
 
     [Fact]
@@ -67,7 +63,7 @@ public sealed class VerificationScheduleTests
 
         var result = Result(first: 20, NodeHealth.Healthy) with { Scope = VerificationScope.Changed };
         _schedule.OnVerified(result, isOfContent: true, _ => true, HourMs);
-        (_schedule.ComparedUpTo, _schedule.IsConfirmed()).Should().Be((19L, false));
+        (_schedule.ComparedUpTo, _schedule.IsConfirmed("main")).Should().Be((19L, false));
     }
 
     [Fact]
@@ -98,7 +94,7 @@ public sealed class VerificationScheduleTests
         _schedule.OnCompared("a", Result(first: 8, NodeHealth.Healthy) with { ChecksIndexes = true }, isOfContent: true);
         _schedule.Examined(0);
 
-        (_schedule.IsConfirmed("a"), _schedule.IsConfirmed()).Should().Be((true, false));
+        (_schedule.IsConfirmed("a"), _schedule.IsConfirmed("main")).Should().Be((true, false));
         _schedule.TakeRequest(HourMs, new(9)).Should().NotBeNull();
     }
 
@@ -138,7 +134,7 @@ public sealed class VerificationScheduleTests
     public void Without_verifications_nothing_is_due()
     {
         var schedule = new VerificationSchedule(_self, new MaintenanceOptions { VerifyInterval = TimeSpan.Zero }, 0, _start);
-        (schedule.IsConfirmed(), schedule.TakeRegular(1000 * HourMs), schedule.TakeRequest(0, new(1))).Should().Be((true, false, null));
+        (schedule.WasIntact("main"), schedule.TakeRegular(1000 * HourMs), schedule.TakeRequest(0, new(1))).Should().Be((true, false, null));
     }
 
     [Fact]

@@ -24,7 +24,7 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
 
     private readonly ManualTime _time = new();
     private readonly ReplicaPosition _position = new(NodeRuntime.Machine);
-    private readonly HealthMonitor _health = new(new(), NodeRuntime.Machine);
+    private readonly HealthMonitor _health = new(NodeRuntime.Machine);
     private readonly MemoryLogStore _log = new();
     private readonly Dictionary<(LogIndex, Term), EntryScope?> _scopes = [];
     private readonly PendingWrites _pending;
@@ -52,9 +52,9 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
 
     CancellationToken IAvailability.Stopped => default;
 
-    Failure? IAvailability.Refusal() => null;
+    Failure? IAvailability.Refusal(string? database) => null;
 
-    Failure IAvailability.Unavailable() => throw new NotSupportedException();
+    Failure IAvailability.Unavailable(string? database) => throw new NotSupportedException();
 
     string IAvailability.DescribeQuorum() => "";
 
@@ -500,14 +500,14 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
     public void A_leader_in_doubt_changes_members_but_executes_no_writes()
     {
         Lead(_self);
-        _health.Update(h => h.Disputed(true));
+        _health.Update("a", h => h.Disputed(true));
         _ = Submit();
         _scheduler.Propose(Membership.Empty, Membership.Empty);
 
         Next().Should().BeOfType<WriteStep.Configure>();
         Next().Should().BeOfType<WriteStep.Sleep>();
 
-        _health.Update(h => h.Disputed(false));
+        _health.Update("a", h => h.Disputed(false));
         Next().Should().BeOfType<WriteStep.Execute>();
     }
 

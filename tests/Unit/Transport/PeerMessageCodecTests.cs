@@ -89,7 +89,8 @@ public sealed class PeerMessageCodecTests
                 a.Results.Should().BeEquivalentTo(e.Results, options => options.WithStrictOrdering().ComparingByValue<SqlValue>());
                 break;
             case (SnapshotOffer a, SnapshotOffer e):
-                (a with { Sha256 = default, Parts = [] }).Should().Be(e with { Sha256 = default, Parts = [] });
+                (a with { Sha256 = default, Parts = [], Omitted = e.Omitted }).Should().Be(e with { Sha256 = default, Parts = [] });
+                a.Omitted.Should().Equal(e.Omitted);
                 a.Parts.Should().Equal(e.Parts);
                 a.Sha256.ToArray().Should().Equal(e.Sha256.ToArray());
                 break;
@@ -116,7 +117,8 @@ public sealed class PeerMessageCodecTests
                 Encode([actual]).Should().Equal(Encode([expected]));
                 break;
             case (NodeReport a, NodeReport e):
-                (a with { Status = default }).Should().Be(e with { Status = default });
+                (a with { Status = default, Doubted = e.Doubted }).Should().Be(e with { Status = default });
+                a.Doubted.Should().Equal(e.Doubted);
                 a.Status.ToArray().Should().Equal(e.Status.ToArray());
                 break;
             default:
@@ -193,15 +195,22 @@ public sealed class PeerMessageCodecTests
             ),
             12 => new WriteDuplicate(Id(), term, Index(), random.Results()),
             13 => new RaftPeerMessage(new InstallSnapshot(_from, _to, term, Index(), new(random.Long()), random.Long())),
-            14 => new SnapshotRequest(Index(), Bool() ? random.Text() : null),
+            14 => new SnapshotRequest(Index(), Bool() ? random.Text() : null) { After = Index() },
             15 => new SnapshotOffer(
                 (ulong)random.Long(),
                 Index(),
                 term,
                 Term(),
-                [.. Enumerable.Range(0, random.Next(4)).Select(_ => new SnapshotPart(random.Text(), random.Next(1000)))],
+                [
+                    .. Enumerable
+                        .Range(0, random.Next(4))
+                        .Select(_ => new SnapshotPart(random.Text(), random.Next(1000), (ulong)random.Long(), random.Long())),
+                ],
                 random.Bytes(32)
-            ),
+            )
+            {
+                Omitted = new Dictionary<string, long> { [random.Text()] = Index().Value },
+            },
             16 => new SnapshotChunkRequest((ulong)random.Long(), random.Long()),
             17 => new SnapshotChunk((ulong)random.Long(), random.Long(), random.Bytes(random.Next(40))),
             18 => random.Next(3) switch
@@ -216,8 +225,8 @@ public sealed class PeerMessageCodecTests
             },
             19 => new DetailRequest(Index(), random.Text(), random.Bytes(random.Next(40))) { Number = random.Long() },
             20 => new DetailReply(random.Long(), random.Bytes(random.Next(40))),
-            21 => Bool() ? new VerificationRequest(Index(), Bool()) : new VerificationNotice(random.Bytes(random.Next(40))),
-            22 => new ReplayVote(Index(), (ulong)random.Long(), Bool()),
+            21 => Bool() ? new VerificationRequest(Index()) : new VerificationNotice(random.Bytes(random.Next(40))),
+            22 => new ReplayVote(Index(), (ulong)random.Long(), Bool(), random.Text(), (ulong)random.Long()),
             23 => new TransactionRequest(
                 term,
                 new(random.Bytes(16)),
@@ -248,10 +257,13 @@ public sealed class PeerMessageCodecTests
             ),
             _ => new NodeReport(
                 random.Long(),
-                random.Next(2) == 0,
+                random.Next(1000),
                 random.Bytes(random.Next(40)),
                 new(random.Long(), random.Long(), random.Next(2) == 0, new(random.Next(1000)))
-            ),
+            )
+            {
+                Doubted = [random.Text()],
+            },
         };
 
         Caller Caller() =>

@@ -253,7 +253,7 @@ public sealed partial class DatabaseSetTests
         var cache = new DatabaseCache(_folder.FullName, new(), new());
         cache.OpenCluster();
 
-        cache.Replace("a", copy);
+        cache.ReplaceAndLease("a", copy).Dispose();
 
         cache.Find("a")!.Writer.HasTable("t").Should().BeTrue();
         cache.Close();

@@ -91,7 +91,7 @@ public sealed partial class DatabaseSetTests : IDisposable
             pin.CopyTo(name => DatabaseFile.PathIn(copy, name));
         }
 
-        DatabaseFile.SealFolder(copy, _set.FindLastIndex());
+        DatabaseFile.SealFolder(copy, _set.FindLastIndex(), new Dictionary<string, long>());
         _set.Replace(copy, _set.FindLastIndex());
         ShouldBeAsCreated();
 
@@ -472,7 +472,7 @@ public sealed partial class DatabaseSetTests : IDisposable
         pin.Index.Should().Be(_set.FindLastIndex() - 2);
         using var copy = new DatabaseSet(_folder.CreateSubdirectory("copy").FullName, new());
         pin.CopyTo(name => DatabaseFile.PathIn(copy.Folder, name));
-        DatabaseFile.SealFolder(copy.Folder, pin.Index);
+        DatabaseFile.SealFolder(copy.Folder, pin.Index, new Dictionary<string, long>());
         copy.Open(pin.Index);
         copy.OpenedIndex.Should().Be(pin.Index);
         using var copied = copy.PinNow();

@@ -131,8 +131,7 @@ internal sealed class TransportNode : IAsyncDisposable, ILogger<PeerTransport>
 
     public bool HasGuest(TransportNode other) => Transport.NonMembers.Contains(other.Id);
 
-    public void Send(TransportNode to, string text) =>
-        Transport.Send(to.Id, new NodeReport(0, false, Encoding.UTF8.GetBytes(text), default));
+    public void Send(TransportNode to, string text) => Transport.Send(to.Id, new NodeReport(0, 0, Encoding.UTF8.GetBytes(text), default));
 
     public bool HasHeard(TransportNode from, string text) => Heard.Contains((from.Id, text));
 

@@ -76,7 +76,7 @@ public sealed class ExtensionTests : IAsyncLifetime
         await cluster.WaitUntilAsync("the node gives up", () =>
             cluster[2].Log.Contains("stopped repairing itself", StringComparison.Ordinal)
         );
-        (cluster[2].Log.Split("the copy is installed").Length - 1).Should().Be(1 + 3, "it copies the database, and then all three times");
+        (cluster[2].Log.Split("the copy is installed").Length - 1).Should().Be(3);
         (await cluster[2].GetAsync("/status")).Text.Should().Contain("3 copies in a row were bad");
         (await cluster[2].IsReadyAsync()).Should().BeFalse();
         (await cluster[1].ExecAsync("INSERT INTO t VALUES (1)")).Status.Should().Be(200);

@@ -119,6 +119,7 @@ public sealed class OptionTests : IDisposable
         (await RunAsync("members remove 9 --json", HostAndPort)).Error.Should().Contain("Node 9 is not a member");
         await ShouldPrintAsync("compact", "main: ");
         await ShouldPrintAsync("verify --repair", "identical");
+        await ShouldPrintAsync("verify --keep 1 --database main", "Node 1 keeps its data.");
         await ShouldPrintAsync(
             "bench --mix insert=1,read=1 --clients 2 --duration 1 --warm-up 1 --through leader --strong --rows 10 "
                 + "--value-bytes 10 --database main --csv",

@@ -193,6 +193,28 @@ public sealed class RecoveryTests
         output.Should().Contain("NO");
     }
 
+    [Fact]
+    public async Task An_operator_ends_a_tie_of_two_voters()
+    {
+        await using var cluster = await ProcessCluster.StartAsync(1);
+        (await cluster.Master.ExecAsync("CREATE TABLE t AS SELECT 'right' AS v")).Status.Should().Be(200);
+        await cluster.ConvergeAsync();
+        (await cluster[0].StopAsync()).Should().Be(0);
+        await SqliteProgram.RunAsync(cluster[0].DatabasePath, "UPDATE t SET v = 'wrong'");
+        await cluster.RestartAsync(cluster[0]);
+
+        var (code, output, error) = await RunAsync(cluster, "verify", "--repair");
+        code.Should().Be(1);
+        output.Should().Contain("main, table t").And.Contain("rowid = 1").And.Contain("--keep");
+        (await RunAsync(cluster, "verify", "--keep", "1")).Error.Should().Contain("need each other");
+        (await RunAsync(cluster, "verify", "--keep", "7", "--database", "main")).Error.Should().Contain("no node 7");
+        (code, output, error) = await RunAsync(cluster, "verify", "--keep", "1", "--database", "main");
+        code.Should().Be(0, output + error);
+
+        await Wait.UntilAsync("node 0 has the copy", async () => (await RunAsync(cluster, "verify")).Code == 0);
+        (await cluster[0].StrongQueryAsync("SELECT v FROM t")).Rows.Should().Be("""[["right"]]""");
+    }
+
     private static Task<(int Code, string Output, string Error)> RecoverAsync(ProcessCluster cluster, int node, params string[] options) =>
         RunAsync(
             cluster,

@@ -191,7 +191,7 @@ public sealed class VerificationTests(ITestOutputHelper output)
             .Should()
             .MatchRegex(finding)
             .And.Contain(key)
-            .And.Contain("accepts requests again");
+            .And.Contain("the copy is installed");
         (await victim.StrongQueryAsync(Sum)).Rows.Should().Be(expected);
         (await victim.ExecAsync("INSERT INTO t(v, name) VALUES (0, 'after ' || ?)", harm.ToString())).Status.Should().Be(200);
         await cluster.ConvergeAsync();

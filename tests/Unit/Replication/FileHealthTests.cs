@@ -3,15 +3,15 @@ using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Unit.Replication;
 
-/// <summary>The permissions of a replica in each state and after each event.</summary>
-public sealed class ReplicaHealthTests
+/// <summary>The permissions for a file in each state and after each event.</summary>
+public sealed class FileHealthTests
 {
-    private static readonly Dictionary<string, Func<ReplicaHealth, ReplicaHealth>> _events = new()
+    private static readonly Dictionary<string, Func<FileHealth, FileHealth>> _events = new()
     {
         ["found equal"] = h => h.FoundEqual(),
         ["found different"] = h => h.FoundDifferent(),
         ["must be replaced"] = h => h.MustBeReplaced("The disk is bad.", DateTimeOffset.UnixEpoch),
-        ["replaced"] = h => h.Replaced(isOfAll: true),
+        ["replaced"] = h => h.Replaced(),
     };
 
     /// <summary>The table in docs/architecture.md: state, event, next state.</summary>
@@ -47,7 +47,7 @@ public sealed class ReplicaHealthTests
     }
 
     [Fact]
-    public void Replica_is_beyond_repair_after_three_bad_copies_in_a_row()
+    public void A_file_is_beyond_repair_after_three_bad_copies_in_a_row()
     {
         const string Repair = "must be replaced, replaced";
         After($"{Repair}, {Repair}, must be replaced").IsBeyondRepair.Should().BeFalse();
@@ -56,8 +56,7 @@ public sealed class ReplicaHealthTests
         After($"{Repair}, {Repair}, found equal, {Repair}, must be replaced").IsBeyondRepair.Should().BeFalse();
         After("replaced, replaced, replaced, must be replaced").IsBeyondRepair.Should().BeFalse();
 
-        static ReplicaHealth After(string events) =>
-            events.Split(", ").Aggregate(new ReplicaHealth(), (health, name) => _events[name](health));
+        static FileHealth After(string events) => events.Split(", ").Aggregate(new FileHealth(), (health, name) => _events[name](health));
     }
 
     [Fact]
@@ -68,13 +67,13 @@ public sealed class ReplicaHealthTests
     [InlineData(nameof(ContentState.Good), true, true, true)]
     [InlineData(nameof(ContentState.Outvoted), true, false, false)]
     [InlineData(nameof(ContentState.BeingReplaced), false, false, false)]
-    public void The_state_determines_the_permissions_of_a_replica(string state, bool canServe, bool isTrusted, bool isSound)
+    public void The_state_determines_the_permissions(string state, bool canServe, bool isTrusted, bool isSound)
     {
         var health = In(Enum.Parse<ContentState>(state));
         (health.CanServe, health.IsTrusted, health.IsSound).Should().Be((canServe, isTrusted, isSound));
         (health.Disputed(true).CanServe, health.Disputed(true).IsTrusted).Should().Be((canServe, false));
 
-        var diverged = health.Diverged(new(new(7), 1, "", DateTimeOffset.UnixEpoch, IsOfCommit: false));
+        var diverged = health.Diverged(new(new(7), 1, "", DateTimeOffset.UnixEpoch, IsOfCommit: false, "main"));
         (diverged.CanServe, diverged.IsTrusted, diverged.IsSound).Should().Be((false, false, false));
         diverged.DivergenceEnded().Should().Be(health);
     }
@@ -86,23 +85,11 @@ public sealed class ReplicaHealthTests
         (health.Reason, health.Since).Should().Be(("The disk is bad.", DateTimeOffset.UnixEpoch));
     }
 
-    [Fact]
-    public void Repairs_of_single_databases_are_not_counted() =>
-        In(ContentState.BeingReplaced).Replaced(isOfAll: false).Should().Match<ReplicaHealth>(h => h.IsTrusted && h.RepairCount == 0);
-
-    [Theory]
-    [InlineData(nameof(ContentState.Good), true, true, true)]
-    [InlineData(nameof(ContentState.Good), false, true, false)]
-    [InlineData(nameof(ContentState.Good), false, false, true)]
-    [InlineData(nameof(ContentState.Outvoted), true, false, false)]
-    public void Content_is_compared_before_it_is_copied_if_possible(string state, bool isConfirmed, bool canBeCompared, bool mayBeCopied) =>
-        In(Enum.Parse<ContentState>(state)).MayBeCopied(isConfirmed, canBeCompared).Should().Be(mayBeCopied);
-
-    private static ReplicaHealth In(ContentState state) =>
+    private static FileHealth In(ContentState state) =>
         state switch
         {
-            ContentState.Good => new ReplicaHealth(),
-            ContentState.Outvoted => new ReplicaHealth().FoundDifferent(),
-            _ => _events["must be replaced"](new ReplicaHealth()),
+            ContentState.Good => new FileHealth(),
+            ContentState.Outvoted => new FileHealth().FoundDifferent(),
+            _ => _events["must be replaced"](new FileHealth()),
         };
 }

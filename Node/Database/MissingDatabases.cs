@@ -1,0 +1,94 @@
+using System.Collections.Immutable;
+using DistDb.Node.Database.Comparison;
+using DistDb.Node.Database.Files;
+
+namespace DistDb.Node.Database;
+
+/// <summary>Why a node has no file of a database.</summary>
+/// <param name="Reason">What was wrong with the file, as a sentence.</param>
+/// <param name="QuarantineFolder">Where it is now; null if there was none.</param>
+internal sealed record MissingFile(string Reason, string? QuarantineFolder);
+
+/// <summary>
+/// The databases that the cluster has, and of which this node has no file (ADR 44). Their entries are skipped until a copy is installed.
+/// On disk, nothing marks them but the absence of the file. A member that takes a database's name needs its lane, unless it only asks.
+/// </summary>
+internal sealed class MissingDatabases(DatabaseCache databases, DatabaseList list, OpenSnapshots snapshots, StagedDrafts drafts)
+{
+    private volatile string? _installing;
+
+    /// <summary>Raised before a database's file is closed and moved, or when it turns out to have none.</summary>
+    public event Action<string, MissingFile>? Lost;
+
+    /// <summary>The databases, sorted by name.</summary>
+    public ImmutableSortedDictionary<string, MissingFile> All => list.Missing;
+
+    /// <summary>Returns a folder for a bad file. It need not exist.</summary>
+    public Func<string> NextQuarantine { get; set; } = () => throw new InvalidOperationException("No file may be set aside.");
+
+    /// <summary>Whether a database is missing. It still is while its copy is being installed.</summary>
+    public bool Contains(string name) => list.Missing.ContainsKey(name);
+
+    /// <summary>Whether the entries of a database are skipped.</summary>
+    public bool Skips(string name) => Contains(name) && name != _installing;
+
+    /// <summary>
+    /// Closes a database, which rolls back its open entry and ends its readers, and moves its file to quarantine. That is on disk when this
+    /// returns. Does nothing if it is missing.
+    /// </summary>
+    /// <param name="name">The database.</param>
+    /// <param name="reason">The problem, as a sentence.</param>
+    /// <exception cref="IOException">The file cannot be moved.</exception>
+    public void SetAside(string name, string reason)
+    {
+        if (Contains(name))
+        {
+            return;
+        }
+
+        var missing = new MissingFile(reason, File.Exists(databases.PathOf(name)) ? NextQuarantine() : null);
+        Lost?.Invoke(name, missing);
+        list.SetMissing(name, missing);
+        snapshots.Lose(name);
+        databases.Remove(name, missing.QuarantineFolder);
+        drafts.Delete(name);
+    }
+
+    /// <summary>Puts a copy in the place of a missing database, and has it catch up. Nothing else can use it before it has.</summary>
+    /// <param name="name">The database.</param>
+    /// <param name="closedFile">The copy. It is moved.</param>
+    /// <param name="tryCatchUp">Applies the skipped entries that the copy lacks; false if it cannot.</param>
+    /// <returns>Whether the database is usable and on disk. If not, the copy is deleted.</returns>
+    /// <exception cref="StorageFailedException">The copy is damaged, and is deleted; or the storage failed.</exception>
+    public bool TryInstall(string name, string closedFile, Func<bool> tryCatchUp)
+    {
+        var isInstalled = false;
+        try
+        {
+            _installing = name;
+
+            // If the file were closed meanwhile, it would be too old to be opened again.
+            using var lease = databases.ReplaceAndLease(name, closedFile);
+            if (isInstalled = lease.AppliedIndex >= list.CreationOf(name) && tryCatchUp())
+            {
+                DatabaseFile.FlushLog(databases.PathOf(name));
+                list.SetPosition(name, lease.AppliedIndex);
+                list.SetSynced(name, lease.AppliedIndex);
+            }
+
+            return isInstalled;
+        }
+        finally
+        {
+            _installing = null;
+            if (!isInstalled)
+            {
+                databases.Remove(name, quarantine: null);
+                drafts.Delete(name);
+            }
+        }
+    }
+
+    /// <summary>Lets clients use a database that was installed.</summary>
+    public void Found(string name) => list.SetMissing(name, null);
+}

@@ -1,0 +1,181 @@
+using System.Globalization;
+using DistDb.Node.Database.Files;
+using DistDb.Node.Disk;
+using DistDb.Node.Platform;
+using DistDb.Node.Raft;
+using DistDb.Node.Storage;
+
+namespace DistDb.Node.Replication.Integrity;
+
+/// <summary>
+/// Remembers on disk which of this node's files are copies, because a copy is no witness for what it was copied from (ADR 44). Thread safe.
+/// <code>
+/// copies    a line "index origin is-complete name" for each file
+/// </code>
+/// </summary>
+internal sealed class CopyRecords
+{
+    /// <summary>The name of the file in the node's folder.</summary>
+    public const string FileName = "copies";
+
+    private readonly string _path;
+    private readonly NodeRuntime _runtime;
+
+    // Held while the file is written. Readers do not wait for it.
+    private readonly Lock _saving = new();
+    private readonly Lock _lock = new();
+    private readonly SortedDictionary<string, Copy> _copies = new(StringComparer.Ordinal);
+    private bool _isChanged;
+
+    /// <summary>Reads the records, and deletes the databases whose installation an earlier process has not completed.</summary>
+    /// <param name="folder">The node's folder. Its databases are closed.</param>
+    /// <param name="logId">The id of this node's log.</param>
+    /// <param name="runtime">The node's runtime.</param>
+    /// <exception cref="IOException">The file cannot be read.</exception>
+    public CopyRecords(NodeFolder folder, ulong logId, NodeRuntime runtime)
+    {
+        (_path, LogId, _runtime) = (Path.Combine(folder.Path, FileName), logId, runtime);
+        foreach (var line in File.Exists(_path) ? File.ReadAllLines(_path) : [])
+        {
+            if (
+                line.Split(' ') is not [var indexText, var originText, var state, var name]
+                || !long.TryParse(indexText, CultureInfo.InvariantCulture, out var index)
+                || !ulong.TryParse(originText, CultureInfo.InvariantCulture, out var origin)
+            )
+            {
+                throw new IOException($"The file {_path} is damaged. Nothing was changed. Delete it, and run distdb verify.");
+            }
+
+            _copies[name] = new(new(index), origin, IsComplete: true);
+            if (state != bool.TrueString && Directory.Exists(folder.DatabasesPath))
+            {
+                FileReplacement.Recover(folder.DatabasesPath);
+                DatabaseFile.Delete(folder.DatabasePath(name));
+                _isChanged = true;
+            }
+        }
+
+        // A file that is created later must not be deleted at the next start.
+        Save();
+    }
+
+    /// <summary>The origin of this node's own files.</summary>
+    public ulong LogId { get; }
+
+    /// <summary>Whether a file may have the faults of another node's.</summary>
+    public bool HasUnconfirmed
+    {
+        get
+        {
+            lock (_lock)
+            {
+                return _copies.Values.Any(copy => copy.Origin != 0);
+            }
+        }
+    }
+
+    /// <summary>The last entry that a file has received with a copy, and not executed; zero if there is none.</summary>
+    public LogIndex IndexOf(string name) => Find(name).Index;
+
+    /// <summary>The log id of the node whose faults a file would have: this node's, unless it is a copy that was not confirmed.</summary>
+    public ulong OriginOf(string name) => Find(name).Origin is not 0 and var origin ? origin : LogId;
+
+    /// <summary>Records copies. That is on disk when this returns.</summary>
+    /// <param name="index">The last entry that they include.</param>
+    /// <param name="files">Their names and origins, with 0 for a copy of a confirmed file.</param>
+    /// <param name="isComplete">False if the files must be deleted after a crash.</param>
+    public void Add(LogIndex index, IEnumerable<(string Name, ulong Origin)> files, bool isComplete)
+    {
+        lock (_lock)
+        {
+            foreach (var (name, origin) in files)
+            {
+                (_copies[name], _isChanged) = (new(index, origin, isComplete), true);
+            }
+        }
+
+        Save();
+    }
+
+    /// <summary>A comparison has confirmed files.</summary>
+    /// <param name="database">The file; null for all.</param>
+    /// <param name="index">Its first entry. It says nothing about later copies.</param>
+    public void Confirm(string? database, LogIndex index)
+    {
+        lock (_lock)
+        {
+            foreach (var name in database is null ? [.. _copies.Keys] : (string[])[database])
+            {
+                if (_copies.GetValueOrDefault(name) is { Origin: not 0 } copy && copy.Index < index)
+                {
+                    (_copies[name], _isChanged) = (copy with { Origin = 0 }, true);
+                }
+            }
+        }
+    }
+
+    /// <summary>Stores the confirmations, if the disk has room and the folder exists. Called regularly.</summary>
+    /// <exception cref="IOException">The disk failed.</exception>
+    public void Sweep()
+    {
+        // A write would wait for room, and with it all other periodic work of the node, which may be what makes room.
+        if (!Volatile.Read(ref _isChanged) || DiskAccount.Of(_path).Room is { IsFull: true } or { IsStalled: true })
+        {
+            return;
+        }
+
+        try
+        {
+            Save();
+        }
+        catch (Exception e) when (e is DiskFullException or DirectoryNotFoundException)
+        {
+            // The next call tries again. After a restart before that, the files are compared once more.
+        }
+    }
+
+    private Copy Find(string name)
+    {
+        lock (_lock)
+        {
+            return _copies.GetValueOrDefault(name);
+        }
+    }
+
+    private void Save()
+    {
+        using var saving = _runtime.Enter(_saving);
+        string[] lines;
+        lock (_lock)
+        {
+            if (!_isChanged)
+            {
+                return;
+            }
+
+            _isChanged = false;
+            lines =
+            [
+                .. _copies.Select(c =>
+                    FormattableString.Invariant($"{c.Value.Index.Value} {c.Value.Origin} {c.Value.IsComplete} {c.Key}\n")
+                ),
+            ];
+        }
+
+        try
+        {
+            DurableFile.Write(_path, string.Concat(lines));
+        }
+        catch
+        {
+            lock (_lock)
+            {
+                _isChanged = true;
+            }
+
+            throw;
+        }
+    }
+
+    private readonly record struct Copy(LogIndex Index, ulong Origin, bool IsComplete);
+}

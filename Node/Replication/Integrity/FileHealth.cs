@@ -1,0 +1,79 @@
+namespace DistDb.Node.Replication.Integrity;
+
+/// <summary>
+/// Decides what a node may do with one of its files, depending on what is known about its content. Immutable and without a clock, thread or
+/// disk: each event returns the next state. docs/architecture.md has the table of transitions.
+/// </summary>
+internal sealed record FileHealth
+{
+    /// <summary>One bad copy can be bad luck. After this many in a row, the cause is this node.</summary>
+    public const int RepairCountMax = 3;
+
+    /// <summary>A file about which nothing bad is known.</summary>
+    public static FileHealth Good { get; } = new();
+
+    /// <summary>What is known about the content.</summary>
+    public ContentState State { get; private init; }
+
+    /// <summary>Why the content is being replaced, as a sentence; otherwise null.</summary>
+    public string? Reason { get; private init; }
+
+    /// <summary>When it was found to be bad.</summary>
+    public DateTimeOffset Since { get; private init; }
+
+    /// <summary>The log entry that has a different effect here than its leader recorded, until the voters decide; otherwise null.</summary>
+    public Divergence? Divergence { get; private init; }
+
+    /// <summary>
+    /// Whether a voter reports a different effect of an entry that is applied here, and no majority is known to agree with this file.
+    /// </summary>
+    public bool IsDisputed { get; private init; }
+
+    /// <summary>The copies that have replaced bad content since a comparison last confirmed the file.</summary>
+    public int RepairCount { get; private init; }
+
+    /// <summary>Whether the content is bad again after several repairs, so that this process requests no more copies.</summary>
+    public bool IsBeyondRepair => State == ContentState.BeingReplaced && RepairCount >= RepairCountMax;
+
+    /// <summary>Whether clients are served at all.</summary>
+    public bool CanServe => State != ContentState.BeingReplaced && Divergence is null;
+
+    /// <summary>Whether nothing is known to be wrong with the content.</summary>
+    public bool IsSound => State == ContentState.Good && Divergence is null;
+
+    /// <summary>Whether the content is good enough for strong reads, to execute writes as the leader, and to be copied.</summary>
+    public bool IsTrusted => IsSound && !IsDisputed;
+
+    /// <summary>
+    /// Its part of <see cref="HealthMonitor.Trouble"/>. A lane that waits at an entry is the worst, because its node can neither drop the
+    /// database nor take a snapshot of all.
+    /// </summary>
+    public int Trouble =>
+        Divergence is not null ? 3
+        : !IsSound ? 2
+        : IsDisputed ? 1
+        : 0;
+
+    /// <summary>A comparison has confirmed the content.</summary>
+    public FileHealth FoundEqual() => State == ContentState.BeingReplaced ? this : this with { State = ContentState.Good, RepairCount = 0 };
+
+    /// <summary>A comparison found the content different from a majority's.</summary>
+    public FileHealth FoundDifferent() => State == ContentState.BeingReplaced ? this : this with { State = ContentState.Outvoted };
+
+    /// <summary>The content is bad and must be replaced.</summary>
+    /// <param name="reason">Why, as a sentence.</param>
+    public FileHealth MustBeReplaced(string reason, DateTimeOffset now) =>
+        State == ContentState.BeingReplaced ? this : this with { State = ContentState.BeingReplaced, Reason = reason, Since = now };
+
+    /// <summary>A copy of another node's file is in place.</summary>
+    public FileHealth Replaced() => new() { RepairCount = RepairCount + (State == ContentState.BeingReplaced ? 1 : 0) };
+
+    /// <summary>An entry has a different effect here than its leader recorded.</summary>
+    public FileHealth Diverged(Divergence divergence) => this with { Divergence = divergence };
+
+    /// <summary>The voters decided about that entry, or the content was discarded.</summary>
+    public FileHealth DivergenceEnded() => this with { Divergence = null };
+
+    /// <summary>A voter began or ceased to report a different effect of an applied entry.</summary>
+    public FileHealth Disputed(bool isDisputed) => this with { IsDisputed = isDisputed };
+}
