@@ -1,5 +1,7 @@
+using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
 using DistDb.Tests.Support;
+using Microsoft.Data.Sqlite;
 
 namespace DistDb.Tests.Simulator;
 
@@ -43,7 +45,7 @@ internal sealed class FileDamage(RandomCluster cluster, Nemesis nemesis)
         var path = machine.Folder.DatabasePath(database);
         return cluster.Random.Next(4) switch
         {
-            0 => ChangeValueAsync(machine, database),
+            0 => DamageAsync(machine, $"changed value in {database}", () => Execute(path, "UPDATE canary SET note = 'the canary is dead'")),
             1 => DamageAsync(machine, $"overwritten page in {database}", () => Execute(path, Look, then: Overwrite)),
             _ => DamageAsync(machine, $"added row in {database}", () => Execute(path, "INSERT INTO canary VALUES (0, 'a cuckoo')")),
         };
@@ -55,11 +57,20 @@ internal sealed class FileDamage(RandomCluster cluster, Nemesis nemesis)
         }
     }
 
-    /// <summary>Changes one database of a node in a way that only a comparison finds.</summary>
-    public Task ChangeValueAsync(SimulatedMachine machine, string database) =>
-        DamageAsync(machine, $"changed value in {database}", () =>
-            Execute(machine.Folder.DatabasePath(database), "UPDATE canary SET note = 'the canary is dead'")
-        );
+    /// <summary>Whether a running node's file of a database has an unchanged canary.</summary>
+    public bool IsSound(SimulatedMachine machine, string database)
+    {
+        try
+        {
+            using var connection = PlainSqlite.Open(cluster.CopyDatabase(machine.Node!, database));
+            return PlainSqlite.Texts(connection, Look) is [Note];
+        }
+        catch (Exception e) when (e is SqliteException or StorageFailedException or IOException)
+        {
+            // The file is damaged, or waits for a copy.
+            return false;
+        }
+    }
 
     /// <summary>Does nothing if the file has no canary, because of a repair or a power failure.</summary>
     /// <param name="path">The file.</param>

@@ -15,7 +15,6 @@ internal static class SimulateCommand
         var from = new Option<int>("--from") { Description = "The first of them" };
         var seed = new Option<int?>("--seed") { Description = "Run this one alone, and print its timeline" };
         var details = new Option<bool>("--details") { Description = "Also print every message and request of it" };
-        var known = new Option<bool>("--known-faults") { Description = "Also cause the faults that a cluster does not survive yet" };
         var stops = new Option<bool>("--until-failure") { Description = "Stop at the first seed that fails" };
         var command = new RootCommand("Simulates clusters of real nodes with random clients and faults")
         {
@@ -23,12 +22,11 @@ internal static class SimulateCommand
             from,
             seed,
             details,
-            known,
             stops,
         };
         command.SetAction(parsed =>
         {
-            var options = new SimulationOptions(parsed.GetValue(seed) ?? parsed.GetValue(from)) { HasKnownFaults = parsed.GetValue(known) };
+            var options = new SimulationOptions(parsed.GetValue(seed) ?? parsed.GetValue(from));
             return parsed.GetValue(seed) is null
                 ? RunManyAsync(options, parsed.GetValue(seeds), parsed.GetValue(stops))
                 : RunOneAsync(options with { IsDetailed = parsed.GetValue(details) });
@@ -60,7 +58,10 @@ internal static class SimulateCommand
 
         var here = await Simulation.RunAsync(result.Options with { IsDetailed = true });
         var there = await RunElsewhereAsync($"{result.Options.Arguments} --details");
-        var (one, other) = string.Join('\n', here.Timeline.Lines).Split('\n').Zip(there).FirstOrDefault(lines => lines.First != lines.Second);
+        var (one, other) = string.Join('\n', here.Timeline.Lines)
+            .Split('\n')
+            .Zip(there)
+            .FirstOrDefault(lines => lines.First != lines.Second);
         return one is null ? "The timelines do not show where." : $"The first lines that differ:\n{one}\n{other}";
 
         static async Task<string[]> RunElsewhereAsync(string arguments)
@@ -86,9 +87,7 @@ internal static class SimulateCommand
             else if (options.Seed % RepeatInterval == 0 && await FindDifferenceAsync(result) is { } difference)
             {
                 failedCount++;
-                Console.WriteLine(
-                    $"Seed {options.Seed} has run differently the second time. {difference}"
-                );
+                Console.WriteLine($"Seed {options.Seed} has run differently the second time. {difference}");
             }
 
             simulated += result.Duration;

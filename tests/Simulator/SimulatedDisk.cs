@@ -105,9 +105,15 @@ internal sealed class SimulatedDisk(EventLoop loop, NodeFolder folder) : IDispos
         Path.GetFileName(path) is not (NodeLock.FileName or Ballast.Name)
         && !path.StartsWith(folder.TransferPath, StringComparison.Ordinal);
 
-    /// <summary>Nodes ask twenty times a second, so the files are counted only if the disk is small enough for them to matter.</summary>
+    /// <summary>
+    /// Nodes ask twenty times a second, so the files are counted only if the disk is small enough for them to matter. The lock is left out,
+    /// because it contains the id of the real process.
+    /// </summary>
     private long CountFileBytes() =>
         CapacityBytes < LargeBytes
-            ? new DirectoryInfo(folder.Path).EnumerateFiles("*", SearchOption.AllDirectories).Sum(file => file.Length)
+            ? new DirectoryInfo(folder.Path)
+                .EnumerateFiles("*", SearchOption.AllDirectories)
+                .Where(file => file.Name != NodeLock.FileName)
+                .Sum(file => file.Length)
             : 0;
 }

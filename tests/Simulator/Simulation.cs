@@ -2,6 +2,7 @@ using DistDb.Node.Commands;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Writes;
+using DistDb.Node.Transport;
 using DistDb.Tests.Simulator.Workloads;
 using DistDb.Tests.Support;
 
@@ -16,15 +17,17 @@ internal sealed class Simulation
     /// <summary>The longest that a healthy cluster may need to repair and catch up with everything.</summary>
     private static readonly TimeSpan _recoveryMax = TimeSpan.FromSeconds(90);
 
-    private readonly SimulationOptions _options;
+    /// <summary>The longest that a database with a majority of good copies may refuse writes.</summary>
+    private static readonly TimeSpan _pauseMax = TimeSpan.FromSeconds(8);
+
     private readonly RandomCluster _cluster;
     private readonly Nemesis _nemesis;
     private readonly FileDamage _damage;
     private readonly Workload[] _workloads;
 
-    private Simulation(SimulationOptions options, RandomCluster cluster)
+    private Simulation(RandomCluster cluster)
     {
-        (_options, _cluster, _nemesis) = (options, cluster, new(cluster));
+        (_cluster, _nemesis) = (cluster, new(cluster));
         _damage = new(cluster, _nemesis);
         Workload[] all =
         [
@@ -41,9 +44,6 @@ internal sealed class Simulation
 
     private Random Random => _cluster.Random;
 
-    /// <summary>The longest that a bare majority may need to write each database. A known fault takes ten seconds.</summary>
-    private TimeSpan PauseMax => TimeSpan.FromSeconds(_options.HasKnownFaults ? 8 : 15);
-
     /// <summary>Runs a seed. It does not throw.</summary>
     public static async Task<SimulationResult> RunAsync(SimulationOptions options)
     {
@@ -55,7 +55,7 @@ internal sealed class Simulation
             {
                 cluster = new(SimulationSettings.Draw(EventLoop.Current!.Random));
                 cluster.Timeline.IsDetailed = options.IsDetailed;
-                await new Simulation(options, cluster).RunAsync();
+                await new Simulation(cluster).RunAsync();
                 await cluster.DisposeAsync();
                 cluster.ThrowIfAnyNodeFailed();
             });
@@ -80,7 +80,18 @@ internal sealed class Simulation
         var clients = Task.WhenAll(_workloads.SelectMany(workload => workload.Start(stop.Token)).Select(FailFastAsync));
         for (var count = Random.Next(1, 4); count > 0; count--)
         {
-            await Random.Pick(FaultsAsync, FaultsAsync, FaultsAsync, LagAsync, LagAsync, DamageAsync, DamageAsync, JoinAsync, LeaveAsync)();
+            await Random.Pick(
+                FaultsAsync,
+                FaultsAsync,
+                FaultsAsync,
+                LagAsync,
+                LagAsync,
+                DamageAsync,
+                DamageAsync,
+                LoseEverywhereAsync,
+                JoinAsync,
+                LeaveAsync
+            )();
             await RecoverAsync();
         }
 
@@ -147,6 +158,12 @@ internal sealed class Simulation
             return;
         }
 
+        if (Random.Next(2) == 0 && await InterruptAsync(voters[0], others: voters[1..]) is { } sender)
+        {
+            await RequireProgressAsync(excluded: sender, needed: voters[0]);
+            return;
+        }
+
         var excluded = fate == 1 ? voters[1] : null;
         await (excluded is null ? Task.CompletedTask : LoseFilesAsync(excluded));
         if (Random.Next(3) > 0)
@@ -159,44 +176,130 @@ internal sealed class Simulation
         await RequireProgressAsync(excluded, needed: voters[0]);
     }
 
-    /// <summary>The first voter lags, and must not copy a value that is changed on the second. An operator ends the tie.</summary>
+    /// <summary>
+    /// The first voter lags, and may copy a file that is changed on the second. The two must not outvote the third. The other databases
+    /// must work meanwhile.
+    /// </summary>
     private async Task TemptLaggingAsync(SimulatedMachine[] voters)
     {
         var database = Random.Pick(RandomCluster.Databases);
         await _nemesis.HealAsync(voters[1..]);
-        await _cluster.PauseAsync(1);
-        await _damage.ChangeValueAsync(voters[1], database);
-
-        // It is a known fault that the value is copied while the third node is not connected.
-        if (_options.HasKnownFaults)
+        await WithinAsync(WriteAllAsync(voters[1..].Contains), "the others are up to date", _recoveryMax);
+        await _damage.ChangeAsync(voters[1], database);
+        if (Random.Next(2) == 0)
         {
             voters[2].Kill();
         }
 
-        await _nemesis.HealAsync(_options.HasKnownFaults ? voters[..2] : voters[1..]);
-        await _cluster.Loop.DelayAsync(TimeSpan.FromSeconds(2));
-        await _nemesis.HealAsync(voters);
-        await _cluster.PauseAsync(6);
-        await _damage.LoseAsync(voters[1], database);
+        await _nemesis.HealAsync(Random.Pick(voters[..2], voters[1..]));
+        await _cluster.PauseAsync(3);
+        await _nemesis.HealAsync(_cluster.Members);
+        await WithinAsync(WriteAllAsync(_ => true, except: [database]), "the other databases are written", _pauseMax);
+        await EndTiesAsync([database]);
     }
 
     /// <summary>Nodes lose or change files, each that of another database. So each database keeps a majority of good copies.</summary>
     private async Task DamageAsync()
     {
         Announce("A round with damaged files begins.");
-        var countMax =
-            _cluster.Voters.Count == 2 ? 1
-            : _options.HasKnownFaults ? 3
-            : 2;
-        var victims = Random.Shuffled(_cluster.Voters).Zip(Random.Shuffled(RandomCluster.Databases)).Take(Random.Next(1, countMax + 1));
-        var mayChange = _cluster.Voters.Count > 2;
+        var sentCount = _cluster.Network.Sent.Count;
+        List<string> changed = [];
+        var victims = Random.Shuffled(_cluster.Voters).Zip(Random.Shuffled(RandomCluster.Databases)).Take(Random.Next(1, 4));
         foreach (var (machine, database) in victims)
         {
-            // Two voters cannot tell whose value is the right one. Changes on two nodes are a known fault.
-            var changes = mayChange && Random.Next(3) > 0;
-            mayChange &= !changes || _options.HasKnownFaults;
+            var changes = Random.Next(3) > 0;
+            changed.AddRange(changes ? [database] : []);
             await (changes ? _damage.ChangeAsync(machine, database) : _damage.LoseAsync(machine, database));
         }
+
+        var hasFaults = Random.Next(2) == 0;
+        var first = victims.First().First;
+        await (
+            hasFaults
+                ? Random.Pick<Func<Task>>(CauseFaultsAsync, () => InterruptAsync(first, [.. _cluster.Voters.Except([first])]))()
+                : Task.CompletedTask
+        );
+        await _nemesis.HealAsync(_cluster.Members);
+        await WithinAsync(WriteAllAsync(_ => true, except: changed), "the unchanged databases are written", _pauseMax);
+
+        // Otherwise, the good files are a majority of witnesses, and the cluster must heal by itself.
+        var hasLagged = _cluster.Network.Sent.Skip(sentCount).Any(letter => letter.Message is SnapshotRequest { Database: null });
+        await (hasFaults || hasLagged || _cluster.Voters.Count == 2 ? EndTiesAsync(changed) : Task.CompletedTask);
+    }
+
+    /// <summary>Starts a node that needs a snapshot. Then kills its sender, or the node at one of the syncs of the installation.</summary>
+    /// <returns>The sender, if that was killed.</returns>
+    private async Task<SimulatedMachine?> InterruptAsync(SimulatedMachine machine, SimulatedMachine[] others)
+    {
+        await _nemesis.HealAsync(others);
+        var end = _cluster.Loop.Now + TimeSpan.FromSeconds(1);
+        using var chunks = _cluster.Network.Hold(letter => letter.To == machine.Id && letter.Message is SnapshotChunk);
+        await _nemesis.HealAsync([machine]);
+        while (chunks.Count == 0 && _cluster.Loop.Now < end)
+        {
+            await _cluster.PauseAsync(0.1);
+        }
+
+        if (chunks.Matched is [var chunk, ..] && others.Length > 1 && Random.Next(3) == 0)
+        {
+            _nemesis.Report("kill of a snapshot's sender", _cluster.Machines[chunk.From]);
+            _cluster.Machines[chunk.From].Kill();
+            return _cluster.Machines[chunk.From];
+        }
+
+        _nemesis.Report("kill during an installation", machine);
+        machine.KillAtSync(Random.Next(1, 30), losesPower: Random.Next(2) == 0);
+        chunks.Release();
+        await _cluster.PauseAsync(1);
+        return null;
+    }
+
+    /// <summary>After a while, an operator looks for a node with a sound file of each database, and keeps that.</summary>
+    private async Task EndTiesAsync(IEnumerable<string> databases)
+    {
+        foreach (var database in databases)
+        {
+            await _cluster.PauseAsync(6);
+            await WithinAsync(KeepAsync(database), $"an operator has kept a sound file of {database}", _recoveryMax);
+        }
+
+        async Task KeepAsync(string database)
+        {
+            while (true)
+            {
+                if (Random.Pick(_cluster.Voters) is var machine && _damage.IsSound(machine, database))
+                {
+                    _cluster.Timeline.Add("operator", $"keeps {database} of node {machine.Id}");
+                    var answer = await machine.Process!.RequestAsync(node => node.KeepAsync(database, Caller.Node, default));
+                    if (answer is VerifyAnswer.Done { Result.IsOperatorsChoice: true })
+                    {
+                        return;
+                    }
+                }
+
+                await _cluster.PauseAsync(1);
+            }
+        }
+    }
+
+    /// <summary>All nodes lose a database. The others must go on, also through faults, until the operator drops it.</summary>
+    private async Task LoseEverywhereAsync()
+    {
+        const string Name = "doomed";
+        Announce("A round with a lost database begins.");
+        await _cluster.PersistAsync(RandomCluster.Write(new CreateDatabaseOperation(Name, IfNotExists: true)));
+        await _cluster.PersistAsync(RandomCluster.Write(Name, "CREATE TABLE IF NOT EXISTS t(a)"));
+        foreach (var machine in _cluster.Members)
+        {
+            await _damage.LoseAsync(machine, Name);
+        }
+
+        await _nemesis.HealAsync(_cluster.Members);
+        await CauseFaultsAsync();
+        await RequireProgressAsync(excluded: null);
+        await _nemesis.HealAsync(_cluster.Members);
+        var drop = _cluster.PersistAsync(RandomCluster.Write(new DropDatabaseOperation(Name, IfExists: true)));
+        await WithinAsync(drop, "the database is dropped", _recoveryMax);
     }
 
     private async Task JoinAsync()
@@ -293,7 +396,7 @@ internal sealed class Simulation
         }
 
         await _nemesis.HealAsync(majority);
-        await WithinAsync(WriteAllAsync(majority.Contains), "a bare majority has written each database", PauseMax);
+        await WithinAsync(WriteAllAsync(majority.Contains), "a bare majority has written each database", _pauseMax);
         _cluster.Count(voters.Length > 2 ? "progress with a bare majority" : "progress with two voters");
     }
 
@@ -320,15 +423,20 @@ internal sealed class Simulation
         }
     }
 
-    private async Task WriteAllAsync(Func<SimulatedMachine, bool> isWanted)
+    private async Task WriteAllAsync(Func<SimulatedMachine, bool> isWanted, IEnumerable<string>? except = null)
     {
-        await Task.WhenAll(RandomCluster.Databases.Select(WriteAsync));
+        await Task.WhenAll(RandomCluster.Databases.Except(except ?? []).Select(WriteAsync));
 
         async Task WriteAsync(string database)
         {
-            var write = RandomCluster.Write(database, FileDamage.Touch);
-            while (await _cluster.WriteAsync(await _cluster.DrawProcessAsync(isWanted), write) is not WriteResult.Done)
+            // Attempts overlap, because a node that skips a write's entry with a snapshot lets it wait for its whole time limit.
+            List<Task<WriteResult?>> attempts = [];
+            while (!attempts.Exists(attempt => attempt.IsCompleted && attempt.GetAwaiter().GetResult() is WriteResult.Done))
             {
+                attempts.Add(
+                    _cluster.WriteAsync(await _cluster.DrawProcessAsync(isWanted), RandomCluster.Write(database, FileDamage.Touch))
+                );
+                await Task.WhenAny(attempts[^1], _cluster.Loop.DelayAsync(TimeSpan.FromSeconds(0.5)));
                 await _cluster.PauseAsync(0.2);
             }
         }
@@ -336,7 +444,7 @@ internal sealed class Simulation
 
     private bool IsHealthy() =>
         _cluster.Members.All(machine =>
-            machine.Node is { IsReady: true, Repair: null } node
+            machine.Node is { IsReady: true, Repair: null, HasUnconfirmedCopies: false } node
             && node.Membership.Members.Count == _cluster.Members.Count
             && node.Membership.Members.All(member => member.LogId != 0)
             && node.Membership.Voters.Select(voter => voter.Value).Order().SequenceEqual(_cluster.Voters.Select(voter => voter.Id))

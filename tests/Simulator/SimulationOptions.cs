@@ -4,14 +4,11 @@ namespace DistDb.Tests.Simulator;
 /// <param name="Seed">The seed.</param>
 internal sealed record SimulationOptions(int Seed)
 {
-    /// <summary>Whether it also causes the faults that a cluster does not survive yet (docs/testing.md). Some seeds then fail.</summary>
-    public bool HasKnownFaults { get; init; }
-
     /// <summary>Whether the timeline shows every message and request. This does not change what happens.</summary>
     public bool IsDetailed { get; init; }
 
     /// <summary>The arguments that repeat the run.</summary>
-    public string Arguments => $"simulate --seed {Seed}{(HasKnownFaults ? " --known-faults" : "")}";
+    public string Arguments => $"simulate --seed {Seed}";
 
     /// <summary>The command that repeats the run.</summary>
     public string Command => $"tests/run.sh {Arguments}";

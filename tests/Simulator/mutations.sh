@@ -38,16 +38,15 @@ mutate() { # name, file, code, its replacement
   fi
 }
 
-# Outages that real clusters once had.
-repair=Replication/Integrity/RepairCoordinator.cs
-mutate waits-for-lost-log $repair 'IsConnectedWithItsLog(v) &&' 'transport.StateOf(v).IsConnected &&'
-mutate waits-for-silent-voter $repair ' && !IsSilent(v)' ''
-mutate waits-for-vote-of-receiver $repair 'canBeCompared &= database is null ||' 'canBeCompared &= true ||'
+# Broken rules of repair.
+mutate copy-is-witness Replication/Integrity/Witnesses.cs 'voters.Values.Distinct().Count()' 'voters.Count'
+mutate waits-for-dead-sender Replication/Snapshots/SnapshotReceiver.cs 'isArriving ||' 'now - _transfer?.ReceivedAtMs < 10_000 ||'
+mutate outdated-file-kept Replication/Snapshots/SnapshotSender.cs 'changedAt <= request.After.Value' 'true'
+mutate skipped-entries-forgotten Replication/Writes/DatabaseReplacer.cs 'entries.TryCatchUp(worker, snapshot.Index)' 'true'
 
-# Broken rules in the code around the Raft core. For those of votes and membership, see SabotageTests of its own simulator.
+# Broken rules in the code around the Raft core. For those of votes, conflicts and membership, see its own SabotageTests.
 loop=Replication/Consensus/RaftLoop.cs
 mutate messages-before-write $loop 'in ready.MessagesBeforeSync)' 'in ready.MessagesBeforeSync.Concat(ready.Messages))'
-mutate foreign-tail-kept Storage/RaftStorage.cs 'keepsTail: index <= LastIndex && TermAt(index) == term' 'keepsTail: index <= LastIndex'
 mutate uncommitted-applied $loop 'PublishCommit(ready.CommitIndex);' 'PublishCommit(_storage.LastIndex);'
 mutate reads-unconfirmed $loop '_reads.Add(waiter);' 'if (_leadership.IsLeader) waiter.TrySetResult(CommitIndex); else _reads.Add(waiter);'
 mutate log-not-synced Storage/DiskFile.cs 'void Sync() =>' 'void Sync() { } void Unused() =>'
@@ -55,6 +54,5 @@ mutate databases-not-synced Database/Files/DatabaseFile.cs 'FileSync.Sync(log, p
 mutate restart-commits-all Replication/Replica.cs 'LogIndex.Max(committed, Log.BaseIndex)' 'Log.LastIndex'
 mutate installation-forgotten Replication/Replica.cs 'SnapshotInstallation.Recover(folder, Log);' ''
 mutate snapshot-index-wrong Replication/Snapshots/SnapshotSender.cs '(new LogIndex(content.Index),' '(new LogIndex(content.Index + 1),'
-mutate uncompared-content-copied Replication/Integrity/ReplicaHealth.cs '(IsTrusted && isConfirmed) || !canBeCompared' 'true'
 
 exit $missed
