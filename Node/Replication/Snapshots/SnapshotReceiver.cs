@@ -454,28 +454,30 @@ internal sealed class SnapshotReceiver(
                 _file.Write(bytes[..count]);
                 bytes = bytes[count..];
                 Arrived += count;
-                GoOnWhereFull();
+
+                // After a power failure, later files may be longer than an earlier one. The chunks continue without a gap all the same.
+                GoOnWhereFull(keepsContent: false);
             }
         }
 
         /// <summary>Finds the progress of an earlier transfer.</summary>
         private void GoToFirstGap()
         {
-            Open();
-            GoOnWhereFull();
+            Open(keepsContent: true);
+            GoOnWhereFull(keepsContent: true);
             _requested = Arrived;
         }
 
-        private void GoOnWhereFull()
+        private void GoOnWhereFull(bool keepsContent)
         {
             while (!IsComplete && _file!.Length == Offer.Parts[_part].ByteCount)
             {
                 _part++;
-                Open();
+                Open(keepsContent);
             }
         }
 
-        private void Open()
+        private void Open(bool keepsContent)
         {
             _file?.Dispose();
             _file = null;
@@ -485,7 +487,7 @@ internal sealed class SnapshotReceiver(
             }
 
             _file = new CountedFile(PathOf(Offer.Parts[_part]), FileMode.OpenOrCreate, DiskUse.Replay);
-            if (_file.Length > Offer.Parts[_part].ByteCount)
+            if (_file.Length > (keepsContent ? Offer.Parts[_part].ByteCount : 0))
             {
                 _file.SetLength(0);
             }

@@ -69,6 +69,23 @@ public sealed class SnapshotReceiverTests : IDisposable
     }
 
     [Fact]
+    public void A_transfer_resumes_at_a_file_that_a_power_failure_has_shortened()
+    {
+        using (var inbox = Open())
+        {
+            inbox.OnOffer(_sender, Offer(1));
+            Answer(inbox, 1);
+            File.WriteAllBytes(Path.Combine(Received().Folder, "alpha.db"), _content[..100]);
+        }
+
+        using var restarted = Open();
+        restarted.OnOffer(_sender, Offer(2));
+        Answer(restarted, 2);
+
+        Content(Received()).Should().Equal(_content);
+    }
+
+    [Fact]
     public void Completely_received_snapshots_are_not_fetched_again_after_a_restart()
     {
         using (var inbox = Open())
