@@ -27,11 +27,14 @@ internal sealed partial class CopyRequests(
     /// <summary>If nothing arrives for this long, the next donor or database gets its turn.</summary>
     private const long TurnMs = 2000;
 
+    /// <summary>How long peers are not asked whose files may be bad. By then, they have probably been compared.</summary>
+    private const long AvoidedMs = 10_000;
+
     private readonly Lock _lock = new();
 
     // The last entry that the copy of each file must include. It stays the same, or no copy that takes long to make would be new enough.
     private readonly Dictionary<string, LogIndex> _minIndexes = [];
-    private readonly Dictionary<string, IReadOnlyList<NodeId>> _unfitDonors = [];
+    private readonly Dictionary<string, (IReadOnlyList<NodeId> Peers, long SinceMs)> _unfitDonors = [];
     private (string Name, NodeId Donor, long SinceMs)? _turn;
     private int _turnCount;
     private long? _lackedEntriesAtMs;
@@ -76,7 +79,7 @@ internal sealed partial class CopyRequests(
     {
         lock (_lock)
         {
-            _unfitDonors[name] = peers;
+            _unfitDonors[name] = (peers, time.GetTickMs());
         }
     }
 
@@ -96,16 +99,22 @@ internal sealed partial class CopyRequests(
     {
         lock (_lock)
         {
-            if (snapshot.Database is { } name)
+            var name = snapshot.Database ?? DatabaseName.Cluster;
+            if (snapshot.Database is not null)
             {
                 _minIndexes.Remove(name);
-                _ = isInstalled && _unfitDonors.Remove(name);
             }
             else if (isInstalled)
             {
                 _minIndexes.Clear();
-                _unfitDonors.Remove(DatabaseName.Cluster);
                 _lackedEntriesAtMs = null;
+            }
+
+            if (isInstalled)
+            {
+                // If the copy of an unconfirmed file turns out to be bad, its donor would send the same again at once.
+                var isSuspect = _turn?.Name == name && snapshot.Parts.Any(part => part.Origin != 0);
+                _unfitDonors[name] = (isSuspect ? [_turn!.Value.Donor] : [], time.GetTickMs());
             }
 
             // After a failure, the turn lasts, so that a copy which cannot be installed is not made again and again at full speed.
@@ -201,10 +210,8 @@ internal sealed partial class CopyRequests(
     /// <summary>The caller holds the lock.</summary>
     private IEnumerable<NodeId> FindDonors(string name)
     {
-        // The others may have been repaired since they were outvoted.
-        NodeId[] donors = [.. directory.Peers.Where(peer => reports.IsTrusted(peer, name)).Order()];
-        var isRecent = (time.GetUtcNow() - health.Of(name).Since).TotalMilliseconds < 5 * TurnMs;
-        return isRecent ? donors.Except(_unfitDonors.GetValueOrDefault(name, [])) : donors;
+        var avoided = _unfitDonors.TryGetValue(name, out var unfit) && time.GetTickMs() - unfit.SinceMs < AvoidedMs ? unfit.Peers : [];
+        return directory.Peers.Where(peer => reports.IsTrusted(peer, name)).Except(avoided).Order();
     }
 
     [LoggerMessage(EventId = 427, Level = LogLevel.Information, Message = "Repair: requesting a copy of {What} from node {Peer}.")]

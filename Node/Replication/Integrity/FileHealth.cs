@@ -66,7 +66,9 @@ internal sealed record FileHealth
         State == ContentState.BeingReplaced ? this : this with { State = ContentState.BeingReplaced, Reason = reason, Since = now };
 
     /// <summary>A copy of another node's file is in place.</summary>
-    public FileHealth Replaced() => new() { RepairCount = RepairCount + (State == ContentState.BeingReplaced ? 1 : 0) };
+    /// <param name="isOfConfirmed">Whether a comparison had confirmed that file. If not, a bad copy says nothing about this node.</param>
+    public FileHealth Replaced(bool isOfConfirmed = true) =>
+        new() { RepairCount = RepairCount + (isOfConfirmed && State == ContentState.BeingReplaced ? 1 : 0) };
 
     /// <summary>An entry has a different effect here than its leader recorded.</summary>
     public FileHealth Diverged(Divergence divergence) => this with { Divergence = divergence };

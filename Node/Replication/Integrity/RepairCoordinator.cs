@@ -239,11 +239,11 @@ internal sealed partial class RepairCoordinator(
             verifier.Demand();
         }
 
-        var replaced = snapshot.Parts.Select(part => part.Name).ToHashSet();
+        var replaced = snapshot.Parts.ToDictionary(part => part.Name, part => part.Origin);
         foreach (var name in health.Files.Keys.Where(name => name == (snapshot.Database ?? name)))
         {
             health.Update(name, file => databases.Missing.Contains(name) || snapshot.Omitted.ContainsKey(name) ? file.DivergenceEnded()
-                : replaced.Contains(name) ? file.Replaced()
+                : replaced.TryGetValue(name, out var origin) ? file.Replaced(isOfConfirmed: origin == 0)
                 : FileHealth.Good);
         }
 

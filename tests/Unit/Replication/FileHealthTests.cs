@@ -54,6 +54,7 @@ public sealed class FileHealthTests
         After($"{Repair}, {Repair}, {Repair}").IsBeyondRepair.Should().BeFalse();
         After($"{Repair}, {Repair}, {Repair}, must be replaced").IsBeyondRepair.Should().BeTrue();
         After($"{Repair}, {Repair}, found equal, {Repair}, must be replaced").IsBeyondRepair.Should().BeFalse();
+        After($"{Repair}, {Repair}, must be replaced").Replaced(isOfConfirmed: false).RepairCount.Should().Be(2);
         After("replaced, replaced, replaced, must be replaced").IsBeyondRepair.Should().BeFalse();
 
         static FileHealth After(string events) => events.Split(", ").Aggregate(new FileHealth(), (health, name) => _events[name](health));
