@@ -167,7 +167,11 @@ internal sealed record SnapshotChunk(ulong Id, long Offset, ReadOnlyMemory<byte>
 /// does.</param>
 /// <param name="Database">The file of the entry.</param>
 /// <param name="Origin">The log id of the node whose faults the sender's file may have, which is usually its own.</param>
-internal sealed record ReplayVote(LogIndex Index, ulong Effect, bool IsQuestion, string Database, ulong Origin) : PeerMessage;
+internal sealed record ReplayVote(LogIndex Index, ulong Effect, bool IsQuestion, string Database, ulong Origin) : PeerMessage
+{
+    /// <summary>Whether a majority or an operator has already decided for that effect.</summary>
+    public bool IsDecided { get; init; }
+}
 
 /// <summary>Requests a membership change from the leader. Repeated until the change is in the log or rejected.</summary>
 /// <param name="Number">The sender's id for the request, returned in a rejection.</param>

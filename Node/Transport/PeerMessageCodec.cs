@@ -194,6 +194,7 @@ internal static class PeerMessageCodec
                 writer.WriteBool(m.IsQuestion);
                 writer.WriteText(m.Database);
                 writer.WriteFixed64(m.Origin);
+                writer.WriteBool(m.IsDecided);
                 break;
             case MembershipRequest m:
                 writer.WriteByte(40);
@@ -591,7 +592,10 @@ internal static class PeerMessageCodec
                     reader.ReadBool(),
                     reader.ReadText(),
                     reader.ReadFixed64()
-                );
+                )
+                {
+                    IsDecided = reader.ReadBool(),
+                };
             case 35:
                 return new ComparisonEnd(ReadIndex(ref reader));
             case 36:

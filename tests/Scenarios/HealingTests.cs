@@ -256,6 +256,30 @@ public sealed class HealingTests
     }
 
     [Scenario]
+    public async Task A_choice_covers_the_writes_that_the_leader_executes_before_it_learns_of_it()
+    {
+        await using var cluster = await StartAsync(ScenarioCluster.Options);
+        await Task.WhenAll(cluster.StopAsync(0), cluster.StopAsync(2));
+        cluster.Tamper(0, "INSERT INTO t VALUES (-1)", "a");
+        await cluster.StartAsync(0);
+        await cluster.ElectAsync(0);
+        var hasChosen = false;
+        var late = cluster.Network.Hold(letter =>
+            letter.From == 1
+            && (hasChosen |= letter.Message is VerificationNotice)
+            && letter.Message is VerificationNotice or ForwardedWrite
+        );
+        var keeping = cluster[1].KeepAsync("a", Caller.Node, default);
+        await cluster.UntilAsync(() => late.Count > 0, "node 1 has compared the files");
+
+        await WriteAsync(cluster, 0, "a");
+        late.Release();
+
+        (await keeping).Should().BeOfType<VerifyAnswer.Done>();
+        await RequireHealedAsync(cluster, "a", 1);
+    }
+
+    [Scenario]
     public async Task A_choice_without_a_majority_changes_nothing()
     {
         await using var cluster = await StartAsync(ScenarioCluster.Options);

@@ -30,13 +30,16 @@ internal sealed class DivergenceResolver(
     {
         lock (_lock)
         {
-            Find(opinion.Index, opinion.Database, nowMs).ReplayResults[from] = (new(opinion.Effect, opinion.Origin), nowMs);
+            Find(opinion.Index, opinion.Database, nowMs).ReplayResults[from] = (
+                new(opinion.Effect, opinion.Origin) { IsDecided = opinion.IsDecided },
+                nowMs
+            );
             UpdateDispute(nowMs);
         }
 
-        if (opinion.IsQuestion && own.At(opinion.Database, opinion.Index) is var (effect, origin))
+        if (opinion.IsQuestion && own.At(opinion.Database, opinion.Index) is { } mine)
         {
-            Broadcast(opinion with { Effect = effect, Origin = origin, IsQuestion = false });
+            Broadcast(opinion with { Effect = mine.Effect, Origin = mine.Origin, IsDecided = mine.IsDecided, IsQuestion = false });
         }
     }
 

@@ -64,11 +64,15 @@ internal sealed class LocalReplayResults(ReplicaPosition position, HealthMonitor
                 : OverruledAt(index) ?? (index > LogIndex.Max(_since, copies.IndexOf(database)) ? AsRecorded : null);
         }
 
-        return effect is null ? null : new(effect.Value, copies.OriginOf(database));
+        return effect is null ? null : new(effect.Value, copies.OriginOf(database)) { IsDecided = effect == OverruledAt(index) };
     }
 }
 
 /// <summary>What a node says about the effect of an entry.</summary>
 /// <param name="Effect"><see cref="LocalReplayResults.AsRecorded"/>, or a digest of another effect.</param>
 /// <param name="Origin">The <see cref="CopyRecords.OriginOf"/> its file.</param>
-internal readonly record struct ReplayOpinion(ulong Effect, ulong Origin);
+internal readonly record struct ReplayOpinion(ulong Effect, ulong Origin)
+{
+    /// <summary>Whether a majority or an operator has already decided for that effect.</summary>
+    public bool IsDecided { get; init; }
+}

@@ -132,14 +132,24 @@ internal sealed partial class RepairCoordinator(
 
         try
         {
-            // Its lane must pass the entries at which it would wait for the voters. If it takes too long, the comparison says so.
-            using var timeout = _time.DeadlineAfter(options.RequestTimeout).CancelAfter(cancellationToken);
-            await position.WaitForAsync(database, raft.CommitIndex, timeout.Token).SuppressThrowing();
-            return await verifier.KeepAsync(database, caller, cancellationToken);
+            await CatchUpAsync();
+            var answer = await verifier.KeepAsync(database, caller, cancellationToken);
+
+            // Until it has learned of the choice, the leader may have executed more writes on its own content.
+            _ = await verifier.ProbeAsync(caller);
+            await CatchUpAsync();
+            return answer;
         }
         finally
         {
             _kept.TryRemove(database, out _);
+        }
+
+        // The lane must pass the entries at which it would wait for the voters. If that takes too long, its status says so.
+        async Task CatchUpAsync()
+        {
+            using var timeout = _time.DeadlineAfter(options.RequestTimeout).CancelAfter(cancellationToken);
+            await position.WaitForAsync(database, raft.CommitIndex, timeout.Token).SuppressThrowing();
         }
     }
 

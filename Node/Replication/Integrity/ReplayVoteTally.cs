@@ -17,10 +17,14 @@ internal sealed class ReplayVoteTally
         _opinions = opinions.ToDictionary(o => o.Key, o => o.Value.Effect);
         VoterCount = members.Voters.Count();
         Quorum = Raft.Quorum.Size(VoterCount);
-        Majority = opinions
-            .GroupBy(o => o.Value.Effect, o => (o.Key, o.Value.Origin))
-            .FirstOrDefault(same => Witnesses.AreMajority(members, same, _ => false))
-            ?.Key;
+
+        // Those who have decided may have replaced their files since, so a node that replays the entry later would get too few votes.
+        var decided = opinions.Values.Where(o => o.IsDecided).Select(o => (ulong?)o.Effect).FirstOrDefault();
+        Majority = decided
+            ?? opinions
+                .GroupBy(o => o.Value.Effect, o => (o.Key, o.Value.Origin))
+                .FirstOrDefault(same => Witnesses.AreMajority(members, same, _ => false))
+                ?.Key;
     }
 
     public int VoterCount { get; }

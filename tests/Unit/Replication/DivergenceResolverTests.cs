@@ -174,6 +174,14 @@ public sealed class DivergenceResolverTests : IDisposable
     }
 
     [Fact]
+    public void One_node_that_remembers_a_decision_is_enough()
+    {
+        OnDivergence();
+        _opinions.Receive(_one, Vote(_one, _entry, Other, isQuestion: false) with { Origin = 100, IsDecided = true }, 0);
+        Positions(50).Should().Equal((_entry, Other, Other));
+    }
+
+    [Fact]
     public void Learners_cannot_start_disputes()
     {
         _applied.Dispatch(new(20));

@@ -226,7 +226,7 @@ public sealed class PeerMessageCodecTests
             19 => new DetailRequest(Index(), random.Text(), random.Bytes(random.Next(40))) { Number = random.Long() },
             20 => new DetailReply(random.Long(), random.Bytes(random.Next(40))),
             21 => Bool() ? new VerificationRequest(Index()) : new VerificationNotice(random.Bytes(random.Next(40))),
-            22 => new ReplayVote(Index(), (ulong)random.Long(), Bool(), random.Text(), (ulong)random.Long()),
+            22 => new ReplayVote(Index(), (ulong)random.Long(), Bool(), random.Text(), (ulong)random.Long()) { IsDecided = Bool() },
             23 => new TransactionRequest(
                 term,
                 new(random.Bytes(16)),
