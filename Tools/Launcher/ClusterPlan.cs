@@ -29,8 +29,9 @@ internal sealed record ClusterPlan(int NodeCount, int BasePort, ClusterFolder Fo
         var tls = Folder.Certificates;
         string[] certificate = HasTls ? ["--cert", tls.CertificatePath, "--key", tls.KeyPath, "--ca", tls.CaPath] : [];
 
-        // Without --peers, nodes use the addresses in their files. An earlier run may have had other ports, or another protocol.
-        string[] addresses = ["--base-port", Format(BasePort), "--peers", string.Join(',', Ids.Select(node => $"{node}={UrlOf(node)}"))];
+        // An earlier run may have recorded other ports. The nodes meet with --peers, and tell clients the new ones with --advertise.
+        var peers = string.Join(',', Ids.Select(node => $"{node}={UrlOf(node)}"));
+        string[] addresses = ["--base-port", Format(BasePort), "--peers", peers, "--advertise", UrlOf(id)];
         return [.. Program, .. role, Format(NodeCount), .. addresses, "--data", Folder.Root, .. certificate];
     }
 

@@ -2,6 +2,7 @@ using System.ComponentModel;
 using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
+using DistDb.Node.Api;
 using DistDb.Node.Platform;
 using DistDb.Node.Tls;
 
@@ -156,13 +157,25 @@ internal sealed class LocalCluster(ClusterPlan plan, TextWriter output, TextWrit
             try
             {
                 using var response = await http.GetAsync(new Uri($"{plan.UrlOf(node.Id)}/health/ready"), stop);
-                return response.IsSuccessStatusCode ? null : await response.Content.ReadAsStringAsync(stop);
+                return response.IsSuccessStatusCode ? await FindOldAddressAsync(node) : await response.Content.ReadAsStringAsync(stop);
             }
             catch (Exception e)
                 when (e is HttpRequestException or SocketException or TaskCanceledException { InnerException: TimeoutException })
             {
                 return e.GetBaseException().Message;
             }
+        }
+
+        // Tools and clients learn the addresses from the nodes. A cluster with tokens does not show them here.
+        async Task<string?> FindOldAddressAsync(LaunchedNode node)
+        {
+            using var response = await http.GetAsync(new Uri($"{plan.UrlOf(node.Id)}/cluster"), stop);
+            var members = response.IsSuccessStatusCode
+                ? (await response.Content.ReadFromJsonAsync(ApiJsonContext.Default.ClusterStatus, stop))!.Nodes
+                : [];
+            return members.FirstOrDefault(m => m.Id <= plan.NodeCount && m.Address != plan.UrlOf(m.Id)) is { } moved
+                ? $"It still has the address {moved.Address} for node {moved.Id}."
+                : null;
         }
     }
 

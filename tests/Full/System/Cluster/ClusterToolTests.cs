@@ -230,10 +230,9 @@ public sealed class ClusterToolTests : IDisposable
     {
         await ShouldExitAsync(Start("2", "--", "true"), 0);
 
-        await ShouldExitAsync(
-            StartProgram(DistDbProcess.Executable, ["cluster", "2", "--base-port", $"{FreePorts.Find(3)}", "--", "true"]),
-            0
-        );
+        // The tool reads each node at the address that the cluster has recorded.
+        string[] arguments = ["cluster", "2", "--base-port", $"{FreePorts.Find(3)}", "--", DistDbProcess.Executable, "show-all"];
+        await ShouldExitAsync(StartProgram(DistDbProcess.Executable, arguments), 0);
     }
 
     [Fact]
