@@ -106,7 +106,7 @@ internal sealed partial class RaftNode
 
     private void CountVote(NodeId voter, bool granted)
     {
-        if (!Membership.IsVoter(voter))
+        if (!_voters.Contains(voter))
         {
             return;
         }

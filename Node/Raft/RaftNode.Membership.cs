@@ -12,6 +12,9 @@ namespace DistDb.Node.Raft;
 /// </summary>
 internal sealed partial class RaftNode
 {
+    // A voter that no longer counts, as long as the membership names this log.
+    private (NodeId Id, ulong LogId)? _givenUp;
+
     /// <summary>The current membership: the newest configuration in the log, or the initial one.</summary>
     public Membership Membership { get; private set; }
 
@@ -55,6 +58,34 @@ internal sealed partial class RaftNode
         if (Leader is null && Role == Role.Follower)
         {
             ShortenElectionTimer();
+        }
+    }
+
+    /// <summary>
+    /// Lets one of two voters continue without the other, which has lost its log for good. Each majority of two includes this node, so it
+    /// has all committed entries, and no other node can be elected or commit without it. The owner must know that the other voter has not
+    /// changed the membership on its own, by promoting a learner or removing this node (ADR 8). Does nothing unless the membership is
+    /// committed and has exactly these two voters.
+    /// </summary>
+    /// <param name="voter">The other voter.</param>
+    /// <param name="logId">The log that it has lost.</param>
+    public void GiveUp(NodeId voter, ulong logId)
+    {
+        CheckNotBusy();
+        if (
+            _voters.Length == 2
+            && MayCampaign
+            && voter != Id
+            && Membership.Find(voter) is { IsVoter: true } member
+            && member.LogId == logId
+            && MembershipIndex <= CommitIndex
+        )
+        {
+            (_givenUp, _voters) = ((voter, logId), [Id]);
+            if (Role == Role.Leader)
+            {
+                AdvanceCommitIndex();
+            }
         }
     }
 
@@ -154,7 +185,7 @@ internal sealed partial class RaftNode
         }
 
         Membership = _log.Memberships.Current;
-        _voters = [.. Membership.Voters];
+        _voters = [.. Membership.Members.Where(m => m.IsVoter && (m.Id, m.LogId) != _givenUp).Select(m => m.Id)];
         if (Role == Role.Leader)
         {
             FollowMembershipAsLeader();

@@ -39,10 +39,25 @@ internal sealed class NodeAvailability(
     /// <summary>Whether this node asks an existing cluster to add it.</summary>
     public bool IsJoining => !IsMember && (cluster.IsJoining || (cluster.HasSeeds && storage.IsVotingSuspended && transport.HasMetCluster));
 
+    /// <summary>The other of two voters, if an operator has started it with a new log to replace it; otherwise null.</summary>
+    public Member? ReplacedPartner =>
+        IsOneOfTwo
+            ? directory.Membership.Members.FirstOrDefault(m =>
+                m.IsVoter && m.Id != self && HasLostLog(m.Id) && transport.StateOf(m.Id).Identity is { IsJoining: true }
+            )
+            : null;
+
     /// <inheritdoc cref="NodeState.IsStopping"/>
     public bool IsStopping => state.IsStopping;
 
     public CancellationToken Stopped => state.Stopping;
+
+    /// <summary>Whether there are two voters, and no learner that the other one could have promoted without this node.</summary>
+    private bool IsOneOfTwo =>
+        IsMember
+        && directory.Membership is var members
+        && members.IsVoter(self)
+        && members.Members.Count(m => m.IsVoter || transport.IdentityOf(m.Id) is not { IsReadReplica: true }) == 2;
 
     public Failure? Refusal(string? database) =>
         !health.CanServe(database) ? Unavailable(database)
@@ -84,9 +99,9 @@ internal sealed class NodeAvailability(
         reasons.AddRange(withoutLog.Select(v => $"node {v} has lost its log and cannot vote"));
         var cause = raft.Leadership.Leader is null ? "no leader could be elected" : "the leader did not respond in time";
         var advice =
-            withoutLog.Length > 0 && voters.Length - withoutLog.Length < Quorum.Size(voters.Length)
-                ? " The other voters are no majority, so continue with distdb recover."
-                : "";
+            withoutLog.Length == 0 || voters.Length - withoutLog.Length >= Quorum.Size(voters.Length) ? ""
+            : IsOneOfTwo ? " Start that node once with --rebuild."
+            : " The other voters are no majority, so continue with distdb recover.";
         return reasons.Count == 0 ? $"{cause}, although all nodes can be reached." : $"{cause}; {string.Join("; ", reasons)}.{advice}";
     }
 

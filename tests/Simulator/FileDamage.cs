@@ -24,10 +24,15 @@ internal sealed class FileDamage(RandomCluster cluster, Nemesis nemesis)
     public static IReadOnlyList<string> Schema { get; } =
     ["CREATE TABLE canary(n INTEGER NOT NULL, note TEXT NOT NULL)", $"INSERT INTO canary VALUES (0, '{Note}')"];
 
-    /// <summary>Deletes a node's whole folder, with its log and outbox.</summary>
+    /// <summary>Deletes a node's whole folder, with its log and outbox. One of two voters is then started with <c>--rebuild</c>.</summary>
     public Task LoseFolderAsync(SimulatedMachine machine)
     {
         cluster.LoseOutbox(machine);
+        if (cluster.Voters.Count == 2)
+        {
+            cluster.Rebuild(machine);
+        }
+
         return DamageAsync(machine, "lost folder", () => Directory.Delete(machine.Folder.Path, recursive: true));
     }
 

@@ -104,6 +104,9 @@ internal sealed class RandomCluster : SimulatedCluster
             }
         );
 
+    /// <summary>Starts a node as with <c>--rebuild</c> from now on.</summary>
+    public void Rebuild(SimulatedMachine machine) => _members[machine.Id] = _members[machine.Id] with { IsJoining = true };
+
     /// <summary>Takes note that a node was removed, so that it is not started again.</summary>
     public void Remove(SimulatedMachine machine) => _members.Remove(machine.Id);
 

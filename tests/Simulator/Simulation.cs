@@ -366,11 +366,10 @@ internal sealed class Simulation
 
     private async Task LoseFilesAsync(SimulatedMachine machine)
     {
-        // With two voters, the other one alone cannot add a node that has lost its log.
         await (
             Random.Next(4) switch
             {
-                0 or 3 when _cluster.Voters.Count > 2 => _damage.LoseFolderAsync(machine),
+                0 or 3 => _damage.LoseFolderAsync(machine),
                 1 => _damage.LoseDatabasesAsync(machine),
                 _ => _damage.LoseAsync(machine, Random.Pick(RandomCluster.Databases)),
             }

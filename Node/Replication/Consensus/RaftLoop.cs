@@ -202,6 +202,9 @@ internal sealed class RaftLoop : IDisposable
     /// <summary>Allows a node with a new log to vote; see <see cref="RaftNode.AllowVoting"/>.</summary>
     public void AllowVoting() => Post(new AllowVotingInput());
 
+    /// <summary>Continues without the other of two voters; see <see cref="RaftNode.GiveUp"/>.</summary>
+    public void GiveUp(Member voter) => Post(new GiveUpInput(voter));
+
     /// <summary>
     /// Writes the log file again if it was deleted; see <see cref="RaftStorage.RestoreFile"/>. Must not be called within this loop.
     /// </summary>
@@ -446,6 +449,9 @@ internal sealed class RaftLoop : IDisposable
                 _storage.AllowVoting();
                 _core.AllowVoting();
                 break;
+            case GiveUpInput { Voter: var lost }:
+                _core.GiveUp(lost.Id, lost.LogId);
+                break;
             case ClusterIdInput { Id: var id } when _storage.ClusterId != id:
                 _storage.SetClusterId(id);
                 break;
@@ -661,6 +667,8 @@ internal sealed class RaftLoop : IDisposable
     ) : Input;
 
     private sealed record AllowVotingInput : Input;
+
+    private sealed record GiveUpInput(Member Voter) : Input;
 
     private sealed record ShrinkInput : Input;
 

@@ -31,6 +31,7 @@ internal sealed partial class MemberChanges(
         ExpectsMoreNodes = cluster.HasSeeds,
     };
     private string? _loggedMembers;
+    private Member? _loggedPartner;
     private bool _hasLoggedCluster;
     private volatile bool _isLeaving;
 
@@ -82,6 +83,17 @@ internal sealed partial class MemberChanges(
     {
         manager.Sweep();
         WatchFormation();
+        var partner = availability.ReplacedPartner;
+        if (partner is not null)
+        {
+            raft.GiveUp(partner);
+        }
+
+        if (partner is not null && partner != _loggedPartner)
+        {
+            _loggedPartner = partner;
+            LogContinuesAlone(partner.Id);
+        }
     }
 
     public void OnMembershipChanged(ClusterView view)
@@ -179,6 +191,13 @@ internal sealed partial class MemberChanges(
         Message = "The upstream, node {Upstream}, is not a member of the cluster. This replica gets the writes from the leader."
     )]
     private partial void LogUnknownUpstream(NodeId upstream);
+
+    [LoggerMessage(
+        EventId = 437,
+        Level = LogLevel.Warning,
+        Message = "Node {Peer}, the only other voter, was started with a new log. This node continues alone until that one has caught up."
+    )]
+    private partial void LogContinuesAlone(NodeId peer);
 
     [LoggerMessage(EventId = 408, Level = LogLevel.Information, Message = "Cluster members: {Members} (non-voters in brackets).")]
     private partial void LogMembers(string members);

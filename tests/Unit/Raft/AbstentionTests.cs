@@ -28,6 +28,23 @@ public sealed class AbstentionTests
         node.TimeOut().Should().NotBeEmpty();
     }
 
+    // Only a voter that is part of every majority has all committed entries.
+    [Theory]
+    [InlineData(2, 1, MyLog + 1, true)]
+    [InlineData(3, 1, MyLog + 1, false)]
+    [InlineData(2, 0, MyLog + 1, false)] // an earlier configuration may still be in effect
+    [InlineData(2, 1, 555UL, false)] // the lost log was already replaced
+    public void One_of_two_voters_can_give_up_the_other(int voterCount, long commit, ulong lostLog, bool leads)
+    {
+        var node = new TestNode(term: 1, entries: [Configuration(1, 1, Voters(voterCount))], commit: commit);
+
+        node.Raft.GiveUp(A, lostLog);
+        node.Tick(1000);
+
+        (node.Raft.Role == Role.Leader).Should().Be(leads);
+        (node.Raft.CommitIndex == new LogIndex(2)).Should().Be(leads);
+    }
+
     // Raft §5.3: it accepts entries as usual, but its confirmations do not count towards a majority: it may have voted for a later leader.
     [Fact]
     public void A_node_that_must_not_vote_still_accepts_entries()
