@@ -250,7 +250,7 @@ internal sealed class RandomCluster : SimulatedCluster
     {
         var machine = AddMachine(clockRate: Random.Pick(1, 1, 0.9, 1.1));
         machine.Disk.CapacityBytes = Settings.DiskBytes ?? machine.Disk.CapacityBytes;
-        machine.Disk.Synced = new();
+        machine.Disk.Synced = new(machine.Folder.Path);
         _members[machine.Id] = settings;
         return machine;
     }

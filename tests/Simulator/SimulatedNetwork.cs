@@ -17,6 +17,7 @@ internal sealed class SimulatedNetwork
     private readonly Timeline _timeline;
     private readonly SortedDictionary<int, SimulatedTransport> _transports = [];
     private readonly Dictionary<(int From, int To, bool IsBulky), Wire> _wires = [];
+    private readonly Dictionary<int, SimulatedTransport> _ended = [];
     private readonly HashSet<int> _cutOff = [];
     private readonly List<Rule> _rules = [];
     private readonly List<Letter> _sent = [];
@@ -47,7 +48,12 @@ internal sealed class SimulatedNetwork
     public IReadOnlyDictionary<int, SimulatedTransport> Transports => _transports;
 
     /// <summary>Connects the new process of a node.</summary>
-    public SimulatedTransport Connect(int node, TimeProvider clock) => _transports[node] = new(this, _loop, node, clock);
+    public SimulatedTransport Connect(int node, TimeProvider clock)
+    {
+        // A machine that runs again resets its old connections as soon as a peer uses them.
+        _ended.GetValueOrDefault(node)?.HasClosed = true;
+        return _transports[node] = new(this, _loop, node, clock);
+    }
 
     /// <summary>Disconnects a node whose process has ended.</summary>
     /// <param name="node">The node.</param>
@@ -56,7 +62,7 @@ internal sealed class SimulatedNetwork
     {
         if (_transports.Remove(node, out var transport))
         {
-            transport.HasClosed = !isSilent;
+            (_ended[node], transport.HasClosed) = (transport, !isSilent);
             _loop.Schedule(_latencyMin, Reconnect);
         }
     }

@@ -6,7 +6,8 @@ namespace DistDb.Tests.Simulator;
 /// The content of files at their last sync. It follows a file through renames, by keeping it open. Names are taken to be durable at once,
 /// so a missing sync of a folder is not found.
 /// </summary>
-internal sealed class SyncedFiles
+/// <param name="folder">The folder that contains the files.</param>
+internal sealed class SyncedFiles(string folder)
 {
     private const int BlockBytes = 4096;
 
@@ -14,6 +15,7 @@ internal sealed class SyncedFiles
 
     // The latest sync is last.
     private readonly List<(SafeFileHandle Handle, byte[] Content)> _files = [];
+    private int _pruneAtCount;
 
     /// <summary>Reads a file that a node may have open.</summary>
     public static byte[] Read(string path)
@@ -61,6 +63,10 @@ internal sealed class SyncedFiles
         }
 
         _files.Add((handle, content ?? Read(handle, previous)));
+        if (_files.Count > _pruneAtCount)
+        {
+            Prune();
+        }
     }
 
     /// <summary>The content of a file at its last sync; null if it was never synced.</summary>
@@ -87,6 +93,30 @@ internal sealed class SyncedFiles
 
     private static SafeFileHandle Open(string path) =>
         File.OpenHandle(path, access: FileAccess.ReadWrite, share: FileShare.ReadWrite | FileShare.Delete);
+
+    /// <summary>Forgets the deleted files. A long run would otherwise use up the process's handles.</summary>
+    private void Prune()
+    {
+        // As in IndexOf, but without opening the files, which the node may have locked.
+        var times = _files.ConvertAll(file => File.GetLastWriteTimeUtc(file.Handle));
+        foreach (var (index, file) in _files.Index())
+        {
+            File.SetLastWriteTimeUtc(file.Handle, _mark.AddDays(index));
+        }
+
+        var existing = Directory.EnumerateFiles(folder, "*", SearchOption.AllDirectories).Select(File.GetLastWriteTimeUtc).ToHashSet();
+        for (var index = _files.Count - 1; index >= 0; index--)
+        {
+            File.SetLastWriteTimeUtc(_files[index].Handle, times[index]);
+            if (!existing.Contains(_mark.AddDays(index)))
+            {
+                _files[index].Handle.Dispose();
+                _files.RemoveAt(index);
+            }
+        }
+
+        _pruneAtCount = _files.Count + 50;
+    }
 
     /// <summary>.NET cannot tell whether two handles are the same file. But a change of its time is visible through both.</summary>
     private int IndexOf(SafeFileHandle handle)
