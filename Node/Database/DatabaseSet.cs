@@ -206,9 +206,11 @@ internal sealed class DatabaseSet : IDisposable
         OpenFiles(() => survey.Run(baseIndex, mayRenewHistory, findChanged), mayLack);
         (OpenedIndex, _clusterOpenedAt) = (survey.Index, PositionOf(DatabaseName.Cluster));
         Interlocked.Exchange(ref _lastTimeMs, survey.TimeMs);
+        Missing.Found(null);
         return survey.IsHistoryRenewed;
 
-        void OnDamage(string name, StorageFailedException error) => Missing.SetAside(name, mayLack ? DescribeDamage(error) : throw error);
+        void OnDamage(string name, StorageFailedException error) =>
+            Missing.SetAside(name, mayLack || Missing.IsAwaited(name) ? DescribeDamage(error) : throw error);
     }
 
     /// <summary>Begins a log entry.</summary>
@@ -482,7 +484,7 @@ internal sealed class DatabaseSet : IDisposable
         IsOpen && PositionOf(DatabaseName.Cluster) <= index ? _snapshots.Open(index, () => LastTimeMs, includes) : null;
 
     /// <summary>
-    /// Replaces the databases with those of a sealed folder. Waits for running queries, and blocks later ones until it is complete. After a
+    /// Replaces files with those of a sealed folder. Waits for running queries, and blocks later ones until it is complete. After a
     /// crash in between, <see cref="DatabaseFile.ReplaceFolder"/> completes it.
     /// </summary>
     /// <param name="index">The last entry that its files include.</param>
@@ -498,21 +500,27 @@ internal sealed class DatabaseSet : IDisposable
             ChangeNotifier.NotifyAll();
         });
 
-    /// <summary>
-    /// Prepares <see cref="Replace"/> with a folder that omits databases. Those that are current here are synced, and the others set aside.
-    /// </summary>
-    /// <param name="omitted">The databases, with their last entries.</param>
-    public void KeepCurrent(IReadOnlyDictionary<string, long> omitted)
+    /// <summary>Prepares <see cref="Replace"/>. The databases that are current here are synced, and the others become missing.</summary>
+    /// <param name="positions">The files after it, with their last entries.</param>
+    public void KeepCurrent(IReadOnlyDictionary<string, long> positions)
     {
-        foreach (var (name, position) in omitted.Where(database => IsOpen && Names.Contains(database.Key)))
+        Missing.Expect();
+        foreach (
+            var (name, position) in positions.Where(file => IsOpen && file.Key != DatabaseName.Cluster && File.Exists(PathOf(file.Key)))
+        )
         {
-            if (PositionOf(name) == position)
+            if (!Names.Contains(name))
+            {
+                // A crash may have left the file of a creation that the cluster's file lacks.
+                DatabaseFile.Delete(PathOf(name));
+            }
+            else if (PositionOf(name) == position)
             {
                 DatabaseFile.FlushLog(PathOf(name));
             }
             else
             {
-                Missing.SetAside(name, $"The database {PathOf(name)} is outdated, and the snapshot's sender had no good copy of it.");
+                Missing.SetOutdated(name);
             }
         }
     }
@@ -649,6 +657,7 @@ internal sealed class DatabaseSet : IDisposable
         DatabaseFile.FlushLog(ClusterPath);
         _databases.Delete(name);
         _drafts.Delete(name);
+        Missing.Found(name);
         ChangeNotifier.Notify(name);
     }
 

@@ -1,20 +1,28 @@
 using System.Collections.Immutable;
 using DistDb.Node.Database.Comparison;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Disk;
+using DistDb.Node.Platform;
 
 namespace DistDb.Node.Database;
 
 /// <summary>Why a node has no file of a database.</summary>
 /// <param name="Reason">What was wrong with the file, as a sentence.</param>
 /// <param name="QuarantineFolder">Where it is now; null if there was none.</param>
-internal sealed record MissingFile(string Reason, string? QuarantineFolder);
+internal sealed record MissingFile(string Reason, string? QuarantineFolder)
+{
+    /// <summary>Whether nothing was wrong with it, but this node has skipped entries that change it, or never had it.</summary>
+    public bool IsOutdated { get; init; }
+}
 
 /// <summary>
 /// The databases that the cluster has, and of which this node has no file (ADR 44). Their entries are skipped until a copy is installed.
-/// On disk, nothing marks them but the absence of the file. A member that takes a database's name needs its lane, unless it only asks.
+/// On disk, nothing marks them but the absence of the file. While the subfolder <c>outdated</c> exists, that is no sign of damage. A member
+/// that takes a database's name needs its lane, unless it only asks.
 /// </summary>
 internal sealed class MissingDatabases(DatabaseCache databases, DatabaseList list, OpenSnapshots snapshots, StagedDrafts drafts)
 {
+    private readonly Lock _deleting = new();
     private volatile string? _installing;
 
     /// <summary>Raised before a database's file is closed and moved, or when it turns out to have none.</summary>
@@ -25,6 +33,14 @@ internal sealed class MissingDatabases(DatabaseCache databases, DatabaseList lis
 
     /// <summary>Returns a folder for a bad file. It need not exist.</summary>
     public Func<string> NextQuarantine { get; set; } = () => throw new InvalidOperationException("No file may be set aside.");
+
+    /// <summary>
+    /// Has the outdated files until their copies have arrived. If all other nodes are lost before that, they are the operator's last ones.
+    /// </summary>
+    public string OutdatedFolder => Path.Combine(databases.Folder, "outdated");
+
+    /// <summary>Whether a database has no file because this node is catching up.</summary>
+    public bool IsAwaited(string name) => Directory.Exists(OutdatedFolder) && !File.Exists(databases.PathOf(name));
 
     /// <summary>Whether a database is missing. It still is while its copy is being installed.</summary>
     public bool Contains(string name) => list.Missing.ContainsKey(name);
@@ -41,17 +57,33 @@ internal sealed class MissingDatabases(DatabaseCache databases, DatabaseList lis
     /// <exception cref="IOException">The file cannot be moved.</exception>
     public void SetAside(string name, string reason)
     {
-        if (Contains(name))
+        if (IsAwaited(name))
         {
-            return;
+            SetOutdated(name);
         }
+        else if (!Contains(name))
+        {
+            var folder = File.Exists(databases.PathOf(name)) ? NextQuarantine() : null;
+            Remove(name, new(reason, folder), folder);
+        }
+    }
 
-        var missing = new MissingFile(reason, File.Exists(databases.PathOf(name)) ? NextQuarantine() : null);
-        Lost?.Invoke(name, missing);
-        list.SetMissing(name, missing);
-        snapshots.Lose(name);
-        databases.Remove(name, missing.QuarantineFolder);
-        drafts.Delete(name);
+    /// <summary>As <see cref="SetAside"/>, for a file that is good, but lacks entries which this node will never get.</summary>
+    public void SetOutdated(string name)
+    {
+        if (!Contains(name))
+        {
+            var reason = $"This node is catching up, and has no current copy of the database \"{name}\" yet.";
+            Remove(name, new(reason, null) { IsOutdated = true }, File.Exists(databases.PathOf(name)) ? OutdatedFolder : null);
+        }
+    }
+
+    /// <summary>Notes on disk that databases without a file are outdated, until none is left.</summary>
+    /// <exception cref="IOException">It failed.</exception>
+    public void Expect()
+    {
+        Directory.CreateDirectory(OutdatedFolder);
+        FolderSync.Flush(databases.Folder);
     }
 
     /// <summary>Puts a copy in the place of a missing database, and has it catch up. Nothing else can use it before it has.</summary>
@@ -89,6 +121,38 @@ internal sealed class MissingDatabases(DatabaseCache databases, DatabaseList lis
         }
     }
 
-    /// <summary>Lets clients use a database that was installed.</summary>
-    public void Found(string name) => list.SetMissing(name, null);
+    /// <summary>Lets clients use a database that was installed or restored, or forgets a dropped one. Deletes its outdated file.</summary>
+    /// <param name="name">The database; null to delete only what is left over.</param>
+    /// <exception cref="IOException">A file cannot be deleted.</exception>
+    public void Found(string? name)
+    {
+        if (name is not null)
+        {
+            list.SetMissing(name, null);
+        }
+
+        using var deleting = DiskAccount.RuntimeOf(databases.Folder).Enter(_deleting);
+        if (!Directory.Exists(OutdatedFolder))
+        {
+            return;
+        }
+
+        if (!All.Values.Any(missing => missing.IsOutdated))
+        {
+            FileRemoval.DeleteFolder(OutdatedFolder);
+        }
+        else if (name is not null && DatabaseFile.PathIn(OutdatedFolder, name) is var path && File.Exists(path))
+        {
+            DatabaseFile.Delete(path);
+        }
+    }
+
+    private void Remove(string name, MissingFile missing, string? folder)
+    {
+        Lost?.Invoke(name, missing);
+        list.SetMissing(name, missing);
+        snapshots.Lose(name);
+        databases.Remove(name, folder);
+        drafts.Delete(name);
+    }
 }

@@ -41,6 +41,13 @@ internal static class ClusterRecovery
         using var held = NodeLock.Acquire(folder.Path);
         using var log = Open(folder);
         var summary = Summarize(folder, log, out var timeMs);
+        if (summary.MissingDatabases.Length > 0)
+        {
+            // Otherwise the node, which has no peer to copy from, would not start.
+            using var databases = new DatabaseSet(folder.DatabasesPath, new());
+            databases.Missing.Expect();
+        }
+
         var clusterId = Guid.NewGuid();
         var old = summary.OldMembership ?? initialMembership ?? Membership.Empty;
         var self = new Member(folder.Node, IsVoter: true, log.LogId, address);
@@ -105,7 +112,14 @@ internal static class ClusterRecovery
         }
 
         using var databases = new DatabaseSet(folder.DatabasesPath, new());
-        databases.Open(log.BaseIndex.Value);
+        databases.Missing.NextQuarantine = () =>
+            throw new RaftStorageException(
+                $"A database in {folder.DatabasesPath} is damaged. Nothing was changed. Start the node once, so that it moves the file "
+                    + "aside, or recover from another node."
+            );
+
+        // With the whole log, a missing main is created again.
+        databases.Open(log.BaseIndex.Value, mayLack: log.BaseIndex > LogIndex.Zero || File.Exists(folder.DatabasePath("main")));
         var last = databases.FindLastIndex();
         if (last > log.LastIndex.Value || databases.OpenedIndex < log.BaseIndex.Value)
         {
@@ -126,6 +140,7 @@ internal static class ClusterRecovery
             LastTerm = log.TermAt(log.LastIndex),
             AppliedIndex = new(last),
             OldMembership = log.ReadConfigurations() is [.., var newest] ? MembershipCodec.Decode(newest.Data.Span) : log.BaseMembership,
+            MissingDatabases = [.. databases.Missing.All.Keys],
             OldClusterId = log.ClusterId ?? databases.Cluster.Id,
         };
     }

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using DistDb.Node.Raft;
 
 namespace DistDb.Node.Recovery;
@@ -29,6 +30,9 @@ internal sealed record RecoverySummary
 
     /// <summary>The old cluster's id; null if the log does not contain it.</summary>
     public required Guid? OldClusterId { get; init; }
+
+    /// <summary>The databases of which it has no current file. They cannot be used until they are restored or dropped.</summary>
+    public ImmutableArray<string> MissingDatabases { get; init; } = [];
 
     /// <summary>The new cluster's id; null if nothing was changed yet.</summary>
     public Guid? NewClusterId { get; init; }

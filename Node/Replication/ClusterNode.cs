@@ -250,7 +250,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
     public TimeSpan? Staleness => _replica.Staleness.Measure(_replica.Raft.MajorityContact);
 
     /// <summary>Received and total bytes of the snapshot that this node is fetching; null if it fetches none.</summary>
-    public (long Arrived, long Total)? SnapshotProgress => _replica.Receiver.Progress;
+    public (long Arrived, long Total)? SnapshotProgress => _replica.Receiver.Progress is { } p ? (p.Arrived, p.Total) : null;
 
     /// <summary>All other members of the cluster.</summary>
     public IReadOnlyList<NodeId> Peers => _replica.Directory.Peers;
@@ -381,6 +381,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
         var report = new NodeReport(Now.ToUnixTimeMilliseconds(), trouble, status, _replica.Disks.Report(AppliedIndex))
         {
             Doubted = [.. _replica.Health.Files.Where(file => !file.Value.IsTrusted).Select(file => file.Key).Take(NodeReport.DoubtedMax)],
+            Holdings = _replica.Retention.Holdings,
         };
 
         // After it has lost its log, a node does not know its peers, which would keep showing its last report from before.

@@ -20,24 +20,30 @@ internal sealed class ContentPinner(
     private static readonly TimeSpan _pinnedWaitMin = TimeSpan.FromSeconds(1);
 
     /// <summary>Takes a snapshot that has all committed entries which this node knows of.</summary>
-    /// <param name="name">A database, which need not exist; null for all.</param>
-    /// <param name="hasInternals">Whether all databases include the query history, staging databases and the cluster's file.</param>
+    /// <param name="name">A database, which need not exist; null for all that clients write. With <see cref="DatabaseName.Cluster"/>, the
+    /// snapshot also has the <see cref="ContentSnapshot.Positions"/> of all other files, but does not wait for their lanes.</param>
+    /// <param name="minIndex">An entry that it must have, even if this node does not know it yet.</param>
     /// <returns>Null if this node is too far behind, or its files are being replaced.</returns>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
-    public async Task<ContentSnapshot?> PinAsync(string? name, bool hasInternals, CancellationToken cancellationToken)
+    public async Task<ContentSnapshot?> PinAsync(string? name, LogIndex minIndex, CancellationToken cancellationToken)
     {
-        var history = DatabaseName.HistoryQuery.Value;
-        string?[] lanes = name is null && hasInternals ? [null, history] : [name];
+        var (history, isOfCluster) = (DatabaseName.HistoryQuery.Value, name == DatabaseName.Cluster);
+        string?[] lanes = isOfCluster ? [name, history] : [name];
         bool Includes(string file) =>
-            name is not null
-                ? file == name
-                : hasInternals || (file != history && file != DatabaseName.Cluster && !DatabaseName.IsStaging(file));
+            name is null ? file != history && file != DatabaseName.Cluster && !DatabaseName.IsStaging(file) : isOfCluster || file == name;
+
+        Dictionary<string, long> unapplied = [];
+        ContentSnapshot? Pin(LogIndex index)
+        {
+            unapplied = isOfCluster ? scheduler.ListUnapplied() : unapplied;
+            return databases.Pin(index.Value, Includes);
+        }
 
         // While a snapshot waits for a slow lane, it keeps all files open that the other lanes change. So the first wait is without one.
         var (started, deadline) = (time.GetTimestamp(), time.DeadlineAfter(waitMax));
-        while (await ReachAsync(lanes, position.Dispatched, deadline, cancellationToken))
+        while (await ReachAsync(lanes, LogIndex.Max(minIndex, position.Dispatched), deadline, cancellationToken))
         {
-            if (scheduler.AtDispatched(index => databases.Pin(index.Value, Includes)) is not { } content)
+            if (scheduler.AtDispatched(Pin) is not { } content)
             {
                 return null;
             }
@@ -51,6 +57,11 @@ internal sealed class ContentPinner(
             finally
             {
                 (isReached ? (Action)content.Complete : content.Dispose)();
+            }
+
+            if (isReached && isOfCluster)
+            {
+                content.KeepOnly(DatabaseName.Cluster, unapplied);
             }
 
             if (isReached || deadline.HasPassed)

@@ -2,6 +2,7 @@ using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Platform;
+using DistDb.Node.Raft;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Storage;
@@ -248,7 +249,7 @@ internal sealed partial class DatabaseTransfers(
         databases.RequireRoomToCopy(name, isRewritten: true);
 
         // The snapshot selects the databases, because an earlier list could lack one that exists at its entry.
-        using (var content = await pinner.PinAsync(name, hasInternals: false, cancellationToken))
+        using (var content = await pinner.PinAsync(name, LogIndex.Zero, cancellationToken))
         {
             if (content is null)
             {

@@ -7,13 +7,13 @@ namespace DistDb.Node.Replication;
 internal sealed record LogOptions
 {
     /// <summary>
-    /// Number of log entries to keep after the database has stored them, so that a peer that was down needs no snapshot. Default
-    /// 100,000, which lasts for the reboot of a machine at 1,000 entries a second.
+    /// The most log entries to keep after the databases have stored them, so that a peer that was down needs no snapshot. Default
+    /// 1,000,000, because each takes some memory, and is checked at a start.
     /// </summary>
-    public int TailEntriesMax { get; init; } = 100_000;
+    public int TailEntriesMax { get; init; } = 1_000_000;
 
-    /// <summary>Maximum bytes of these entries. Default 64 MiB.</summary>
-    public long TailBytesMax { get; init; } = 64 << 20;
+    /// <summary>The most bytes of these entries; see <see cref="TailBytesFor"/>. Default 1 GiB.</summary>
+    public long TailBytesMax { get; init; } = 1 << 30;
 
     /// <summary>Settings of the log on disk.</summary>
     public RaftStorageOptions Storage { get; init; } = new();
@@ -21,9 +21,7 @@ internal sealed record LogOptions
     /// <summary>Where to archive the log; null for no archive. Default null.</summary>
     public LogArchiveOptions? Archive { get; init; }
 
-    /// <summary>
-    /// While a peer fetches a snapshot, the log may grow to this many times its usual size, or to the snapshot's size (docs/adr/0007).
-    /// </summary>
+    /// <summary>While a node catches up, the log may grow to this many times its usual size.</summary>
     public const int KeptTails = 4;
 
     /// <summary>
@@ -34,4 +32,14 @@ internal sealed record LogOptions
 
     /// <summary>Do that also when the log has grown by this many bytes. A thousand entries of an import would take gigabytes.</summary>
     public const long CheckpointBytes = 32 << 20;
+
+    /// <summary>About 100,000 small writes. With more of them, copying a small database would be faster.</summary>
+    private const long TailBytesMin = 16 << 20;
+
+    /// <summary>The bytes of entries to keep: a tenth of the data, because executing them takes longer than copying as much.</summary>
+    /// <param name="dataBytes">The size of all databases.</param>
+    /// <param name="roomBytes">The space that the log may use, including what it has. Its <see cref="KeptTails"/> must fit.</param>
+    /// <param name="scale">Reduces a size on a small disk.</param>
+    public long TailBytesFor(long dataBytes, long roomBytes, Func<long, long> scale) =>
+        Math.Min(scale(TailBytesMax), Math.Max(scale(TailBytesMin), Math.Min(dataBytes / 10, roomBytes / (2 * KeptTails))));
 }

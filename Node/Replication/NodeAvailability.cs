@@ -74,9 +74,13 @@ internal sealed class NodeAvailability(
     {
         var name = health.FindFailing(database, file => file.CanServe) ?? database ?? DatabaseName.Cluster;
         var data = name == DatabaseName.Cluster ? "the data" : $"the database \"{name}\"";
-        var cause = health.Of(name) is { Reason: null, Divergence: { } divergence }
-            ? $"This node and others disagree about log entry {divergence.Index} of {data}, and the voters have not decided yet."
-            : $"This node's copy of {data} is being replaced with a copy from another node.";
+        var cause = health.Of(name) switch
+        {
+            { Reason: null, Divergence: { } divergence } =>
+                $"This node and others disagree about log entry {divergence.Index} of {data}, and the voters have not decided yet.",
+            { IsOutdated: true, Reason: var reason } => reason,
+            _ => $"This node's copy of {data} is being replaced with a copy from another node.",
+        };
         return new(FailureCode.Repairing, $"{cause} Nothing was done; use another node, or try again in a moment.");
     }
 

@@ -83,8 +83,8 @@ internal sealed partial class NodeReadiness(
             ReadinessAspect.Membership when !availability.IsMember => "This node is not a member of the cluster, or not yet.",
             ReadinessAspect.Progress when disks.Room is { IsStalled: true } room =>
                 $"This node waits for room on its disk, which has {DiskRoom.Format(room.FreeBytes)} free.",
-            ReadinessAspect.Progress when receiver.Progress is { } s =>
-                $"This node is receiving a snapshot: {s.Arrived >> 20} of {s.Total >> 20} MiB.",
+            ReadinessAspect.Progress when receiver.Progress is { } s && !databases.Missing.Contains(s.Database) =>
+                $"This node is receiving a snapshot of \"{s.Database}\": {s.Arrived >> 20} of {s.Total >> 20} MiB.",
             ReadinessAspect.Progress when requests.LacksEntries => "This node has missed entries, and needs a snapshot to catch up.",
             ReadinessAspect.Progress when writes.Scheduler.Lag >= LagMax =>
                 $"This node has applied entry {position.Applied} of {raft.CommitIndex}.",
@@ -163,7 +163,7 @@ internal sealed partial class NodeReadiness(
         if (receiver.Progress is { } snapshot)
         {
             _catchUpLoggedAtMs = now;
-            LogSnapshotProgress(snapshot.Arrived >> 20, snapshot.Total >> 20);
+            LogSnapshotProgress(snapshot.Arrived >> 20, snapshot.Total >> 20, snapshot.Database, databases.Missing.All.Count);
         }
         else if (writes.Scheduler.Lag > LagMax)
         {
@@ -172,8 +172,12 @@ internal sealed partial class NodeReadiness(
         }
     }
 
-    [LoggerMessage(EventId = 410, Level = LogLevel.Information, Message = "Catching up: received {Arrived} of {Total} MiB of a snapshot.")]
-    private partial void LogSnapshotProgress(long arrived, long total);
+    [LoggerMessage(
+        EventId = 410,
+        Level = LogLevel.Information,
+        Message = "Catching up: received {Arrived} of {Total} MiB of \"{Database}\"; {Count} databases are missing."
+    )]
+    private partial void LogSnapshotProgress(long arrived, long total, string database, int count);
 
     [LoggerMessage(EventId = 411, Level = LogLevel.Information, Message = "Catching up: at entry {Applied} of {Committed}.")]
     private partial void LogCatchUp(LogIndex applied, LogIndex committed);

@@ -53,9 +53,11 @@ internal sealed partial class PeerMessageRouter(
                 pending.Duplicate(remembered.Id, remembered.Term, remembered.Index, remembered.Results);
                 break;
             case SnapshotRequest request:
+                reports.NoteProgress(from);
                 _ = sender.OfferAsync(from, request).LogFailureAsync(logger, "Offering a snapshot");
                 break;
             case SnapshotChunkRequest request:
+                reports.NoteProgress(from);
                 _ = sender.SendChunkAsync(from, request).LogFailureAsync(logger, "Sending a snapshot");
                 break;
             case SnapshotOffer offer:

@@ -1,6 +1,5 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
-using DistDb.Node.Database.Comparison;
 using DistDb.Node.Disk;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
@@ -110,38 +109,45 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
             var replayed = new LocalReplayResults(Position, Health, Copies);
             var resolver = new DivergenceResolver(Id, replayed, () => Directory.Membership, () => Directory.Peers, transport.Send, Health);
             Archiver = options.Log.Archive is { } archive ? new(Id, archive, Log, Databases, Position, replayed, runtime, logger) : null;
-            var keptLogBytes = LogOptions.KeptTails * Files.Disk.Scale(options.Log.TailBytesMax);
             _sender = new(
-                folder.SnapshotPath,
                 Databases,
-                Position,
-                PinAsync,
+                (name, minIndex) => Pinner!.PinAsync(name, minIndex, CancellationToken.None),
                 name => Repair!.OriginOfCopy(name),
                 (name, reason) => Writes!.Scheduler.Repair(new(reason, name)),
                 Log.TermAt,
                 () => Raft.Leadership.Term,
                 transport.Send,
                 LogSnapshotProblem,
-                keptLogBytes,
                 runtime,
                 instruments
             );
-            _sender.Clear();
             Receiver = new(
                 folder.SnapshotPath,
                 transport.Send,
                 peer => transport.PartsOf(peer).Snapshots,
                 peer => transport.StateOf(peer).IsConnected,
-                snapshot => Writes!.Scheduler.Install(snapshot),
+                snapshot => Requests!.OnReceived(snapshot),
                 LogSnapshotProblem,
                 runtime,
                 instruments
             );
-            Requests = new(Databases, Position, Health, Directory, Reports, Receiver, keptLogBytes, time, logger);
+            Receiver.Clear();
+            Requests = new(
+                Databases,
+                Position,
+                Health,
+                Directory,
+                Reports,
+                Receiver,
+                snapshot => Writes!.Scheduler.Install(snapshot),
+                cluster.IsReadReplica,
+                time,
+                logger
+            );
 
             // Writes
             var clock = new EntryClock(Id, Directory, transport, time);
-            var retention = new LogRetention(_sender, Requests, Archiver, Log);
+            Retention = new(Id, options.Log, Log, Raft, Databases, Directory, Reports, Copies, Requests, Archiver, time, logger);
             Writes = new(
                 Databases,
                 folder,
@@ -156,7 +162,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
                 Directory,
                 clock,
                 Damage,
-                retention,
+                Retention,
                 Disks,
                 transport,
                 options,
@@ -208,6 +214,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
                 transport,
                 Writes.Scheduler.Propose,
                 () => Writes.Applied.Rules.Master,
+                CountMissing,
                 () => Writes.Scheduler.MayAuthorize,
                 caller => Writes.Authority.Check(caller),
                 options.Maintenance.RemoveDeadAfter,
@@ -330,6 +337,8 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
 
     public CopyRequests Requests { get; }
 
+    public LogRetention Retention { get; }
+
     public RepairCoordinator Repair { get; }
 
     public MemberChanges Members { get; }
@@ -351,6 +360,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
         Receiver.Sweep();
         _sender.Sweep();
         Requests.Sweep();
+        Retention.Sweep();
         Copies.Sweep();
         Repair.Sweep(isUpToDate);
     }
@@ -413,9 +423,13 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
 
     void IWriteEvents.SnapshotDone(ReceivedSnapshot snapshot, bool isInstalled)
     {
+        if (isInstalled && snapshot.IsOfCluster)
+        {
+            LogSnapshotInstalled(snapshot.Index, Databases.Missing.All.Count);
+        }
+
         if (isInstalled)
         {
-            LogSnapshotInstalled(snapshot.Index);
             Repair.OnInstalled(snapshot);
         }
 
@@ -428,7 +442,11 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
 
     void IVerificationEvents.Finished(VerificationResult result, bool isOfContent) => Repair.OnVerified(result, isOfContent);
 
-    private Task<ContentSnapshot?> PinAsync(string? database) => Pinner.PinAsync(database, hasInternals: true, CancellationToken.None);
+    /// <summary>A report from before a snapshot does not show which databases that has made missing.</summary>
+    private int CountMissing(NodeId node) =>
+        (node == Id ? Retention.Holdings : Reports.HoldingsOf(node)) is { } has && has.Last >= Log.BaseIndex
+            ? has.MissingCount
+            : int.MaxValue;
 
     /// <summary>Creates the Raft core with the state in the log.</summary>
     /// <param name="cluster">The settings from the command line.</param>
@@ -473,8 +491,12 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
         }
     }
 
-    [LoggerMessage(EventId = 406, Level = LogLevel.Information, Message = "Installed a snapshot at entry {Index}.")]
-    private partial void LogSnapshotInstalled(LogIndex index);
+    [LoggerMessage(
+        EventId = 406,
+        Level = LogLevel.Information,
+        Message = "Installed a snapshot at entry {Index}. This node follows the log from there, and needs copies of {Count} databases."
+    )]
+    private partial void LogSnapshotInstalled(LogIndex index, int count);
 
     [LoggerMessage(EventId = 407, Level = LogLevel.Warning, Message = "{Problem}")]
     private partial void LogSnapshotProblem(string problem);

@@ -115,7 +115,7 @@ internal sealed partial class SqliteUpgrade(
             RecomputeReport report = new();
             foreach (var name in databases.Names)
             {
-                using var content = await pinner.PinAsync(name, hasInternals: false, CancellationToken.None);
+                using var content = await pinner.PinAsync(name, LogIndex.Zero, CancellationToken.None);
                 if (content is { Names.Count: 1 })
                 {
                     report.Add(name, content.Open(name).RecomputeCopy(library, databases.Extensions, DatabaseFile.PathIn(copies, name)));

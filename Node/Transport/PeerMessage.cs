@@ -85,7 +85,17 @@ internal sealed record NodeReport(long ClockMs, int Trouble, ReadOnlyMemory<byte
 
     /// <summary>The databases that it lacks or doubts.</summary>
     public IReadOnlyList<string> Doubted { get; init; } = [];
+
+    /// <summary>What it has of the log and the databases.</summary>
+    public Holdings Holdings { get; init; }
 }
+
+/// <summary>What a node has.</summary>
+/// <param name="Committed">The last entry in its log that it knows to be committed.</param>
+/// <param name="Last">The last entry in its log.</param>
+/// <param name="MissingCount">The number of databases of which it has no file; <see cref="int.MaxValue"/> if it has no files.</param>
+/// <param name="HasUnconfirmed">Whether one of its files is a copy that may have the faults of another node's.</param>
+internal readonly record struct Holdings(LogIndex Committed, LogIndex Last, int MissingCount, bool HasUnconfirmed = false);
 
 /// <summary>A node's <see cref="DiskRoom"/> after it had applied an entry.</summary>
 internal readonly record struct DiskReport(long FreeBytes, long ReserveBytes, bool IsStalled, LogIndex Applied)
@@ -94,69 +104,54 @@ internal readonly record struct DiskReport(long FreeBytes, long ReserveBytes, bo
     public DiskRoom ToRoom(NodeId node) => new($"node {node}", FreeBytes, ReserveBytes, IsStalled);
 }
 
-/// <summary>Requests a snapshot.</summary>
+/// <summary>Requests a snapshot of a file.</summary>
 /// <param name="MinIndex">The last entry that it must include.</param>
-/// <param name="Database">The only database that the sender needs; null for all.</param>
-internal sealed record SnapshotRequest(LogIndex MinIndex, string? Database = null) : PeerMessage
-{
-    /// <summary>The sender has applied the log up to this entry, so it needs only the databases that have changed since.</summary>
-    public LogIndex After { get; init; }
-}
+/// <param name="Database">The file. The cluster's lets a node skip entries of the log.</param>
+internal sealed record SnapshotRequest(LogIndex MinIndex, string Database = DatabaseName.Cluster) : PeerMessage;
 
-/// <summary>Offers a snapshot, which can be fetched for a limited time.</summary>
+/// <summary>Offers a snapshot of a file, which can be fetched for a limited time.</summary>
 /// <param name="Id">Its id on the sender.</param>
+/// <param name="Database">The file.</param>
 /// <param name="Index">The last entry included in it.</param>
 /// <param name="Term">The term of that entry.</param>
 /// <param name="CreatedIn">The sender's term when the snapshot was created; see <see cref="RaftNode.SnapshotInstalled"/>.</param>
-/// <param name="Parts">Its parts, in order.</param>
-/// <param name="Sha256">The hash of all parts together, in order.</param>
-internal sealed record SnapshotOffer(
-    ulong Id,
-    LogIndex Index,
-    Term Term,
-    Term CreatedIn,
-    IReadOnlyList<SnapshotPart> Parts,
-    ReadOnlyMemory<byte> Sha256
-) : PeerMessage
+/// <param name="ByteCount">The size of the file, in bytes.</param>
+internal sealed record SnapshotOffer(ulong Id, string Database, LogIndex Index, Term Term, Term CreatedIn, long ByteCount) : PeerMessage
 {
-    /// <summary>The only database in it; null if it has all.</summary>
-    public string? Database { get; init; }
+    /// <summary>The log id of the node whose faults the file may have; 0 if a comparison has confirmed it.</summary>
+    public ulong Origin { get; init; }
 
-    /// <summary>
-    /// The databases that a snapshot of all lacks, because they have not changed or the sender has no good copy; with their last entries.
-    /// </summary>
-    public IReadOnlyDictionary<string, long> Omitted { get; init; } = new Dictionary<string, long>();
-
-    /// <summary>The total size of all parts, in bytes.</summary>
-    public long ByteCount => Parts.Sum(p => p.ByteCount);
+    /// <summary>With the cluster's file: for each file, the last entry up to the snapshot's that has changed it.</summary>
+    public IReadOnlyDictionary<string, long> Positions { get; init; } = new Dictionary<string, long>();
 
     /// <inheritdoc/>
-    public override bool IsBulky => true;
+    public override bool IsBulky => Positions.Count > 0;
 
     /// <inheritdoc/>
     public override object GetTransferKey() => (nameof(SnapshotOffer), Id);
 }
 
-/// <summary>A database in a snapshot.</summary>
-/// <param name="ByteCount">The size of its file, in bytes.</param>
-/// <param name="Origin">The log id of the node whose faults it may have; 0 if a comparison has confirmed the file.</param>
-/// <param name="Position">The last entry that has changed it.</param>
-internal readonly record struct SnapshotPart(string Name, long ByteCount, ulong Origin = 0, long Position = 0);
-
-/// <summary>
-/// Requests a part of a snapshot, starting at an offset. The receiver limits the number of pending requests, and so controls the transfer
-/// rate.
-/// </summary>
-internal sealed record SnapshotChunkRequest(ulong Id, long Offset) : PeerMessage;
+/// <summary>Requests a chunk of a snapshot. The receiver limits the number of pending requests, and so controls the rate.</summary>
+/// <param name="Number">From 0.</param>
+internal sealed record SnapshotChunkRequest(ulong Id, long Number) : PeerMessage;
 
 /// <summary>A part of a snapshot; empty if the sender no longer has the snapshot.</summary>
-internal sealed record SnapshotChunk(ulong Id, long Offset, ReadOnlyMemory<byte> Bytes) : PeerMessage
+internal sealed record SnapshotChunk(ulong Id, long Number, ReadOnlyMemory<byte> Bytes) : PeerMessage
 {
+    /// <summary>Its position in the file, in bytes.</summary>
+    public long Offset { get; init; }
+
+    /// <summary>In the last chunk, the hash of all; otherwise empty.</summary>
+    public ReadOnlyMemory<byte> Sha256 { get; init; }
+
+    /// <summary>Whether the snapshot has no further chunk.</summary>
+    public bool IsLast => !Sha256.IsEmpty;
+
     /// <inheritdoc/>
     public override bool IsBulky => true;
 
     /// <inheritdoc/>
-    public override object GetTransferKey() => (nameof(SnapshotChunk), Id, Offset);
+    public override object GetTransferKey() => (nameof(SnapshotChunk), Id, Number);
 }
 
 /// <summary>

@@ -26,11 +26,12 @@ namespace DistDb.Node.Transport;
 ///                           trace:bytes (empty, or trace-id:16 span-id:8 flags:1) is-queued:bool predecessor
 /// 21 WriteRefused           write-id term failure
 /// 22 WriteDuplicate         write-id term index results
-/// 23 NodeReport             clock-ms is-trusted:bool status:bytes free-bytes reserve-bytes is-stalled:bool applied-index
-/// 24 SnapshotRequest        min-index database:optional text
-/// 25 SnapshotOffer          id:8 bytes index term made-in count count x (name:text byte-count) sha256:bytes database:optional text
-/// 26 SnapshotChunkRequest   id:8 bytes offset
-/// 27 SnapshotChunk          id:8 bytes offset bytes
+/// 23 NodeReport             clock-ms trouble status:bytes free-bytes reserve-bytes is-stalled:bool applied-index
+///                           doubted:texts committed-index last-index missing-count has-unconfirmed:bool
+/// 24 SnapshotRequest        min-index database:text
+/// 25 SnapshotOffer          id:8 bytes database:text index term made-in byte-count origin:8 bytes count count x (name:text position)
+/// 26 SnapshotChunkRequest   id:8 bytes number
+/// 27 SnapshotChunk          id:8 bytes number bytes offset sha256:bytes
 /// 28 TransactionRequest     term id:16 bytes number remaining-ms flags:byte (1 start, 2 statement, 4 describe) via [start] [statement]
 ///    start                  database caller without-foreign-keys:bool basis (-1 for none) as-of (-1 for none) may-take-long:bool
 ///    caller                 client token token-id (each an optional text) role:byte
@@ -102,32 +103,27 @@ internal static class PeerMessageCodec
                 writer.WriteBool(m.Disk.IsStalled);
                 writer.WriteSigned(m.Disk.Applied.Value);
                 writer.WriteTexts(m.Doubted);
+                writer.WriteSigned(m.Holdings.Committed.Value);
+                writer.WriteSigned(m.Holdings.Last.Value);
+                writer.WriteSigned(m.Holdings.MissingCount);
+                writer.WriteBool(m.Holdings.HasUnconfirmed);
                 break;
             case SnapshotRequest m:
                 writer.WriteByte(24);
                 writer.WriteSigned(m.MinIndex.Value);
-                writer.WriteOptionalText(m.Database);
-                writer.WriteSigned(m.After.Value);
+                writer.WriteText(m.Database);
                 break;
             case SnapshotOffer m:
                 writer.WriteByte(25);
                 writer.WriteFixed64(m.Id);
+                writer.WriteText(m.Database);
                 writer.WriteSigned(m.Index.Value);
                 writer.WriteSigned(m.Term.Value);
                 writer.WriteSigned(m.CreatedIn.Value);
-                writer.WriteUnsigned((ulong)m.Parts.Count);
-                foreach (var part in m.Parts)
-                {
-                    writer.WriteText(part.Name);
-                    writer.WriteSigned(part.ByteCount);
-                    writer.WriteFixed64(part.Origin);
-                    writer.WriteSigned(part.Position);
-                }
-
-                writer.WriteBytes(m.Sha256.Span);
-                writer.WriteOptionalText(m.Database);
-                writer.WriteUnsigned((ulong)m.Omitted.Count);
-                foreach (var (name, position) in m.Omitted)
+                writer.WriteSigned(m.ByteCount);
+                writer.WriteFixed64(m.Origin);
+                writer.WriteUnsigned((ulong)m.Positions.Count);
+                foreach (var (name, position) in m.Positions)
                 {
                     writer.WriteText(name);
                     writer.WriteSigned(position);
@@ -137,13 +133,15 @@ internal static class PeerMessageCodec
             case SnapshotChunkRequest m:
                 writer.WriteByte(26);
                 writer.WriteFixed64(m.Id);
-                writer.WriteSigned(m.Offset);
+                writer.WriteSigned(m.Number);
                 break;
             case SnapshotChunk m:
                 writer.WriteByte(27);
                 writer.WriteFixed64(m.Id);
-                writer.WriteSigned(m.Offset);
+                writer.WriteSigned(m.Number);
                 writer.WriteBytes(m.Bytes.Span);
+                writer.WriteSigned(m.Offset);
+                writer.WriteBytes(m.Sha256.Span);
                 break;
             case TransactionRequest m:
                 WriteTransaction(writer, m);
@@ -546,26 +544,33 @@ internal static class PeerMessageCodec
                 )
                 {
                     Doubted = reader.ReadTexts(),
+                    Holdings = new(ReadIndex(ref reader), ReadIndex(ref reader), reader.ReadInt32(), reader.ReadBool()),
                 };
             case 24:
-                return new SnapshotRequest(ReadIndex(ref reader), reader.ReadOptionalText()) { After = ReadIndex(ref reader) };
+                return new SnapshotRequest(ReadIndex(ref reader), reader.ReadText());
             case 25:
                 return new SnapshotOffer(
                     reader.ReadFixed64(),
+                    reader.ReadText(),
                     ReadIndex(ref reader),
                     new(reader.ReadSigned()),
                     new(reader.ReadSigned()),
-                    ReadParts(ref reader),
-                    reader.ReadBytes()
+                    reader.ReadSigned() is var byteCount and > 0 and <= FileBytesMax
+                        ? byteCount
+                        : throw new InvalidDataException("Invalid size of a snapshot.")
                 )
                 {
-                    Database = reader.ReadOptionalText(),
-                    Omitted = ReadOmitted(ref reader),
+                    Origin = reader.ReadFixed64(),
+                    Positions = ReadPositions(ref reader),
                 };
             case 26:
                 return new SnapshotChunkRequest(reader.ReadFixed64(), reader.ReadSigned());
             case 27:
-                return new SnapshotChunk(reader.ReadFixed64(), reader.ReadSigned(), reader.ReadBytes());
+                return new SnapshotChunk(reader.ReadFixed64(), reader.ReadSigned(), reader.ReadBytes())
+                {
+                    Offset = reader.ReadSigned(),
+                    Sha256 = reader.ReadBytes(),
+                };
             case 28:
                 return ReadTransactionRequest(ref reader);
             case 29:
@@ -795,32 +800,17 @@ internal static class PeerMessageCodec
         };
     }
 
-    /// <summary>More than SQLite's largest file (281 TB), but small enough that the sum of thousands of parts fits into 64 bits.</summary>
-    private const long PartBytesMax = 1L << 49;
+    /// <summary>More than SQLite's largest file (281 TB), but far from an overflow.</summary>
+    private const long FileBytesMax = 1L << 49;
 
-    private static SortedDictionary<string, long> ReadOmitted(ref WireReader reader)
+    private static SortedDictionary<string, long> ReadPositions(ref WireReader reader)
     {
-        SortedDictionary<string, long> omitted = new(StringComparer.Ordinal);
+        SortedDictionary<string, long> positions = new(StringComparer.Ordinal);
         for (var count = reader.ReadCount(); count > 0; count--)
         {
-            omitted[reader.ReadText()] = ReadIndex(ref reader).Value;
+            positions[reader.ReadText()] = ReadIndex(ref reader).Value;
         }
 
-        return omitted;
-    }
-
-    private static SnapshotPart[] ReadParts(ref WireReader reader)
-    {
-        var parts = new SnapshotPart[reader.ReadCount()];
-        for (var i = 0; i < parts.Length; i++)
-        {
-            parts[i] = new(reader.ReadText(), reader.ReadSigned(), reader.ReadFixed64(), reader.ReadSigned());
-            if (parts[i].ByteCount is < 0 or > PartBytesMax)
-            {
-                throw new InvalidDataException($"Invalid snapshot part size of {parts[i].ByteCount} bytes.");
-            }
-        }
-
-        return parts;
+        return positions;
     }
 }

@@ -111,6 +111,11 @@ internal static class RecoverCommand
         output.WriteLine(
             $"  data        at entry {found.AppliedIndex}; the recovery applies the remaining log entries, acknowledged or not"
         );
+        if (found.MissingDatabases.Length > 0)
+        {
+            output.WriteLine($"  missing     {string.Join(", ", found.MissingDatabases)}; restore or drop these databases afterwards");
+        }
+
         output.WriteLine(
             "  removed     "
                 + $"{(others.Count == 0 ? "no nodes" : string.Join(", ", others.Select(o => $"node {o.Id} {o.Address}".TrimEnd())))}"

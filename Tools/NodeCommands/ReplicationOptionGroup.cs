@@ -13,13 +13,13 @@ internal sealed class ReplicationOptionGroup
     private readonly Option<int> _logTailEntries = SettingOption.Create(
         "--log-tail",
         _replication.Log.TailEntriesMax,
-        "Number of log entries kept for nodes that were offline; a node that needs older ones gets a snapshot."
+        "The most log entries kept for nodes that were offline; a node that needs older ones copies the databases that have changed."
     );
 
     private readonly Option<long> _logTailBytes = SettingOption.Create(
         "--log-tail-bytes",
         _replication.Log.TailBytesMax,
-        "Size in bytes of the log entries kept for nodes that were offline; the lower of both limits applies."
+        "The most bytes of those entries. Within both limits, the log keeps a tenth of the databases' size, and at least 16 MiB."
     );
 
     private readonly Option<string> _transactionIdle = SettingOption.Create(

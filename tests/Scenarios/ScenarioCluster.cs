@@ -103,6 +103,17 @@ internal sealed class ScenarioCluster : SimulatedCluster
         return Machines[node].StartAsync(settings, OptionsOf(node), _databases);
     }
 
+    /// <summary>Starts a stopped node as with <c>--join</c>, or a new one if this is the next id.</summary>
+    public Task JoinAsync(int node, bool isReadReplica = false)
+    {
+        var settings = new ClusterSettings(new Dictionary<NodeId, Uri> { [new(node)] = AddressOf(node) })
+        {
+            IsJoining = true,
+            IsReadReplica = isReadReplica,
+        };
+        return (node < Size ? Machines[node] : AddMachine()).StartAsync(settings, OptionsOf(node), _databases);
+    }
+
     /// <summary>Kills a node's process.</summary>
     public Task CrashAsync(int node)
     {
@@ -282,7 +293,7 @@ internal sealed class ScenarioCluster : SimulatedCluster
     /// <summary>Waits until the cluster <see cref="SimulatedCluster.IsSettled"/>.</summary>
     public async Task SettleAsync()
     {
-        await UntilAsync(IsSettled, "all nodes agree");
+        await UntilAsync(() => IsSettled() && !Running.Any(node => node.Repair is { IsCatchingUp: true }), "all nodes agree");
 
         // The last write may have been answered before it was committed to the files.
         await Task.WhenAll(Running.Select(n => n.WaitForAsync(null, n.AcknowledgedIndex, default)));

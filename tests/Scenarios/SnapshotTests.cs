@@ -119,8 +119,7 @@ public sealed class SnapshotTests
         var count = 0;
         cluster.Network.Drop(letter => letter.Message is SnapshotChunk && Interlocked.Increment(ref count) % 3 == 0);
         await cluster.StartAsync(2);
-        var reached = cluster[0].AcknowledgedIndex;
-        await cluster.UntilAsync(() => cluster[2].AcknowledgedIndex >= reached, "the node has caught up");
+        await cluster.SettleAsync();
         count.Should().BeGreaterThan(10, "the database is many pieces");
         await cluster.CheckAsync();
     }

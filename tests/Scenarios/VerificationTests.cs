@@ -196,7 +196,7 @@ public sealed class VerificationTests
             .Where(file => !file!.StartsWith("tenant1.db", StringComparison.Ordinal))
             .Should()
             .BeEmpty();
-        Sent<SnapshotOffer>(cluster).SelectMany(offer => offer.Parts).Select(part => part.Name).Distinct().Should().Equal("tenant1");
+        Sent<SnapshotOffer>(cluster).Select(offer => offer.Database).Distinct().Should().Equal("tenant1");
     }
 
     [Scenario]

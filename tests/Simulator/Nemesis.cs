@@ -5,9 +5,15 @@ namespace DistDb.Tests.Simulator;
 /// <summary>Causes and ends the faults of processes, links, disks and clocks. For files, see <see cref="FileDamage"/>.</summary>
 internal sealed class Nemesis
 {
+    /// <summary>A slow sync or message that has begun takes its time, and a node tries a full disk again only after a pause.</summary>
+    private static readonly TimeSpan _aftereffectsMax = TimeSpan.FromSeconds(3);
+
     private readonly RandomCluster _cluster;
     private readonly List<(string Name, Func<SimulatedMachine, Task> Cause)> _faults;
     private readonly Dictionary<int, IDisposable> _losses = [];
+
+    // The machines with a fault that has aftereffects, and when those end; null until the machine is healed.
+    private readonly Dictionary<int, TimeSpan?> _lingering = [];
 
     public Nemesis(RandomCluster cluster)
     {
@@ -63,6 +69,11 @@ internal sealed class Nemesis
         var (name, cause) = Random.Pick(_faults);
         var victim = DrawVictim();
         Report(name, victim);
+        if (name is "slow links" or "slow disk" or "full disk")
+        {
+            _lingering[victim.Id] = null;
+        }
+
         return cause(victim);
     }
 
@@ -99,6 +110,11 @@ internal sealed class Nemesis
         {
             _cluster.Network.LatencyMax.Remove(machine.Id);
             _losses.GetValueOrDefault(machine.Id)?.Dispose();
+            if (_lingering.TryGetValue(machine.Id, out var end))
+            {
+                _lingering[machine.Id] = end ?? _cluster.Loop.Now + _aftereffectsMax;
+            }
+
             machine.KillAtSync(count: null);
             machine.Clock.Offset = TimeSpan.Zero;
             machine.Disk.Heal();
@@ -107,6 +123,9 @@ internal sealed class Nemesis
 
         return Task.WhenAll(machines.Select(StartAsync));
     }
+
+    /// <summary>How much longer the faults that were healed may have an effect.</summary>
+    public TimeSpan FindAftereffects() => _lingering.Values.Append(_cluster.Loop.Now).Max()!.Value - _cluster.Loop.Now;
 
     /// <summary>Records a fault.</summary>
     public void Report(string fault, SimulatedMachine victim)

@@ -18,7 +18,7 @@ internal sealed class Simulation
     private static readonly TimeSpan _recoveryMax = TimeSpan.FromSeconds(90);
 
     /// <summary>The longest that a database with a majority of good copies may refuse writes.</summary>
-    private static readonly TimeSpan _pauseMax = TimeSpan.FromSeconds(8);
+    private static readonly TimeSpan _pauseMax = TimeSpan.FromSeconds(2);
 
     private readonly RandomCluster _cluster;
     private readonly Nemesis _nemesis;
@@ -43,6 +43,8 @@ internal sealed class Simulation
     }
 
     private Random Random => _cluster.Random;
+
+    private TimeSpan PauseMax => _pauseMax + _nemesis.FindAftereffects();
 
     /// <summary>Runs a seed. It does not throw.</summary>
     public static async Task<SimulationResult> RunAsync(SimulationOptions options)
@@ -86,6 +88,7 @@ internal sealed class Simulation
                 FaultsAsync,
                 LagAsync,
                 LagAsync,
+                LoseDonorAsync,
                 DamageAsync,
                 DamageAsync,
                 LoseEverywhereAsync,
@@ -177,6 +180,27 @@ internal sealed class Simulation
     }
 
     /// <summary>
+    /// A node that still lacks databases is needed for a majority, and then another node of that majority loses its disk. The nodes that
+    /// were away must be able to replace it.
+    /// </summary>
+    private async Task LoseDonorAsync()
+    {
+        Announce("A round with a donor that fails for good begins.");
+        var voters = Random.Shuffled(_cluster.Voters);
+        var (lagging, donor, away) = (voters[0], voters[1], voters[Quorum.Size(voters.Length)..]);
+        lagging.Kill();
+        await _cluster.PauseAsync(6);
+        using var copies = _cluster.Network.Drop(letter =>
+            letter.To == lagging.Id && letter.Message is SnapshotOffer { Database: not DatabaseName.Cluster }
+        );
+        await _nemesis.HealAsync([lagging]);
+        await _cluster.PauseAsync(1);
+        Array.ForEach(away, machine => machine.Kill());
+        await _cluster.PauseAsync(6);
+        await _damage.LoseFolderAsync(donor);
+    }
+
+    /// <summary>
     /// The first voter lags, and may copy a file that is changed on the second. The two must not outvote the third. The other databases
     /// must work meanwhile.
     /// </summary>
@@ -194,7 +218,7 @@ internal sealed class Simulation
         await _nemesis.HealAsync(Random.Pick(voters[..2], voters[1..]));
         await _cluster.PauseAsync(3);
         await _nemesis.HealAsync(_cluster.Members);
-        await WithinAsync(WriteAllAsync(_ => true, except: [database]), "the other databases are written", _pauseMax);
+        await WithinAsync(WriteAllAsync(_ => true, except: [database]), "the other databases are written", PauseMax);
         await EndTiesAsync([database]);
     }
 
@@ -220,10 +244,12 @@ internal sealed class Simulation
                 : Task.CompletedTask
         );
         await _nemesis.HealAsync(_cluster.Members);
-        await WithinAsync(WriteAllAsync(_ => true, except: changed), "the unchanged databases are written", _pauseMax);
+        await WithinAsync(WriteAllAsync(_ => true, except: changed), "the unchanged databases are written", PauseMax);
 
         // Otherwise, the good files are a majority of witnesses, and the cluster must heal by itself.
-        var hasLagged = _cluster.Network.Sent.Skip(sentCount).Any(letter => letter.Message is SnapshotRequest { Database: null });
+        var hasLagged = _cluster
+            .Network.Sent.Skip(sentCount)
+            .Any(letter => letter.Message is SnapshotRequest { Database: DatabaseName.Cluster });
         await (hasFaults || hasLagged || _cluster.Voters.Count == 2 ? EndTiesAsync(changed) : Task.CompletedTask);
     }
 
@@ -395,7 +421,7 @@ internal sealed class Simulation
         }
 
         await _nemesis.HealAsync(majority);
-        await WithinAsync(WriteAllAsync(majority.Contains), "a bare majority has written each database", _pauseMax);
+        await WithinAsync(WriteAllAsync(majority.Contains), "a bare majority has written each database", PauseMax);
         _cluster.Count(voters.Length > 2 ? "progress with a bare majority" : "progress with two voters");
     }
 
@@ -435,8 +461,7 @@ internal sealed class Simulation
                 attempts.Add(
                     _cluster.WriteAsync(await _cluster.DrawProcessAsync(isWanted), RandomCluster.Write(database, FileDamage.Touch))
                 );
-                await Task.WhenAny(attempts[^1], _cluster.Loop.DelayAsync(TimeSpan.FromSeconds(0.5)));
-                await _cluster.PauseAsync(0.2);
+                await _cluster.Loop.DelayAsync(TimeSpan.FromSeconds(0.1));
             }
         }
     }

@@ -40,8 +40,9 @@ mutate() { # name, file, code, its replacement
 
 # Broken rules of repair.
 mutate copy-is-witness Replication/Integrity/Witnesses.cs 'voters.Values.Distinct().Count()' 'voters.Count'
-mutate waits-for-dead-sender Replication/Snapshots/SnapshotReceiver.cs 'isArriving ||' 'now - _transfer?.ReceivedAtMs < 10_000 ||'
-mutate outdated-file-kept Replication/Snapshots/SnapshotSender.cs 'changedAt <= request.After.Value' 'true'
+mutate waits-for-dead-sender Replication/Snapshots/SnapshotReceiver.cs '|| isArriving ||' '|| now - _transfer?.ReceivedAtMs < 10_000 ||'
+mutate outdated-file-kept Database/DatabaseSet.cs 'else if (PositionOf(name) == position)' 'else if (true)'
+mutate log-not-kept Replication/LogRetention.cs 'members && members.IsVoter(self)' 'members && false'
 mutate skipped-entries-forgotten Replication/Writes/DatabaseReplacer.cs 'entries.TryCatchUp(worker, snapshot.Index)' 'true'
 
 # Broken rules in the code around the Raft core. For those of votes, conflicts and membership, see its own SabotageTests.
@@ -53,6 +54,6 @@ mutate log-not-synced Storage/DiskFile.cs 'void Sync() =>' 'void Sync() { } void
 mutate databases-not-synced Database/Files/DatabaseFile.cs 'FileSync.Sync(log, path + "-wal");' ''
 mutate restart-commits-all Replication/Replica.cs 'LogIndex.Max(committed, Log.BaseIndex)' 'Log.LastIndex'
 mutate installation-forgotten Replication/Replica.cs 'SnapshotInstallation.Recover(folder, Log);' ''
-mutate snapshot-index-wrong Replication/Snapshots/SnapshotSender.cs '(new LogIndex(content.Index),' '(new LogIndex(content.Index + 1),'
+mutate snapshot-index-wrong Replication/Snapshots/SnapshotSender.cs '= new LogIndex(content.Index);' '= new LogIndex(content.Index - 1);'
 
 exit $missed

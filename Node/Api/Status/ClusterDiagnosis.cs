@@ -270,16 +270,18 @@ internal static class ClusterDiagnosis
     private static string? DescribeData(NodeStatus node) =>
         node switch
         {
-            { Repair: { Databases: var names } repair } => $"cannot use {NameDatabases(names)}. {repair.Step}".TrimEnd('.', ' '),
+            { Repair: { } repair } => $"{(repair.CatchingUp ? "has yet to copy" : "cannot use")} {Describe(repair)}".TrimEnd('.', ' '),
             { Verification.Outcome: "differs" or "no_majority" } => "found differences between the replicas",
             _ => null,
         };
 
-    private static string NameDatabases(IReadOnlyList<string> names) =>
-        names.Count == 0
-            ? "any database"
-            : string.Join(", ", names.Take(NamedDatabasesMax).Select(name => $"\"{name}\""))
-                + (names.Count > NamedDatabasesMax ? " and others" : "");
+    private static string Describe(RepairStatus repair)
+    {
+        var names = repair.Databases.Take(NamedDatabasesMax).Select(name => $"\"{name}\"").ToArray();
+        var others = repair.DatabaseCount > names.Length ? Text($" and {repair.DatabaseCount - names.Length} others") : "";
+        var subject = names.Length > 1 && repair.Step.Length > 0 ? $"{names[0]}: " : "";
+        return $"{(names.Length == 0 ? "any database" : string.Join(", ", names))}{others}. {subject}{repair.Step}";
+    }
 
     private static string Text(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);
 }

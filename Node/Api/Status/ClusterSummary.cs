@@ -53,6 +53,7 @@ internal sealed record ClusterSummary(
         {
             { Reachable: false } => "DOWN",
             { Status: null } => Up,
+            { Status.Repair: { CatchingUp: true, DatabaseCount: var count } } => $"catching up ({count} databases to go)",
             { Status.Repair: not null } => "repairing",
             { Status.Snapshot: { } snapshot } => string.Create(
                 CultureInfo.InvariantCulture,

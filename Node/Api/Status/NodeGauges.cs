@@ -73,7 +73,7 @@ internal sealed class NodeGauges
         );
         Gauge("distdb.ready", "Whether this node is ready: 1 or 0.", () => Bit(Picture.Ready));
         Gauge("distdb.repairing", "Whether a database on this node is being repaired or checked: 1 or 0.", () =>
-            Bit(Picture.Repair is not null)
+            Bit(Picture.Repair is { CatchingUp: false })
         );
         _meter.CreateObservableGauge("distdb.uptime", () => Picture.UptimeS, "s", "Time since the node started.");
     }

@@ -77,7 +77,7 @@ internal sealed record NodeStatus
     /// <summary>This node's outbox; null if it is empty, and for tokens that are limited to some databases.</summary>
     public OutboxStatus? Outbox { get; init; }
 
-    /// <summary>Set while the node replaces its content and does not serve clients; otherwise null.</summary>
+    /// <summary>Set while the node cannot use some or all of its databases; otherwise null.</summary>
     public RepairStatus? Repair { get; init; }
 
     /// <summary>The cluster's id; null until the first leader has assigned it.</summary>
@@ -121,7 +121,14 @@ internal sealed record NodeStatus
                     },
                 Repair =
                     Repair is { } r && (r.Databases.Count == 0 || r.Databases.Any(access.MayUse))
-                        ? new("The node's data is being replaced or checked.", r.Since, "", null, [.. r.Databases.Where(access.MayUse)])
+                        ? r with
+                        {
+                            Reason = "The node's data is being replaced or checked.",
+                            Step = "",
+                            QuarantineFolder = null,
+                            Databases = [.. r.Databases.Where(access.MayUse)],
+                            DatabaseCount = r.Databases.Count(access.MayUse),
+                        }
                         : null,
             };
 }

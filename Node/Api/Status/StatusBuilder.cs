@@ -57,7 +57,9 @@ internal sealed class StatusBuilder(ClusterNode node, MachineMonitor machine, Ba
             Outbox = node.Offline.Outbox.Totals is { Bytes: > 0 } o
                 ? new(o.WaitingCount, o.ConflictCount, o.Bytes, node.Offline.Options.OutboxBytesMax)
                 : null,
-            Repair = node.Repair is { } r ? new(r.Reason, r.Since, r.Step, r.QuarantineFolder, r.Databases) : null,
+            Repair = node.Repair is { } r
+                ? new(r.Reason, r.Since, r.Step, r.QuarantineFolder, r.Databases, r.DatabaseCount, r.IsCatchingUp)
+                : null,
             ClusterId = node.ClusterId == Guid.Empty ? null : node.ClusterId,
             Peers = [.. node.Peers.Select(Peer)],
             Databases = listsDatabases ? [.. node.Databases.Select(d => new DatabaseStatus(d, node.BytesOf(d)))] : null,

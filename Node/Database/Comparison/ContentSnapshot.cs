@@ -37,7 +37,7 @@ internal sealed class ContentSnapshot(
     private HashSet<string>? _decided = [];
     private readonly List<string> _names = [];
     private readonly HashSet<string> _withoutForeignKeys = [];
-    private readonly Dictionary<string, long> _positions = [];
+    private readonly SortedDictionary<string, long> _positions = new(StringComparer.Ordinal);
     private long _timeMs;
     private readonly Dictionary<string, OpenDatabase> _open = [];
 
@@ -57,6 +57,9 @@ internal sealed class ContentSnapshot(
 
     /// <summary>The databases that ignored foreign keys at the entry. They may have been dropped since.</summary>
     public IReadOnlySet<string> WithoutForeignKeys => _withoutForeignKeys;
+
+    /// <summary>The last entry that has changed each of the databases. Valid after <see cref="Complete"/>.</summary>
+    public IReadOnlyDictionary<string, long> Positions => _positions;
 
     /// <summary>Makes it readable. Call it when the lanes of its databases have applied all entries up to <see cref="Index"/>.</summary>
     public void Complete()
@@ -119,29 +122,23 @@ internal sealed class ContentSnapshot(
         database?.Dispose();
     }
 
-    /// <summary>The last entry that has changed one of the databases. Valid after <see cref="Complete"/>.</summary>
-    public long PositionOf(string name) => _positions[name];
-
-    /// <summary>Removes databases from a complete snapshot.</summary>
-    /// <param name="isOmitted">Gets each name, and the last entry that has changed that database.</param>
-    /// <returns>The removed ones, with those entries.</returns>
-    public SortedDictionary<string, long> Omit(Func<string, long, bool> isOmitted)
+    /// <summary>Gives up all files of a complete snapshot but one. The lanes of the others need not have reached its entry.</summary>
+    /// <param name="kept">That file.</param>
+    /// <param name="unapplied">For those lanes, their last entries up to <see cref="Index"/>.</param>
+    public void KeepOnly(string kept, IReadOnlyDictionary<string, long> unapplied)
     {
-        SortedDictionary<string, long> omitted = new(StringComparer.Ordinal);
         using (_runtime.Enter(_lock))
         {
-            foreach (var name in _names.Where(name => isOmitted(name, _positions[name])))
+            foreach (var name in _names.Where(name => name != kept))
             {
-                omitted[name] = _positions[name];
+                _positions[name] = Math.Max(_positions[name], unapplied.GetValueOrDefault(name));
                 _unopened.Remove(name);
                 _failures.Remove(name);
                 Release(name);
             }
 
-            _names.RemoveAll(omitted.ContainsKey);
+            _names.RemoveAll(name => name != kept);
         }
-
-        return omitted;
     }
 
     /// <summary>Copies and releases all databases.</summary>

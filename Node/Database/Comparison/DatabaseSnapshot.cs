@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Database.Native;
 using DistDb.Node.Database.Recomputing;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Disk;
@@ -30,6 +31,7 @@ internal sealed class DatabaseSnapshot : IDisposable
     private readonly Lock _lock = new();
     private readonly CancellationTokenSource _closing = new();
     private long _readRowCount;
+    private PageReader? _pages;
 
     private DatabaseSnapshot(string name, Connection connection, TimeSpan requestTimeout)
     {
@@ -179,6 +181,15 @@ internal sealed class DatabaseSnapshot : IDisposable
         }
     }
 
+    /// <summary>Prepares <see cref="ReadPages"/>, and returns the size of the file in bytes. Call it only once.</summary>
+    /// <inheritdoc cref="PageReader(Connection, int)" path="/param[@name='pieceBytes']"/>
+    /// <exception cref="StorageFailedException">The file cannot be read, or was closed.</exception>
+    public long BeginPages(int pieceBytes) => Run(() => (_pages = new(_connection, pieceBytes)).ByteCount, CancellationToken.None);
+
+    /// <summary>The next piece of the file, as from a <see cref="PageReader"/>.</summary>
+    /// <exception cref="StorageFailedException">The file cannot be read, or was closed.</exception>
+    public (FilePiece Piece, bool IsLast) ReadPages() => Run(() => (_pages!.Read(), _pages.IsComplete), CancellationToken.None);
+
     /// <summary>Recomputes a copy with another SQLite, if that could violate a constraint.</summary>
     /// <param name="copy">The temporary file to write.</param>
     internal RecomputeReport RecomputeCopy(SqliteLibrary library, SqliteExtensions extensions, string copy)
@@ -207,6 +218,7 @@ internal sealed class DatabaseSnapshot : IDisposable
         _closing.Cancel();
         using (_connection.Runtime.Enter(_lock))
         {
+            _pages?.Dispose();
             _connection.Dispose();
         }
     }

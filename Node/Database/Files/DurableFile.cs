@@ -15,6 +15,20 @@ internal static class DurableFile
         FileSync.Sync(handle, path);
     }
 
+    /// <summary>Adds a text to a file. It is on disk when this returns; a crash may leave a part of it. It waits for room.</summary>
+    /// <exception cref="IOException">It cannot be written.</exception>
+    public static void Append(string path, string text)
+    {
+        using var handle = File.OpenHandle(path, FileMode.Open, FileAccess.ReadWrite);
+        var (bytes, end) = (Encoding.UTF8.GetBytes(text), RandomAccess.GetLength(handle));
+        using (new DiskScope(DiskUse.Essential) { Waits = true })
+        {
+            CountedFile.Write(DiskAccount.Of(path), bytes.Length, () => RandomAccess.Write(handle, bytes, end));
+        }
+
+        FileSync.Sync(handle, path);
+    }
+
     /// <summary>Writes or replaces a file atomically. File and name are on disk when this returns. It waits for room.</summary>
     /// <exception cref="IOException">It cannot be written.</exception>
     public static void Write(string path, string text)

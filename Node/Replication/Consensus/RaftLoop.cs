@@ -60,7 +60,7 @@ internal sealed class RaftLoop : IDisposable
     private Leadership _leadership;
     private ClusterView _view;
     private long _commitIndex;
-    private long _trimTo;
+    private Truncation? _truncation;
     private long _fullUntilMs = long.MinValue;
 
     // The bytes of the entries that the core has got in this pass.
@@ -222,15 +222,20 @@ internal sealed class RaftLoop : IDisposable
     public void SetClusterId(Guid id) => Post(new ClusterIdInput(id));
 
     /// <summary>Allows the log to be truncated up to an index, because the database has stored its effects durably.</summary>
-    public void AllowTrim(LogIndex durable) => Interlocked.Exchange(ref _trimTo, durable.Value);
+    /// <param name="durable">The index.</param>
+    /// <param name="tailBytes">The bytes of entries to keep all the same.</param>
+    public void AllowTrim(LogIndex durable, long tailBytes) => Volatile.Write(ref _truncation, new(durable, tailBytes));
 
     /// <summary>
     /// Whether a snapshot can be installed; see <see cref="RaftNode.MayInstall"/>. Must not be called within this loop.
     /// </summary>
-    public Task<bool> MayInstallAsync(ReceivedSnapshot snapshot)
+    /// <param name="snapshot">The snapshot.</param>
+    /// <param name="hasFiles">Whether this node could apply its log instead. If that has the snapshot's entry, the node may be part of the
+    /// entry's majority, and must not give up the entries before it.</param>
+    public Task<bool> MayInstallAsync(ReceivedSnapshot snapshot, bool hasFiles)
     {
         var answer = _options.Runtime.NewCompletion<bool>();
-        Post(new SnapshotCheckInput(snapshot, answer));
+        Post(new SnapshotCheckInput(snapshot, hasFiles, answer));
         return answer.Task;
     }
 
@@ -370,11 +375,10 @@ internal sealed class RaftLoop : IDisposable
     /// <summary>Truncates the log only once for each <see cref="AllowTrim"/>, because it costs a sync.</summary>
     private void Trim()
     {
-        var to = Interlocked.Exchange(ref _trimTo, 0);
-        if (to > 0)
+        if (_truncation is not null && Interlocked.Exchange(ref _truncation, null) is var (durable, tailBytes))
         {
             using var writing = _heartbeats.During(bytes: 0);
-            _storage.Trim(new(to), _options.Log.TailEntriesMax, _storage.Disk.Scale(_options.Log.TailBytesMax));
+            _storage.Trim(durable, _options.Log.TailEntriesMax, tailBytes);
         }
     }
 
@@ -495,8 +499,8 @@ internal sealed class RaftLoop : IDisposable
                 }
 
                 break;
-            case SnapshotCheckInput { Snapshot: var candidate, Answer: var answer }:
-                answer.SetResult(_core.MayInstall(candidate.Index, candidate.Term));
+            case SnapshotCheckInput({ Index: var last, Term: var lastTerm }, var hasFiles, var answer):
+                answer.SetResult(_core.MayInstall(last, lastTerm) && !(hasFiles && _core.Holds(last, lastTerm)));
                 break;
             case SnapshotInput { Snapshot: var snapshot, Done: var installed }:
                 ProcessAllReady();
@@ -654,6 +658,8 @@ internal sealed class RaftLoop : IDisposable
         _events.LeadershipChanged(now);
     }
 
+    private sealed record Truncation(LogIndex Durable, long TailBytes);
+
     private abstract record Input;
 
     private sealed record PeerInput(Message Message) : Input;
@@ -680,7 +686,7 @@ internal sealed class RaftLoop : IDisposable
 
     private sealed record TransferInput(TaskCompletionSource Done) : Input;
 
-    private sealed record SnapshotCheckInput(ReceivedSnapshot Snapshot, TaskCompletionSource<bool> Answer) : Input;
+    private sealed record SnapshotCheckInput(ReceivedSnapshot Snapshot, bool HasFiles, TaskCompletionSource<bool> Answer) : Input;
 
     private sealed record SnapshotInput(ReceivedSnapshot Snapshot, TaskCompletionSource Done) : Input;
 }

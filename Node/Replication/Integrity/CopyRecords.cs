@@ -10,7 +10,7 @@ namespace DistDb.Node.Replication.Integrity;
 /// <summary>
 /// Remembers on disk which of this node's files are copies, because a copy is no witness for what it was copied from (ADR 44). Thread safe.
 /// <code>
-/// copies    a line "index origin is-complete name" for each file
+/// copies    lines "index origin is-complete name"; the last one of a file counts
 /// </code>
 /// </summary>
 internal sealed class CopyRecords
@@ -35,7 +35,10 @@ internal sealed class CopyRecords
     public CopyRecords(NodeFolder folder, ulong logId, NodeRuntime runtime)
     {
         (_path, LogId, _runtime) = (Path.Combine(folder.Path, FileName), logId, runtime);
-        foreach (var line in File.Exists(_path) ? File.ReadAllLines(_path) : [])
+
+        // A power failure may have left a part of the last line, before anything depended on it.
+        var lines = (File.Exists(_path) ? File.ReadAllText(_path) : "").Split('\n');
+        foreach (var line in lines.SkipLast(1))
         {
             if (
                 line.Split(' ') is not [var indexText, var originText, var state, var name]
@@ -46,16 +49,22 @@ internal sealed class CopyRecords
                 throw new IOException($"The file {_path} is damaged. Nothing was changed. Delete it, and run distdb verify.");
             }
 
-            _copies[name] = new(new(index), origin, IsComplete: true);
-            if (state != bool.TrueString && Directory.Exists(folder.DatabasesPath))
+            _copies[name] = new(new(index), origin, IsComplete: state == bool.TrueString);
+        }
+
+        _isChanged = lines.Length - 1 > _copies.Count || lines[^1].Length > 0;
+        foreach (var (name, copy) in _copies.Where(copy => !copy.Value.IsComplete).ToList())
+        {
+            if (Directory.Exists(folder.DatabasesPath))
             {
                 FileReplacement.Recover(folder.DatabasesPath);
                 DatabaseFile.Delete(folder.DatabasePath(name));
-                _isChanged = true;
             }
+
+            // A file that is created later must not be deleted at the next start.
+            (_copies[name], _isChanged) = (copy with { IsComplete = true }, true);
         }
 
-        // A file that is created later must not be deleted at the next start.
         Save();
     }
 
@@ -80,21 +89,29 @@ internal sealed class CopyRecords
     /// <summary>The log id of the node whose faults a file would have: this node's, unless it is a copy that was not confirmed.</summary>
     public ulong OriginOf(string name) => Find(name).Origin is not 0 and var origin ? origin : LogId;
 
-    /// <summary>Records copies. That is on disk when this returns.</summary>
-    /// <param name="index">The last entry that they include.</param>
-    /// <param name="files">Their names and origins, with 0 for a copy of a confirmed file.</param>
-    /// <param name="isComplete">False if the files must be deleted after a crash.</param>
-    public void Add(LogIndex index, IEnumerable<(string Name, ulong Origin)> files, bool isComplete)
+    /// <summary>Records a copy. That is on disk when this returns.</summary>
+    /// <param name="name">Its file.</param>
+    /// <param name="index">The last entry that it includes.</param>
+    /// <param name="origin">Its origin; 0 for a copy of a confirmed file.</param>
+    /// <param name="isComplete">False if the file must be deleted after a crash.</param>
+    public void Add(string name, LogIndex index, ulong origin, bool isComplete)
     {
+        using var saving = _runtime.Enter(_saving);
+        var (copy, exists) = (new Copy(index, origin, isComplete), File.Exists(_path));
         lock (_lock)
         {
-            foreach (var (name, origin) in files)
-            {
-                (_copies[name], _isChanged) = (new(index, origin, isComplete), true);
-            }
+            (_copies[name], _isChanged) = (copy, _isChanged || !exists);
         }
 
-        Save();
+        if (exists)
+        {
+            // A new node copies thousands of databases, and must not write all records for each.
+            DurableFile.Append(_path, LineOf(name, copy));
+        }
+        else
+        {
+            Save();
+        }
     }
 
     /// <summary>A comparison has confirmed files.</summary>
@@ -134,6 +151,9 @@ internal sealed class CopyRecords
         }
     }
 
+    private static string LineOf(string name, Copy copy) =>
+        FormattableString.Invariant($"{copy.Index.Value} {copy.Origin} {copy.IsComplete} {name}\n");
+
     private Copy Find(string name)
     {
         lock (_lock)
@@ -154,12 +174,7 @@ internal sealed class CopyRecords
             }
 
             _isChanged = false;
-            lines =
-            [
-                .. _copies.Select(c =>
-                    FormattableString.Invariant($"{c.Value.Index.Value} {c.Value.Origin} {c.Value.IsComplete} {c.Key}\n")
-                ),
-            ];
+            lines = [.. _copies.Select(copy => LineOf(copy.Key, copy.Value))];
         }
 
         try

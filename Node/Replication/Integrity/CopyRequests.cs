@@ -1,5 +1,7 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
+using DistDb.Node.Disk;
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Members;
 using DistDb.Node.Replication.Snapshots;
@@ -8,10 +10,13 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>
-/// Decides which snapshot this node requests next, and from whom (ADR 44). One that lets it follow the log comes first. Then it asks for
-/// its missing databases one by one, each from a peer that has no doubt about its own file. Thread safe.
+/// Decides which snapshot this node requests next and from whom, and which one it installs (ADR 44). The cluster's file comes first,
+/// because it lets the node follow the log. Then it asks for its missing databases one by one, each from a peer that has no doubt about its
+/// own file. Thread safe.
 /// </summary>
-/// <param name="keptLogBytes">Maximum bytes of log to keep for a copy that is on its way, or the copy's size if that is more.</param>
+/// <param name="install">Has a snapshot installed or rejected. <see cref="Done"/> must follow.</param>
+/// <param name="isReadReplica">Whether no majority needs this node. It then fetches the databases that have changed before it installs the
+/// cluster's file, so that its local reads and offline writes go on if its link is slow or fails.</param>
 internal sealed partial class CopyRequests(
     DatabaseSet databases,
     ReplicaPosition position,
@@ -19,7 +24,8 @@ internal sealed partial class CopyRequests(
     MemberDirectory directory,
     PeerReports reports,
     SnapshotReceiver receiver,
-    long keptLogBytes,
+    Action<ReceivedSnapshot> install,
+    bool isReadReplica,
     TimeProvider time,
     ILogger logger
 )
@@ -30,14 +36,32 @@ internal sealed partial class CopyRequests(
     /// <summary>How long peers are not asked whose files may be bad. By then, they have probably been compared.</summary>
     private const long AvoidedMs = 10_000;
 
+    /// <summary>How long a read replica waits for a database that no peer sends. It may have been dropped.</summary>
+    private const long PatienceMs = 10_000;
+
+    /// <summary>How often the log may outrun a read replica's copies, before it follows the log like a voter.</summary>
+    private const int OutrunCountMax = 3;
+
     private readonly Lock _lock = new();
 
-    // The last entry that the copy of each file must include. It stays the same, or no copy that takes long to make would be new enough.
+    // The last entry that the copy of each file must include. It stays the same, or no offer that is long on its way would be new enough.
     private readonly Dictionary<string, LogIndex> _minIndexes = [];
     private readonly Dictionary<string, (IReadOnlyList<NodeId> Peers, long SinceMs)> _unfitDonors = [];
-    private (string Name, NodeId Donor, long SinceMs)? _turn;
-    private int _turnCount;
-    private long? _lackedEntriesAtMs;
+    private readonly Dictionary<NodeId, long> _silentAtMs = [];
+
+    // The files whose turn has not come yet in this round.
+    private Queue<string> _round = [];
+    private Turn? _turn;
+    private long _pausedUntilMs = long.MinValue;
+
+    // In the order of their installation. Only the first one may be in progress.
+    private readonly OrderedDictionary<string, ReceivedSnapshot> _arrived = [];
+    private bool _isInstalling;
+
+    // The leader's last word about entries that it no longer has.
+    private (LogIndex BaseIndex, long AtMs)? _lacked;
+    private long _progressAtMs;
+    private int _outrunCount;
 
     /// <summary>Whether the leader no longer has the entries that this node needs next.</summary>
     public bool LacksEntries
@@ -46,31 +70,47 @@ internal sealed partial class CopyRequests(
         {
             lock (_lock)
             {
-                return time.GetTickMs() - _lackedEntriesAtMs < TurnMs;
+                return time.GetTickMs() - _lacked?.AtMs < TurnMs;
+            }
+        }
+    }
+
+    /// <summary>The file that is being fetched or installed, or null.</summary>
+    public string? Current
+    {
+        get
+        {
+            lock (_lock)
+            {
+                return _turn?.Name ?? _arrived.Keys.FirstOrDefault();
             }
         }
     }
 
     /// <summary>The leader no longer has the entries that this node needs next. It says so with each heartbeat.</summary>
-    public void OnLacksEntries(NodeId leader, LogIndex minIndex)
+    public void OnLacksEntries(NodeId leader, LogIndex baseIndex)
     {
         lock (_lock)
         {
-            _lackedEntriesAtMs = time.GetTickMs();
-            minIndex = LogIndex.Max(minIndex, _minIndexes.GetValueOrDefault(DatabaseName.Cluster));
+            _lacked = (baseIndex, time.GetTickMs());
+            if (_arrived.ContainsKey(DatabaseName.Cluster) || time.GetTickMs() < _pausedUntilMs)
+            {
+                return;
+            }
+
+            baseIndex = LogIndex.Max(baseIndex, _minIndexes.GetValueOrDefault(DatabaseName.Cluster));
         }
 
-        var applied = LogIndex.Min(position.Applied, position.AppliedOf(DatabaseName.HistoryQuery.Value));
-        receiver.Want(leader, new(minIndex) { After = health.CanServe(DatabaseName.Cluster) ? applied : LogIndex.Zero });
+        receiver.Want(leader, new(baseIndex));
     }
 
-    /// <summary>The node has no cluster's file, and needs a snapshot of all files that includes an entry.</summary>
+    /// <summary>The node has no files, and needs a cluster's file that includes an entry.</summary>
     public void WantAll(LogIndex minIndex)
     {
         lock (_lock)
         {
-            _minIndexes.Clear();
-            (_minIndexes[DatabaseName.Cluster], _turn) = (minIndex, null);
+            Forget();
+            _minIndexes[DatabaseName.Cluster] = minIndex;
         }
     }
 
@@ -88,10 +128,24 @@ internal sealed partial class CopyRequests(
     {
         lock (_lock)
         {
-            return _minIndexes.TryGetValue(offer.Database ?? DatabaseName.Cluster, out var min)
-                ? offer.Index >= min
-                : offer.Database is null;
+            return !_arrived.ContainsKey(offer.Database)
+                && (_minIndexes.TryGetValue(offer.Database, out var min) ? offer.Index >= min : offer.Database == DatabaseName.Cluster);
         }
+    }
+
+    /// <summary>A snapshot has arrived. The next one is fetched while it is installed.</summary>
+    public void OnReceived(ReceivedSnapshot snapshot)
+    {
+        bool isNew;
+        lock (_lock)
+        {
+            isNew = _arrived.TryAdd(snapshot.Database, snapshot);
+            _round = snapshot.IsOfCluster ? [] : _round;
+            (_turn, _progressAtMs) = (null, time.GetTickMs());
+        }
+
+        Delete(isNew ? [] : [snapshot]);
+        Sweep();
     }
 
     /// <summary>A snapshot was installed or rejected.</summary>
@@ -99,121 +153,223 @@ internal sealed partial class CopyRequests(
     {
         lock (_lock)
         {
-            var name = snapshot.Database ?? DatabaseName.Cluster;
-            if (snapshot.Database is not null)
+            _isInstalling = false;
+            _arrived.Remove(snapshot.Database);
+            if (!snapshot.IsOfCluster)
             {
-                _minIndexes.Remove(name);
+                _minIndexes.Remove(snapshot.Database);
             }
             else if (isInstalled)
             {
-                _minIndexes.Clear();
-                _lackedEntriesAtMs = null;
+                Forget();
+                (_lacked, _outrunCount) = (null, 0);
             }
 
-            if (isInstalled)
+            if (!isInstalled)
+            {
+                // A copy that cannot be installed must not be sent again and again at full speed.
+                _pausedUntilMs = LacksEntries && !snapshot.IsOfCluster ? _pausedUntilMs : time.GetTickMs() + (TurnMs / 4);
+            }
+            else if (snapshot.Origin != 0)
             {
                 // If the copy of an unconfirmed file turns out to be bad, its donor would send the same again at once.
-                var isSuspect = _turn?.Name == name && snapshot.Parts.Any(part => part.Origin != 0);
-                _unfitDonors[name] = (isSuspect ? [_turn!.Value.Donor] : [], time.GetTickMs());
+                _unfitDonors[snapshot.Database] = ([snapshot.From], time.GetTickMs());
             }
-
-            // After a failure, the turn lasts, so that a copy which cannot be installed is not made again and again at full speed.
-            _turn = isInstalled ? null : _turn;
+            else
+            {
+                _unfitDonors.Remove(snapshot.Database);
+            }
         }
 
-        receiver.Finished();
+        Sweep();
     }
 
     /// <summary>The log must keep all entries after this one, for copies that will need them; null if there is no such copy.</summary>
-    /// <param name="logBytes">The current size of the log. If it is too large, nothing is kept.</param>
+    /// <param name="logBytes">The current size of the log.</param>
+    /// <param name="logBytesMax">Nothing is kept if the log is larger than this, and than the copy that is on its way.</param>
     /// <param name="baseIndex">The log has the entries after this one. A copy from before it is of no use any more.</param>
-    public LogIndex? KeepLogAfter(long logBytes, LogIndex baseIndex)
+    public LogIndex? KeepLogAfter(long logBytes, long logBytesMax, LogIndex baseIndex)
     {
-        var isTooLarge = logBytes > Math.Max(keptLogBytes, receiver.Progress?.Total ?? 0);
+        var isTooLarge = logBytes > Math.Max(logBytesMax, receiver.Progress?.Total ?? 0);
         lock (_lock)
         {
             foreach (var (name, min) in _minIndexes.Where(wanted => wanted.Key != DatabaseName.Cluster))
             {
-                _ = (min < baseIndex || !databases.Missing.Contains(name)) && _minIndexes.Remove(name);
+                _ = (min < baseIndex || !(IsWanted(name) || _arrived.ContainsKey(name))) && _minIndexes.Remove(name);
             }
 
-            return isTooLarge || _minIndexes.Count == 0 ? null : _minIndexes.Values.Min();
+            var kept = _minIndexes.Values.Where(_ => !isTooLarge).Concat(_arrived.Values.Select(snapshot => snapshot.Index));
+            return kept.Min(index => (LogIndex?)index);
         }
     }
 
     /// <summary>What is being done to get a file, as a sentence.</summary>
     public string Describe(string name)
     {
+        var progress = receiver.Progress;
         lock (_lock)
         {
-            return _turn is var (current, donor, _) && current == name
-                ? receiver.Progress is var (arrived, total)
-                    ? FormattableString.Invariant($"{arrived} of {total} bytes have arrived.")
-                    : $"Requesting a copy from node {donor}."
-                : FindDonors(name).Any()
-                    ? "It waits for other copies."
-                    : name == DatabaseName.Cluster
-                        ? "No node with a good copy can be reached; retrying."
-                        : "No node with a good copy can be reached; retrying. If there is none, restore or drop the database.";
+            return _arrived.ContainsKey(name) ? "Its copy has arrived, and is being installed."
+                : progress is var (file, arrived, total) && file == name
+                    ? $"{DiskRoom.Format(arrived)} of {DiskRoom.Format(total)} have arrived."
+                : _turn?.Name == name ? $"Requesting a copy from node {_turn.Donor}."
+                : FindDonors(name).Any() ? "It waits for other copies."
+                : name == DatabaseName.Cluster ? "No node with a good copy can be reached; retrying."
+                : "No node with a good copy can be reached; retrying. If there is none, restore or drop the database.";
         }
     }
 
     /// <summary>Called every few dozen milliseconds.</summary>
     public void Sweep()
     {
-        if (LacksEntries && health.CanServe(DatabaseName.Cluster))
-        {
-            return;
-        }
-
         var isArriving = receiver.Progress is not null;
-        (NodeId Donor, SnapshotRequest Request) next;
+        List<ReceivedSnapshot> outrun = [];
+        ReceivedSnapshot? due = null;
+        (NodeId Donor, SnapshotRequest Request)? next = null;
         lock (_lock)
         {
             var now = time.GetTickMs();
-            if (_turn is not var (name, donor, sinceMs) || !FindDonors(name).Contains(donor) || (!isArriving && now - sinceMs >= TurnMs))
+            _progressAtMs = isArriving || !LacksEntries ? now : _progressAtMs;
+            if (Deferred?.Index < _lacked?.BaseIndex)
             {
-                var last = _turn;
-                _turn = ChooseTurn(now);
-                if (_turn is not var (chosen, asked, _))
-                {
-                    return;
-                }
-
-                (name, donor) = (chosen, asked);
-                if ((name, donor) != (last?.Name, last?.Donor))
-                {
-                    LogAsks(name == DatabaseName.Cluster ? "all databases" : $"the database \"{name}\"", donor);
-                }
+                outrun.AddRange(_arrived.Values);
+                _arrived.Clear();
+                Forget();
+                _outrunCount++;
             }
 
-            // After a start, the cluster's file may have operations that the lanes have not reached again, and will skip.
-            _minIndexes.TryAdd(name, LogIndex.Max(position.Dispatched, new(databases.PositionOf(DatabaseName.Cluster))));
-            next = (donor, new(_minIndexes[name], name == DatabaseName.Cluster ? null : name));
+            var deferred = Deferred is { } first && first.Positions.Keys.Any(IsWanted) ? first : null;
+            if (deferred is null && !_isInstalling && _arrived.Count > 0)
+            {
+                (due, _isInstalling) = (_arrived.GetAt(0).Value, true);
+            }
+
+            // The leader sends the cluster's file, and the databases that are missing are known only afterwards.
+            var awaitsCluster = _arrived.ContainsKey(DatabaseName.Cluster) || (LacksEntries && health.CanServe(DatabaseName.Cluster));
+            _turn = (awaitsCluster && deferred is null) || now < _pausedUntilMs ? null : NextTurn(isArriving, now);
+            if (_turn is { Name: var name, Donor: var donor })
+            {
+                // After a start, the cluster's file may have operations that the lanes have not reached again, and will skip.
+                var reached = LogIndex.Max(position.Dispatched, new(databases.PositionOf(DatabaseName.Cluster)));
+                _minIndexes.TryAdd(name, deferred?.Index ?? reached);
+                next = (donor, new(_minIndexes[name], name));
+            }
+        }
+
+        Delete(outrun);
+        if (due is not null)
+        {
+            install(due);
         }
 
         // Repeated while a snapshot arrives, so that a sender that stopped responding is replaced.
-        receiver.Want(next.Donor, next.Request);
+        if (next is var (from, request))
+        {
+            receiver.Want(from, request);
+        }
     }
 
+    private static void Delete(List<ReceivedSnapshot> snapshots) => snapshots.ForEach(unused => FileRemoval.DeleteFolder(unused.Folder));
+
+    /// <summary>The cluster's file that may wait for the databases which have changed, or null. The caller holds the lock.</summary>
+    private ReceivedSnapshot? Deferred =>
+        isReadReplica
+        && !_isInstalling
+        && _arrived.Values.FirstOrDefault() is { IsOfCluster: true } first
+        && position.Applied > LogIndex.Zero
+        && first.Index > position.Dispatched
+        && health.CanServe(DatabaseName.Cluster)
+        && _outrunCount < OutrunCountMax
+        && time.GetTickMs() - _progressAtMs < PatienceMs
+            ? first
+            : null;
+
+    /// <summary>Whether a copy of a file must still be fetched. The caller holds the lock.</summary>
+    private bool IsWanted(string name) =>
+        !_arrived.ContainsKey(name)
+        && !health.Of(name).IsBeyondRepair
+        && (
+            _minIndexes.ContainsKey(DatabaseName.Cluster) ? name == DatabaseName.Cluster
+            : Deferred is { } deferred
+                ? databases.Names.Contains(name)
+                    && !databases.Missing.Contains(name)
+                    && deferred.Positions.GetValueOrDefault(name) > databases.PositionOf(name)
+            : databases.Missing.Contains(name)
+        );
+
     /// <summary>The caller holds the lock.</summary>
-    private (string, NodeId, long)? ChooseTurn(long nowMs)
+    private void Forget()
     {
-        var wanted = _minIndexes.ContainsKey(DatabaseName.Cluster) ? [DatabaseName.Cluster] : databases.Missing.All.Keys;
-        (string Name, NodeId Donor)[] turns =
-        [
-            .. wanted.Where(name => !health.Of(name).IsBeyondRepair).SelectMany(name => FindDonors(name).Select(donor => (name, donor))),
-        ];
-        return turns.Length > 0 && turns[_turnCount++ % turns.Length] is var (name, donor) ? (name, donor, nowMs) : null;
+        _minIndexes.Clear();
+        (_round, _turn) = ([], null);
+    }
+
+    /// <summary>Continues the turn, with the next donor if nothing arrives, or begins the next file's. The caller holds the lock.</summary>
+    private Turn? NextTurn(bool isArriving, long nowMs)
+    {
+        if (_turn is { } turn && IsWanted(turn.Name))
+        {
+            if (FindDonors(turn.Name).Contains(turn.Donor) && (isArriving || nowMs - turn.SinceMs < TurnMs))
+            {
+                return isArriving ? turn with { SinceMs = nowMs } : turn;
+            }
+
+            _silentAtMs[turn.Donor] = nowMs;
+            if (Begin(turn.Name, [.. turn.Asked, turn.Donor], nowMs) is { } withOther)
+            {
+                return withOther;
+            }
+        }
+
+        if (_round.Count == 0)
+        {
+            // Databases that were written lately come first, because clients probably wait for them.
+            var names = Deferred?.Positions.Keys ?? databases.Missing.All.Keys.Append(DatabaseName.Cluster);
+            _round = new(names.Where(IsWanted).OrderByDescending(databases.PositionOf));
+        }
+
+        while (_round.TryDequeue(out var name))
+        {
+            if (IsWanted(name) && Begin(name, [], nowMs) is { } next)
+            {
+                return next;
+            }
+        }
+
+        return null;
     }
 
     /// <summary>The caller holds the lock.</summary>
+    private Turn? Begin(string name, NodeId[] asked, long nowMs)
+    {
+        if (FindDonors(name).Except(asked).ToArray() is not [var donor, ..])
+        {
+            return null;
+        }
+
+        if ((name, donor) != (_turn?.Name, _turn?.Donor) && health.Of(name) is { Reason: not null, IsOutdated: false })
+        {
+            LogAsks(name == DatabaseName.Cluster ? "the cluster's file" : $"the database \"{name}\"", donor);
+        }
+
+        return new(name, donor, asked, nowMs);
+    }
+
+    /// <summary>The peers to ask, in that order. A read replica may be behind a slow link. The caller holds the lock.</summary>
     private IEnumerable<NodeId> FindDonors(string name)
     {
         var avoided = _unfitDonors.TryGetValue(name, out var unfit) && time.GetTickMs() - unfit.SinceMs < AvoidedMs ? unfit.Peers : [];
-        return directory.Peers.Where(peer => reports.IsTrusted(peer, name)).Except(avoided).Order();
+        return directory
+            .Peers.Where(peer => reports.IsTrusted(peer, name))
+            .Except(avoided)
+            .OrderBy(peer => (!directory.Membership.IsVoter(peer), _silentAtMs.GetValueOrDefault(peer, long.MinValue), peer.Value));
     }
 
     [LoggerMessage(EventId = 427, Level = LogLevel.Information, Message = "Repair: requesting a copy of {What} from node {Peer}.")]
     private partial void LogAsks(string what, NodeId peer);
+
+    /// <summary>The file that is being requested.</summary>
+    /// <param name="Asked">The donors that have not sent it in this turn.</param>
+    /// <param name="SinceMs">When this donor was first asked, or was last sending.</param>
+    private sealed record Turn(string Name, NodeId Donor, NodeId[] Asked, long SinceMs);
 }

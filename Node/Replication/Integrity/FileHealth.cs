@@ -18,6 +18,9 @@ internal sealed record FileHealth
     /// <summary>Why the content is being replaced, as a sentence; otherwise null.</summary>
     public string? Reason { get; private init; }
 
+    /// <summary>Whether it is being replaced only because this node has skipped entries.</summary>
+    public bool IsOutdated { get; private init; }
+
     /// <summary>When it was found to be bad.</summary>
     public DateTimeOffset Since { get; private init; }
 
@@ -33,7 +36,7 @@ internal sealed record FileHealth
     public int RepairCount { get; private init; }
 
     /// <summary>Whether the content is bad again after several repairs, so that this process requests no more copies.</summary>
-    public bool IsBeyondRepair => State == ContentState.BeingReplaced && RepairCount >= RepairCountMax;
+    public bool IsBeyondRepair => State == ContentState.BeingReplaced && !IsOutdated && RepairCount >= RepairCountMax;
 
     /// <summary>Whether clients are served at all.</summary>
     public bool CanServe => State != ContentState.BeingReplaced && Divergence is null;
@@ -45,8 +48,8 @@ internal sealed record FileHealth
     public bool IsTrusted => IsSound && !IsDisputed;
 
     /// <summary>
-    /// Its part of <see cref="HealthMonitor.Trouble"/>. A lane that waits at an entry is the worst, because its node can neither drop the
-    /// database nor take a snapshot of all.
+    /// Its part of <see cref="HealthMonitor.Trouble"/>. A lane that waits at an entry is the worst, because its node cannot drop the
+    /// database.
     /// </summary>
     public int Trouble =>
         Divergence is not null ? 3
@@ -62,13 +65,22 @@ internal sealed record FileHealth
 
     /// <summary>The content is bad and must be replaced.</summary>
     /// <param name="reason">Why, as a sentence.</param>
-    public FileHealth MustBeReplaced(string reason, DateTimeOffset now) =>
-        State == ContentState.BeingReplaced ? this : this with { State = ContentState.BeingReplaced, Reason = reason, Since = now };
+    /// <param name="isOutdated">See <see cref="IsOutdated"/>.</param>
+    public FileHealth MustBeReplaced(string reason, DateTimeOffset now, bool isOutdated = false) =>
+        State == ContentState.BeingReplaced
+            ? this
+            : this with
+            {
+                State = ContentState.BeingReplaced,
+                Reason = reason,
+                Since = now,
+                IsOutdated = isOutdated,
+            };
 
     /// <summary>A copy of another node's file is in place.</summary>
     /// <param name="isOfConfirmed">Whether a comparison had confirmed that file. If not, a bad copy says nothing about this node.</param>
     public FileHealth Replaced(bool isOfConfirmed = true) =>
-        new() { RepairCount = RepairCount + (isOfConfirmed && State == ContentState.BeingReplaced ? 1 : 0) };
+        new() { RepairCount = RepairCount + (isOfConfirmed && !IsOutdated && State == ContentState.BeingReplaced ? 1 : 0) };
 
     /// <summary>An entry has a different effect here than its leader recorded.</summary>
     public FileHealth Diverged(Divergence divergence) => this with { Divergence = divergence };

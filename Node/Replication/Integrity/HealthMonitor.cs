@@ -36,6 +36,9 @@ internal sealed class HealthMonitor(NodeRuntime runtime)
     /// <inheritdoc cref="FileHealth.IsTrusted"/>
     public bool IsTrusted(string? database) => FindFailing(database, static file => file.IsTrusted) is null;
 
+    /// <inheritdoc cref="FileHealth.IsOutdated"/>
+    public bool IsOutdated(string? database) => FindFailing(database, static file => !file.IsOutdated) is not null;
+
     /// <summary>The first file that a database depends on and that fails a test, preferably the cluster's; or null.</summary>
     public string? FindFailing(string? database, Func<FileHealth, bool> test)
     {

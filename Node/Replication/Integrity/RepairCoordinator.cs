@@ -66,15 +66,22 @@ internal sealed partial class RepairCoordinator(
         get
         {
             static bool IsFine(FileHealth file) => file.CanServe && !file.IsDisputed;
-            return health.FindFailing(null, IsFine) switch
+            if (health.FindFailing(null, IsFine) is null or DatabaseName.Cluster)
             {
-                null => null,
-                DatabaseName.Cluster => Describe(DatabaseName.Cluster),
-                var first => Describe(first) with
+                return IsFine(health.Of(DatabaseName.Cluster)) ? null : Describe(DatabaseName.Cluster);
+            }
+
+            // A fault comes first, and then the copy that is in progress.
+            var current = requests.Current;
+            var files = health.Files.Where(f => !IsFine(f.Value)).OrderBy(f => (f.Value.IsOutdated, f.Key != current)).ToList();
+            return files is [var (first, worst), ..]
+                ? Describe(first) with
                 {
-                    Databases = [.. health.Files.Where(file => !IsFine(file.Value)).Select(file => file.Key).Take(RepairView.DatabasesMax)],
-                },
-            };
+                    Databases = [.. files.Take(RepairView.DatabasesMax).Select(file => file.Key)],
+                    DatabaseCount = files.Count,
+                    IsCatchingUp = worst.IsOutdated,
+                }
+                : null;
         }
     }
 
@@ -103,7 +110,7 @@ internal sealed partial class RepairCoordinator(
         }
     }
 
-    /// <summary>The <see cref="Transport.SnapshotPart.Origin"/> of a file for another node; null if it must not be copied.</summary>
+    /// <summary>The <see cref="Transport.SnapshotOffer.Origin"/> of a file for another node; null if it must not be copied.</summary>
     public ulong? OriginOfCopy(string name) =>
         !health.IsTrusted(name) ? null
         : copies.OriginOf(name) is var origin && origin == copies.LogId && verifier.IsConfirmed(name) ? 0
@@ -171,6 +178,9 @@ internal sealed partial class RepairCoordinator(
 
         // If a verification without repair found a file bad, the operator decides.
         var mayVerify = isUpToDate && health.FindFailing(null, file => file.State != ContentState.Outvoted) is null;
+
+        // While outdated databases arrive, a verification of all could not confirm this node.
+        mayVerify &= !(requests.Current is { } name && health.Of(name).IsOutdated && !raft.Leadership.IsLeader);
         verifier.Sweep(mayVerify ? raft.Leadership.Leader : null);
     }
 
@@ -182,6 +192,12 @@ internal sealed partial class RepairCoordinator(
         if (isOfContent && result.Scope != VerificationScope.Changed && result.HealthOf(self) == NodeHealth.Healthy)
         {
             copies.Confirm(result.Database, result.FirstIndex);
+            if (result.Database is null && copies.HasUnconfirmed)
+            {
+                // A copy has arrived during the verification.
+                verifier.Demand();
+            }
+
             foreach (var name in health.Files.Keys.Where(name => name == (result.Database ?? name)))
             {
                 health.Update(name, file => file.FoundEqual());
@@ -235,31 +251,37 @@ internal sealed partial class RepairCoordinator(
         ReportIfBeyondRepair(DatabaseName.Cluster);
     }
 
-    /// <summary>A snapshot has replaced one file, or all that have changed.</summary>
+    /// <summary>A snapshot has replaced a file.</summary>
     public void OnInstalled(ReceivedSnapshot snapshot)
     {
-        var wasBad = health.Of(snapshot.Database ?? DatabaseName.Cluster).State != ContentState.Good;
-        if (snapshot.Database is { } database)
-        {
-            verifier.Replaced(database);
-        }
-        else if (wasBad || copies.HasUnconfirmed || options.Maintenance.VerifyInterval > TimeSpan.Zero)
+        var (name, old) = (snapshot.Database, health.Of(snapshot.Database));
+        var wasBad = old is { State: not ContentState.Good, IsOutdated: false };
+        if (snapshot.IsOfCluster)
         {
             verifier.Forget();
+            foreach (var other in health.Files.Keys.Where(other => other != name))
+            {
+                health.Update(other, file => databases.Names.Contains(other) ? file.DivergenceEnded() : FileHealth.Good);
+            }
+        }
+
+        if (wasBad && !snapshot.IsOfCluster)
+        {
+            verifier.Replaced(name);
+        }
+        else if (wasBad || snapshot.Origin != 0 || options.Maintenance.VerifyInterval > TimeSpan.Zero)
+        {
             verifier.Demand();
         }
 
-        var replaced = snapshot.Parts.ToDictionary(part => part.Name, part => part.Origin);
-        foreach (var name in health.Files.Keys.Where(name => name == (snapshot.Database ?? name)))
-        {
-            health.Update(name, file => databases.Missing.Contains(name) || snapshot.Omitted.ContainsKey(name) ? file.DivergenceEnded()
-                : replaced.TryGetValue(name, out var origin) ? file.Replaced(isOfConfirmed: origin == 0)
-                : FileHealth.Good);
-        }
-
+        health.Update(name, file => file.Replaced(isOfConfirmed: snapshot.Origin == 0));
         if (wasBad)
         {
-            LogRepaired(snapshot.Database is { } name ? $"for the database \"{name}\" again" : "again");
+            LogRepaired(snapshot.IsOfCluster ? "for each database that arrives" : $"for the database \"{name}\" again");
+        }
+        else if (old.IsOutdated && databases.Missing.All.IsEmpty)
+        {
+            LogCaughtUp();
         }
     }
 
@@ -315,9 +337,9 @@ internal sealed partial class RepairCoordinator(
         nodes.Count == 1 ? $"node {nodes[0]}" : $"nodes {string.Join(", ", nodes.SkipLast(1))} and {nodes[^1]}";
 
     /// <summary>Refuses clients and peers a file from now on.</summary>
-    private void MarkBad(string name, string reason)
+    private void MarkBad(string name, string reason, bool isOutdated = false)
     {
-        health.Update(name, file => file.MustBeReplaced(reason, _time.GetUtcNow()));
+        health.Update(name, file => file.MustBeReplaced(reason, _time.GetUtcNow(), isOutdated));
         sender.Discard(name);
     }
 
@@ -337,7 +359,12 @@ internal sealed partial class RepairCoordinator(
 
     private void OnLost(string name, MissingFile missing)
     {
-        MarkBad(name, missing.Reason);
+        MarkBad(name, missing.Reason, missing.IsOutdated);
+        if (missing.IsOutdated)
+        {
+            return;
+        }
+
         LogLost(missing.Reason, name);
         if (missing.QuarantineFolder is { } quarantine)
         {
@@ -551,6 +578,9 @@ internal sealed partial class RepairCoordinator(
         Message = "Repair: the copy is installed, and this node accepts requests {Which}."
     )]
     private partial void LogRepaired(string which);
+
+    [LoggerMessage(EventId = 438, Level = LogLevel.Information, Message = "Catching up: all databases have arrived.")]
+    private partial void LogCaughtUp();
 
     [LoggerMessage(
         EventId = 430,

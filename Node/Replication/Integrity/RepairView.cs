@@ -11,4 +11,10 @@ internal sealed record RepairView(string Reason, DateTimeOffset Since, string St
 
     /// <summary>The databases that are affected, of which the other members describe the first; empty if all are.</summary>
     public IReadOnlyList<string> Databases { get; init; } = [];
+
+    /// <summary>Their number, including those that are not named.</summary>
+    public int DatabaseCount { get; init; }
+
+    /// <summary>Whether all of them are only outdated.</summary>
+    public bool IsCatchingUp { get; init; }
 }

@@ -11,6 +11,7 @@ namespace DistDb.Node.Replication.Members;
 /// requested, one at a time. Every node sends its requests to the leader repeatedly, until they are in the log or rejected. A request
 /// describes the desired state, so repeating it is harmless. Thread safe.
 /// </summary>
+/// <param name="countMissing">Returns a member's <see cref="Holdings.MissingCount"/>; the largest if it needs a snapshot.</param>
 internal sealed partial class MembershipManager(
     NodeId self,
     ulong logId,
@@ -19,6 +20,7 @@ internal sealed partial class MembershipManager(
     IPeerTransport transport,
     Action<Membership, Membership> propose,
     Func<NodeId> master,
+    Func<NodeId, int> countMissing,
     Func<bool> mayAuthorize,
     Func<Caller, Failure?> authorize,
     TimeSpan removeDeadAfter,
@@ -243,7 +245,15 @@ internal sealed partial class MembershipManager(
         )
         {
             IsAdvertised = cluster.IsAdvertised,
+            Incomplete = FindIncomplete(view.Membership),
         };
+
+    private HashSet<NodeId> FindIncomplete(Membership members)
+    {
+        var present = members.Members.Where(m => m.Id == self || transport.StateOf(m.Id).IsConnected).ToArray();
+        var fewest = present.Where(m => m.IsVoter).Min(m => (int?)countMissing(m.Id));
+        return [.. present.Select(m => m.Id).Where(id => countMissing(id) > fewest)];
+    }
 
     [LoggerMessage(
         EventId = 471,

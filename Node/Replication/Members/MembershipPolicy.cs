@@ -55,6 +55,7 @@ internal static class MembershipPolicy
             if (
                 !member.IsVoter
                 && MayVote(member.Id, facts)
+                && !facts.Incomplete.Contains(member.Id)
                 && facts.CommitIndex - facts.Followers[member.Id].MatchIndex <= PromotionLagMax
             )
             {
@@ -109,6 +110,11 @@ internal static class MembershipPolicy
             case RemoveChange remove when remove.Node == facts.Master:
                 return Refuse(
                     $"Node {remove.Node} is the master. Make another node the master first (distdb promote <id>), then remove it."
+                );
+            case RemoveChange remove
+                when !facts.Incomplete.Contains(remove.Node) && current.Without(remove.Node).Voters.All(facts.Incomplete.Contains):
+                return Refuse(
+                    $"All other voters lack databases that node {remove.Node} has. Nothing was changed; wait until they have caught up."
                 );
             case RemoveChange remove when member.IsVoter:
                 var without = current.Without(remove.Node);
@@ -233,6 +239,9 @@ internal sealed record MembershipFacts(
 {
     /// <summary>Whether the leader advertises its URL, see <see cref="PeerIdentity.IsAdvertised"/>.</summary>
     public bool IsAdvertised { get; init; }
+
+    /// <summary>The connected members, including the leader, that lack more databases than another voter, or have not said so.</summary>
+    public IReadOnlySet<NodeId> Incomplete { get; init; } = new HashSet<NodeId>();
 
     /// <summary>Whether the leader or a connected node advertises its URL.</summary>
     public bool Advertises(NodeId node) => node == Self ? IsAdvertised : Met.GetValueOrDefault(node) is { IsAdvertised: true };

@@ -10,11 +10,35 @@ internal sealed class PeerReports(IPeerTransport transport, TimeProvider time)
     /// <summary>Nodes report four times a second. One that is frozen or cut off stays connected, but is no part of a majority.</summary>
     private const long DiskReportAgeMaxMs = 2000;
 
+    /// <summary>A peer that gets no entry or chunk for this long is not catching up.</summary>
+    private const long ProgressAgeMaxMs = 5000;
+
+    private readonly ConcurrentDictionary<NodeId, long> _progressAtMs = new();
     private readonly ConcurrentDictionary<NodeId, long> _receivedAtMs = new();
     private readonly ConcurrentDictionary<NodeId, NodeReport> _reports = new();
 
     /// <summary>Stores a peer's report.</summary>
-    public void Receive(NodeId from, NodeReport report) => (_reports[from], _receivedAtMs[from]) = (report, time.GetTickMs());
+    public void Receive(NodeId from, NodeReport report)
+    {
+        if (report.Holdings.Last != HoldingsOf(from)?.Last)
+        {
+            NoteProgress(from);
+        }
+
+        (_reports[from], _receivedAtMs[from]) = (report, time.GetTickMs());
+    }
+
+    /// <summary>A peer has received more of the log, or is fetching a snapshot.</summary>
+    public void NoteProgress(NodeId peer) => _progressAtMs[peer] = time.GetTickMs();
+
+    /// <summary>What a peer had at its last report, however long ago; null if there was none since this node's start.</summary>
+    public Holdings? HoldingsOf(NodeId peer) => _reports.GetValueOrDefault(peer)?.Holdings;
+
+    /// <summary>The entry after which a peer needs the log; null unless it is connected and makes progress.</summary>
+    public LogIndex? CatchesUpFrom(NodeId peer) =>
+        transport.StateOf(peer).IsConnected && _progressAtMs.TryGetValue(peer, out var at) && time.GetTickMs() - at <= ProgressAgeMaxMs
+            ? HoldingsOf(peer)?.Committed ?? LogIndex.Zero
+            : null;
 
     /// <summary>The room on a peer's disk; null if it is not connected, or has not reported recently.</summary>
     public DiskReport? DiskOf(NodeId peer) =>

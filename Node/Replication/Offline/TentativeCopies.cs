@@ -298,7 +298,7 @@ internal sealed class TentativeCopies(
         {
             LogIndex index;
             databases.RequireRoomToCopy(database);
-            using (var content = await pinner.PinAsync(database, hasInternals: true, stopping))
+            using (var content = await pinner.PinAsync(database, LogIndex.Zero, stopping))
             {
                 if (content is not { Names.Count: 1 } || databases.CreationOf(database) != creation)
                 {

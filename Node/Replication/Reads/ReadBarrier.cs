@@ -30,6 +30,9 @@ internal sealed class ReadBarrier(
     TimeProvider time
 )
 {
+    /// <summary>A small database arrives within this time. For a larger one, the client should use another node.</summary>
+    private static readonly TimeSpan _copyWaitMax = TimeSpan.FromSeconds(1);
+
     /// <summary>Waits until a read has the given consistency. It always sees the writes that this node has acknowledged.</summary>
     /// <param name="database">The database that is read; null for all. Entries of other databases do not delay the read.</param>
     /// <returns>Null, or why the read is not possible.</returns>
@@ -41,7 +44,7 @@ internal sealed class ReadBarrier(
         CancellationToken cancellationToken
     )
     {
-        if (availability.Refusal(database) is { } refusal)
+        if (await AdmitAsync(database, deadline, cancellationToken) is { } refusal)
         {
             return refusal;
         }
@@ -63,7 +66,9 @@ internal sealed class ReadBarrier(
 
         var failure =
             isStrong || minIndex > position.AppliedOf(database)
+                // A snapshot may have skipped those entries.
                 ? await ReachAsync(database, minIndex, isStrong, deadline, cancellationToken)
+                    ?? await AdmitAsync(database, deadline, cancellationToken)
                 : null;
         return failure is not null && isTooOld
             ? failure with
@@ -74,12 +79,31 @@ internal sealed class ReadBarrier(
             : failure;
     }
 
+    /// <summary>Why this node does not serve a database, or null. Waits a moment if that is only outdated.</summary>
+    /// <exception cref="OperationCanceledException">Cancelled.</exception>
+    public async ValueTask<Failure?> AdmitAsync(string? database, Deadline deadline, CancellationToken cancellationToken)
+    {
+        if (health.IsOutdated(database))
+        {
+            await WaitForCopyAsync(database, deadline.Earlier(time.DeadlineAfter(_copyWaitMax)), cancellationToken);
+        }
+
+        return availability.Refusal(database);
+    }
+
     /// <summary>Waits until this node has applied all committed entries, even if it serves no clients.</summary>
     /// <param name="lane">Their lane; null for all.</param>
     /// <returns>Null, or why that is not possible.</returns>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
     public Task<Failure?> CatchUpAsync(string? lane, Deadline deadline, CancellationToken cancellationToken) =>
         ReachAsync(lane, LogIndex.Zero, isStrong: true, deadline, cancellationToken);
+
+    private async Task WaitForCopyAsync(string? database, Deadline deadline, CancellationToken cancellationToken)
+    {
+        using var timeout = deadline.CancelAfter(cancellationToken, availability.Stopped);
+        await health.WaitForAsync(() => !health.IsOutdated(database), timeout.Token).SuppressThrowing();
+        cancellationToken.ThrowIfCancellationRequested();
+    }
 
     private async Task<Failure?> ReachAsync(
         string? lane,

@@ -6,22 +6,27 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication.Snapshots;
 
 /// <summary>A snapshot that was received completely and checked.</summary>
-/// <param name="Folder">The folder with the database files.</param>
+/// <param name="Folder">The folder with its file.</param>
 /// <param name="Index">The last entry that it includes.</param>
-internal sealed record ReceivedSnapshot(string Folder, LogIndex Index, Term Term)
+/// <param name="Term">The term of that entry.</param>
+/// <param name="Database">The name of its file.</param>
+internal sealed record ReceivedSnapshot(string Folder, LogIndex Index, Term Term, string Database = DatabaseName.Cluster)
 {
-    /// <summary>The only database in it; null if it has all.</summary>
-    public string? Database { get; init; }
+    /// <summary>Its sender.</summary>
+    public NodeId From { get; init; }
 
-    /// <summary>Its files.</summary>
-    public IReadOnlyList<SnapshotPart> Parts { get; init; } = [];
+    /// <inheritdoc cref="SnapshotOffer.Origin"/>
+    public ulong Origin { get; init; }
 
-    /// <inheritdoc cref="SnapshotOffer.Omitted"/>
-    public IReadOnlyDictionary<string, long> Omitted { get; init; } = new Dictionary<string, long>();
+    /// <inheritdoc cref="SnapshotOffer.Positions"/>
+    public IReadOnlyDictionary<string, long> Positions { get; init; } = new Dictionary<string, long>();
 
-    /// <summary>The cluster's file.</summary>
-    public string ClusterPath => DatabaseFile.PathIn(Folder, DatabaseName.Cluster);
+    /// <summary>Whether it has the cluster's file, so that the log continues after it.</summary>
+    public bool IsOfCluster => Database == DatabaseName.Cluster;
 
-    /// <summary>The newest configuration up to that entry, once it was read from the file; null if there was none.</summary>
+    /// <summary>Its file.</summary>
+    public string Path => DatabaseFile.PathIn(Folder, Database);
+
+    /// <summary>The newest configuration up to that entry, once it was read from the cluster's file; null if there was none.</summary>
     public Membership? Membership { get; init; }
 }

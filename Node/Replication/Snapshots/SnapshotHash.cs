@@ -1,21 +1,20 @@
+using System.Buffers.Binary;
 using System.Security.Cryptography;
+using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Snapshots;
 
-/// <summary>SHA-256 of the concatenated files of a snapshot.</summary>
+/// <summary>SHA-256 of a snapshot's chunks and their offsets, in the order of their numbers.</summary>
 internal sealed class SnapshotHash : IDisposable
 {
-    private const int BufferBytes = 1 << 20;
-
     private readonly IncrementalHash _hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-    private readonly byte[] _buffer = new byte[BufferBytes];
 
-    public void Add(Stream content)
+    public void Add(SnapshotChunk chunk)
     {
-        for (int count; (count = content.Read(_buffer)) > 0; )
-        {
-            _hash.AppendData(_buffer, 0, count);
-        }
+        Span<byte> offset = stackalloc byte[sizeof(long)];
+        BinaryPrimitives.WriteInt64LittleEndian(offset, chunk.Offset);
+        _hash.AppendData(offset);
+        _hash.AppendData(chunk.Bytes.Span);
     }
 
     public byte[] ToArray() => _hash.GetCurrentHash();

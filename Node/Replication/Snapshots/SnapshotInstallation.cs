@@ -8,8 +8,8 @@ using DistDb.Node.Storage;
 namespace DistDb.Node.Replication.Snapshots;
 
 /// <summary>
-/// Installs a snapshot atomically. This takes two steps: the folder of the databases is replaced, and the log is reset to start after the
-/// snapshot. A marker file with the snapshot's name exists during the installation. After a crash, the next start completes the
+/// Installs a snapshot of the cluster's file atomically. This takes two steps: the file and the checkpoint are replaced, and the log is
+/// reset to start after the snapshot. A marker file with the snapshot's name exists meanwhile. After a crash, the next start completes the
 /// installation.
 /// <code>
 /// snapshots/installing   "index term membership folder", one line; the membership in base64, or "-"
@@ -20,11 +20,7 @@ internal static class SnapshotInstallation
     /// <summary>Records the installation on disk. From here on it is completed, even after a restart.</summary>
     public static void Begin(NodeFolder folder, ReceivedSnapshot snapshot)
     {
-        var positions = snapshot
-            .Parts.Select(part => KeyValuePair.Create(part.Name, part.Position))
-            .Concat(snapshot.Omitted)
-            .ToDictionary();
-        DatabaseFile.SealFolder(snapshot.Folder, snapshot.Index.Value, positions);
+        DatabaseFile.SealFolder(snapshot.Folder, snapshot.Index.Value, snapshot.Positions);
 
         // The names of the marker and of the snapshot folder must be on disk before the databases are changed.
         DurableFile.Write(

@@ -10,7 +10,7 @@ namespace DistDb.Node.Replication.Snapshots;
 
 /// <summary>
 /// Fetches a snapshot in chunks, with a few requests at a time so that this node controls the rate, and checks its hash. After a lost
-/// connection or a restart, it continues where it stopped if the same snapshot is still offered. Thread safe.
+/// connection, it continues where it stopped. Thread safe.
 /// </summary>
 /// <param name="partCountOf">Returns a counter that increases while an offer or chunk from a node is arriving.</param>
 /// <param name="isConnected">Whether a node is connected.</param>
@@ -25,7 +25,6 @@ internal sealed class SnapshotReceiver(
     NodeInstruments? instruments = null
 ) : IDisposable
 {
-    private const int ChunksUnderWay = 4;
     private const long SilenceMs = 1000;
     private const long ResponseTimeoutMs = 10_000;
 
@@ -37,33 +36,24 @@ internal sealed class SnapshotReceiver(
 
     private readonly Lock _lock = new();
     private Transfer? _transfer;
+    private string? _requested;
     private long? _requestedAtMs;
-    private bool _isHandedOn;
+
+    // Whether the last transfer is complete, and its file is being synced.
+    private bool _isFinishing;
 
     // The node that was last requested to send something, and its part count at the last check.
     private (NodeId Node, long PartCount)? _sender;
     private long? _problemAtMs;
 
-    /// <summary>Received and total bytes; null if no snapshot is being fetched.</summary>
-    public (long Arrived, long Total)? Progress
+    /// <summary>The file that is being fetched, with its received and total bytes; null if there is none.</summary>
+    public (string Database, long Arrived, long Total)? Progress
     {
         get
         {
             lock (_lock)
             {
-                return _transfer is { } t ? (t.Arrived, t.ByteCount) : null;
-            }
-        }
-    }
-
-    /// <summary>Whether a snapshot was just requested, or is being fetched or installed.</summary>
-    public bool IsBusy
-    {
-        get
-        {
-            lock (_lock)
-            {
-                return _isHandedOn || _transfer is not null || NowMs - _requestedAtMs < 2 * SilenceMs;
+                return _transfer is { } t ? (t.Offer.Database, t.ArrivedBytes, t.Offer.ByteCount) : null;
             }
         }
     }
@@ -71,9 +61,10 @@ internal sealed class SnapshotReceiver(
     // Monotonic, not the time of day.
     private long NowMs => runtime.Time.GetTickMs();
 
-    /// <summary>
-    /// Requests a snapshot, for a repair or because the leader's log lacks what this node needs. Called repeatedly until one is installed.
-    /// </summary>
+    /// <summary>Deletes the transfers of an earlier process. An installation that it has begun must be complete.</summary>
+    public void Clear() => Array.ForEach(Directory.GetDirectories(folder), FileRemoval.DeleteFolder);
+
+    /// <summary>Requests a snapshot, unless one is arriving. One of the cluster's file comes first. Called repeatedly.</summary>
     /// <param name="from">The node to ask.</param>
     /// <param name="request">What it should contain.</param>
     public void Want(NodeId from, SnapshotRequest request)
@@ -84,16 +75,17 @@ internal sealed class SnapshotReceiver(
             var now = NowMs;
             var isArriving =
                 _transfer is { } t
-                && (t.Offer.Database is null || request.Database is not null)
+                && (t.Offer.Database == DatabaseName.Cluster || request.Database != DatabaseName.Cluster)
                 && (t.From == from || isConnected(t.From))
                 && now - t.ReceivedAtMs < (t.From == from ? ResponseTimeoutMs : ReplacementTimeoutMs);
-            if (_isHandedOn || isArriving || (_sender?.Node == from && now - _requestedAtMs < SilenceMs))
+            var isRepeated = _sender?.Node == from && _requested == request.Database && now - _requestedAtMs < SilenceMs;
+            if (_isFinishing || isArriving || isRepeated)
             {
                 return;
             }
 
             End();
-            _requestedAtMs = now;
+            (_requested, _requestedAtMs) = (request.Database, now);
             _sender = (from, partCountOf(from));
         }
 
@@ -105,22 +97,16 @@ internal sealed class SnapshotReceiver(
         List<long> wanted;
         lock (_lock)
         {
-            if (_isHandedOn || _transfer is not null)
-            {
-                return;
-            }
-
-            if (!TryWrite(() => _transfer = Transfer.Begin(folder, from, offer, NowMs)))
+            if (_isFinishing || _transfer is not null || !TryWrite(() => _transfer = Transfer.Begin(folder, from, offer, NowMs)))
             {
                 return;
             }
 
             _sender = (from, partCountOf(from));
-            wanted = _transfer!.NextRequests(ChunksUnderWay, NowMs);
+            wanted = _transfer!.NextRequests(NowMs);
         }
 
         Request(from, offer.Id, wanted);
-        FinishIfComplete();
     }
 
     public void OnChunk(NodeId from, SnapshotChunk chunk)
@@ -128,7 +114,7 @@ internal sealed class SnapshotReceiver(
         List<long> wanted;
         lock (_lock)
         {
-            if (_transfer is not { } transfer || transfer.From != from || transfer.Offer.Id != chunk.Id)
+            if (_transfer is not { } transfer || transfer.From != from || transfer.Offer.Id != chunk.Id || !transfer.Awaits(chunk))
             {
                 return;
             }
@@ -145,7 +131,7 @@ internal sealed class SnapshotReceiver(
                 return;
             }
 
-            wanted = transfer.NextRequests(ChunksUnderWay, NowMs);
+            wanted = transfer.NextRequests(NowMs);
         }
 
         instruments?.SnapshotPieceReceived(chunk.Bytes.Length);
@@ -168,20 +154,10 @@ internal sealed class SnapshotReceiver(
             }
 
             transfer.Rewind();
-            (from, id, wanted) = (transfer.From, transfer.Offer.Id, transfer.NextRequests(ChunksUnderWay, NowMs));
+            (from, id, wanted) = (transfer.From, transfer.Offer.Id, transfer.NextRequests(NowMs));
         }
 
         Request(from, id, wanted);
-    }
-
-    /// <summary>The received snapshot was installed or discarded, so another one may be requested.</summary>
-    public void Finished()
-    {
-        lock (_lock)
-        {
-            _isHandedOn = false;
-            _requestedAtMs = null;
-        }
     }
 
     public void Dispose()
@@ -213,7 +189,7 @@ internal sealed class SnapshotReceiver(
         }
     }
 
-    /// <summary>Returns false if the disk fails; what has arrived is kept for the next attempt. The caller holds the lock.</summary>
+    /// <summary>Returns false if the disk fails. The caller holds the lock.</summary>
     private bool TryWrite(Action write)
     {
         try
@@ -234,11 +210,11 @@ internal sealed class SnapshotReceiver(
         }
     }
 
-    private void Request(NodeId from, ulong id, List<long> offsets)
+    private void Request(NodeId from, ulong id, List<long> numbers)
     {
-        foreach (var offset in offsets)
+        foreach (var number in numbers)
         {
-            send(from, new SnapshotChunkRequest(id, offset));
+            send(from, new SnapshotChunkRequest(id, number));
         }
     }
 
@@ -252,248 +228,170 @@ internal sealed class SnapshotReceiver(
                 return;
             }
 
-            transfer = _transfer;
-            _isHandedOn = true;
-            End();
+            (transfer, _transfer, _isFinishing) = (_transfer, null, true);
         }
 
-        // Hashing a large file would block the connection's thread.
-        runtime.Post(() => Check(transfer));
+        // Syncing a large file would block the connection's thread.
+        runtime.Post(() => Finish(transfer));
     }
 
-    private void Check(Transfer transfer)
+    private void Finish(Transfer transfer)
     {
-        bool isSound;
+        ReceivedSnapshot? snapshot = null;
         try
         {
-            using (var hash = new SnapshotHash())
-            {
-                foreach (var part in transfer.Offer.Parts)
-                {
-                    using var content = new FileStream(transfer.PathOf(part), FileMode.Open, FileAccess.ReadWrite);
-
-                    // An earlier process may have written the whole file and stopped before this point.
-                    FileSync.Sync(content);
-                    hash.Add(content);
-                }
-
-                isSound = hash.ToArray().AsSpan().SequenceEqual(transfer.Offer.Sha256.Span);
-            }
-
-            if (isSound)
-            {
-                // Only after the files are closed: closing them later would release SQLite's POSIX locks on the same files.
-                FolderSync.Flush(transfer.Folder);
-                instruments?.SnapshotReceived(TimeSpan.FromMilliseconds(NowMs - transfer.BegunAtMs));
-                received(
-                    new(transfer.Folder, transfer.Offer.Index, transfer.Offer.Term)
-                    {
-                        Database = transfer.Offer.Database,
-                        Parts = transfer.Offer.Parts,
-                        Omitted = transfer.Offer.Omitted,
-                    }
-                );
-                return;
-            }
-
-            problem($"The snapshot from node {transfer.From} was damaged in transit; it will be requested again.");
+            snapshot = transfer.Finish();
+            instruments?.SnapshotReceived(TimeSpan.FromMilliseconds(NowMs - transfer.BegunAtMs));
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             problem($"The snapshot from node {transfer.From} could not be stored: {e.Message} It will be requested again.");
+            Delete(transfer);
         }
 
+        lock (_lock)
+        {
+            // After a failure, the next request waits, so that large files are not sent again and again at full speed.
+            (_isFinishing, _requestedAtMs) = (false, snapshot is null ? NowMs : null);
+        }
+
+        if (snapshot is not null)
+        {
+            received(snapshot);
+        }
+    }
+
+    /// <summary>Gives up the transfer. The caller holds the lock.</summary>
+    private void End()
+    {
+        if (_transfer is { } transfer)
+        {
+            _transfer = null;
+            Delete(transfer);
+        }
+    }
+
+    private void Delete(Transfer transfer)
+    {
         try
         {
-            // The next transfer must not continue with these files: after a failed sync, a second one succeeds without writing them.
+            transfer.Dispose();
             FileRemoval.DeleteFolder(transfer.Folder);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            problem($"The unusable snapshot in {transfer.Folder} could not be deleted: {e.Message}");
+            problem($"The incomplete snapshot in {transfer.Folder} could not be deleted: {e.Message}");
         }
-
-        Finished();
-    }
-
-    /// <summary>
-    /// Closes the transfer's files and keeps them, so that the same snapshot can continue later. The caller holds the lock.
-    /// </summary>
-    private void End()
-    {
-        _transfer?.Dispose();
-        _transfer = null;
     }
 
     /// <summary>A snapshot that is being received.</summary>
-    private sealed class Transfer : IDisposable
+    private sealed class Transfer(NodeId from, SnapshotOffer offer, string folder, long nowMs) : IDisposable
     {
-        // Chunks that arrived before earlier ones, at most one window. They are not written yet, so the length of the files is the
-        // progress.
-        private readonly Dictionary<long, ReadOnlyMemory<byte>> _ahead = [];
-        private long _requested;
-        private int _part;
-        private CountedFile? _file;
+        private readonly CountedFile _file = new(DatabaseFile.PathIn(folder, offer.Database), FileMode.Create, DiskUse.Replay);
+        private readonly SnapshotHash _hash = new();
 
-        private Transfer(NodeId from, SnapshotOffer offer, string folder, long nowMs)
-        {
-            From = from;
-            Offer = offer;
-            ByteCount = offer.ByteCount;
-            Folder = folder;
-            BegunAtMs = ReceivedAtMs = AskedAtMs = nowMs;
-        }
+        // Chunks that arrived before earlier ones, and wait for them because of the hash.
+        private readonly Dictionary<long, SnapshotChunk> _ahead = [];
+        private long _writtenCount;
+        private long _requestedCount;
+        private ReadOnlyMemory<byte> _expectedHash;
 
-        public NodeId From { get; }
+        public NodeId From => from;
 
-        public SnapshotOffer Offer { get; }
+        public SnapshotOffer Offer => offer;
 
-        /// <summary>The size of the snapshot. The offer calculates it from all parts each time.</summary>
-        public long ByteCount { get; }
+        public string Folder => folder;
 
-        public string Folder { get; }
+        public long ArrivedBytes { get; private set; }
 
-        public long Arrived { get; private set; }
+        public long BegunAtMs { get; } = nowMs;
 
-        public long BegunAtMs { get; }
+        public long ReceivedAtMs { get; set; } = nowMs;
 
-        public long ReceivedAtMs { get; set; }
+        public long AskedAtMs { get; private set; } = nowMs;
 
-        public long AskedAtMs { get; private set; }
+        public bool IsComplete => !_expectedHash.IsEmpty;
 
-        public bool IsComplete => _part == Offer.Parts.Count;
-
-        /// <summary>Continues an earlier transfer of the same snapshot, and deletes all others.</summary>
+        /// <exception cref="IOException">The offer is invalid, or does not fit.</exception>
         public static Transfer Begin(string parent, NodeId from, SnapshotOffer offer, long nowMs)
         {
-            var names = offer.Parts.Select(part => part.Name).Concat(offer.Omitted.Keys);
+            var names = offer.Positions.Keys.Append(offer.Database).Where(name => name != DatabaseName.Cluster);
             if (names.FirstOrDefault(text => !DatabaseName.TryParse(text, out var name) || name.Value != text) is { } wrong)
             {
                 throw new IOException($"Node {from} sent an invalid database name: \"{wrong}\".");
             }
 
-            var folder = Path.Combine(parent, $"incoming-{Convert.ToHexStringLower(offer.Sha256.Span)}");
-            foreach (var other in Directory.EnumerateDirectories(parent, "incoming-*").Where(f => f != folder))
-            {
-                FileRemoval.DeleteFolder(other);
-            }
-
-            Directory.CreateDirectory(folder);
-            var transfer = new Transfer(from, offer, folder, nowMs);
-            try
-            {
-                transfer.GoToFirstGap();
-                DiskAccount.Of(folder).Require(transfer.ByteCount - transfer.Arrived, DiskUse.Replay);
-                return transfer;
-            }
-            catch
-            {
-                transfer.Dispose();
-                throw;
-            }
+            DiskAccount.Of(parent).Require(offer.ByteCount, DiskUse.Replay);
+            return new(from, offer, Directory.CreateDirectory(Path.Combine(parent, $"incoming-{offer.Id:x16}")).FullName, nowMs);
         }
 
-        public string PathOf(SnapshotPart part) => DatabaseFile.PathIn(Folder, part.Name);
+        /// <summary>Whether a chunk was requested, and is within the file.</summary>
+        public bool Awaits(SnapshotChunk chunk) =>
+            !IsComplete
+            && chunk.Number >= _writtenCount
+            && chunk.Number < _writtenCount + SnapshotSender.ChunksUnderWay
+            && chunk.Offset >= 0
+            && chunk.Offset <= offer.ByteCount - chunk.Bytes.Length;
 
         public void Add(SnapshotChunk chunk, long nowMs)
         {
-            if (
-                chunk.Offset < Arrived
-                || chunk.Offset >= _requested
-                || (chunk.Offset - Arrived) % SnapshotSender.ChunkBytes != 0
-                || chunk.Bytes.Length != Math.Min(SnapshotSender.ChunkBytes, ByteCount - chunk.Offset)
-            )
+            _ahead[chunk.Number] = chunk;
+            for (; !IsComplete && _ahead.Remove(_writtenCount, out var next); _writtenCount++)
             {
-                return;
-            }
-
-            _ahead[chunk.Offset] = chunk.Bytes;
-            while (_ahead.Remove(Arrived, out var bytes))
-            {
-                Write(bytes.Span);
+                _file.Position = next.Offset;
+                _file.Write(next.Bytes.Span);
+                _hash.Add(next);
+                (ArrivedBytes, _expectedHash) = (Math.Min(ArrivedBytes + next.Bytes.Length, offer.ByteCount), next.Sha256);
             }
 
             ReceivedAtMs = nowMs;
         }
 
-        /// <summary>The offsets to request now, within the window.</summary>
-        public List<long> NextRequests(int window, long nowMs)
+        /// <summary>The numbers of the chunks to request now. Only the last chunk tells exactly how many there are.</summary>
+        public List<long> NextRequests(long nowMs)
         {
-            var offsets = new List<long>();
-            while (_requested < ByteCount && _requested < Arrived + ((long)window * SnapshotSender.ChunkBytes))
+            var likelyCount = 1 + ((offer.ByteCount - ArrivedBytes) / SnapshotSender.ChunkBytes);
+            var end = IsComplete ? 0 : _writtenCount + Math.Min(likelyCount, SnapshotSender.ChunksUnderWay);
+            List<long> numbers = [];
+            for (_requestedCount = Math.Max(_requestedCount, _writtenCount); _requestedCount < end; _requestedCount++)
             {
-                if (!_ahead.ContainsKey(_requested))
-                {
-                    offsets.Add(_requested);
-                }
-
-                _requested += SnapshotSender.ChunkBytes;
+                numbers.AddRange(_ahead.ContainsKey(_requestedCount) ? [] : [_requestedCount]);
             }
 
-            if (offsets.Count > 0)
-            {
-                AskedAtMs = nowMs;
-            }
-
-            return offsets;
+            AskedAtMs = numbers.Count > 0 ? nowMs : AskedAtMs;
+            return numbers;
         }
 
         /// <summary>
         /// Marks chunks that were requested and have not arrived as lost. Chunks that arrived out of order are kept. Otherwise a connection
         /// that loses every third message could lose the same chunk each time.
         /// </summary>
-        public void Rewind() => _requested = Arrived;
+        public void Rewind() => _requestedCount = _writtenCount;
 
-        public void Dispose() => _file?.Dispose();
-
-        private void Write(ReadOnlySpan<byte> bytes)
+        /// <summary>Checks, syncs and closes the complete file.</summary>
+        /// <exception cref="IOException">It is damaged, or the disk failed.</exception>
+        public ReceivedSnapshot Finish()
         {
-            while (!bytes.IsEmpty)
+            if (!_hash.ToArray().AsSpan().SequenceEqual(_expectedHash.Span))
             {
-                var count = (int)Math.Min(bytes.Length, Offer.Parts[_part].ByteCount - _file!.Length);
-                _file.Write(bytes[..count]);
-                bytes = bytes[count..];
-                Arrived += count;
-
-                // After a power failure, later files may be longer than an earlier one. The chunks continue without a gap all the same.
-                GoOnWhereFull(keepsContent: false);
+                throw new IOException("It was damaged in transit.");
             }
+
+            FileSync.Sync(_file);
+            Dispose();
+            FolderSync.Flush(folder);
+            return new(folder, offer.Index, offer.Term, offer.Database)
+            {
+                From = from,
+                Origin = offer.Origin,
+                Positions = offer.Positions,
+            };
         }
 
-        /// <summary>Finds the progress of an earlier transfer.</summary>
-        private void GoToFirstGap()
+        public void Dispose()
         {
-            Open(keepsContent: true);
-            GoOnWhereFull(keepsContent: true);
-            _requested = Arrived;
-        }
-
-        private void GoOnWhereFull(bool keepsContent)
-        {
-            while (!IsComplete && _file!.Length == Offer.Parts[_part].ByteCount)
-            {
-                _part++;
-                Open(keepsContent);
-            }
-        }
-
-        private void Open(bool keepsContent)
-        {
-            _file?.Dispose();
-            _file = null;
-            if (IsComplete)
-            {
-                return;
-            }
-
-            _file = new CountedFile(PathOf(Offer.Parts[_part]), FileMode.OpenOrCreate, DiskUse.Replay);
-            if (_file.Length > (keepsContent ? Offer.Parts[_part].ByteCount : 0))
-            {
-                _file.SetLength(0);
-            }
-
-            Arrived += _file.Length;
-            _file.Seek(0, SeekOrigin.End);
+            _file.Dispose();
+            _hash.Dispose();
         }
     }
 }

@@ -1,8 +1,6 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Comparison;
-using DistDb.Node.Database.Files;
-using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Storage;
@@ -12,34 +10,26 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication.Snapshots;
 
 /// <summary>
-/// Provides snapshots for peers that repair a database, or need entries which the log no longer contains. It makes a consistent copy of one
-/// database, or of all that the peer lacks, while they are in use, and sends the chunks that the peer requests. Peers share a copy. It is
-/// deleted after a minute without requests, or if it forces this node to keep too much of its log. Thread safe.
+/// Gives peers snapshots of this node's files while they are in use (ADR 7). It keeps a read transaction for each, and reads the chunks
+/// when they are requested, so it needs no room for a copy. Thread safe.
 /// </summary>
-/// <param name="folder">The folder for the copies.</param>
-/// <param name="position">How far the databases have applied the log.</param>
-/// <param name="pin">Takes a read snapshot of a database, or of all files for null; returns null if that is not possible now.</param>
-/// <param name="originOf">Returns the <see cref="SnapshotPart.Origin"/> of a file; null if it must not be copied.</param>
-/// <param name="onDamage">Called with a database that cannot be opened, and the reason. Later snapshots omit it.</param>
+/// <param name="pin">Takes a read snapshot of a file that includes an entry; returns null if that is not possible now.</param>
+/// <param name="originOf">Returns the <see cref="SnapshotOffer.Origin"/> of a file; null if it must not be copied.</param>
+/// <param name="onDamage">Called with a file that cannot be read, and the reason.</param>
 /// <param name="termAt">Returns the term of an entry.</param>
 /// <param name="currentTerm">Returns this node's term.</param>
 /// <param name="send">Sends a message to a peer.</param>
 /// <param name="problem">Called with problems that an operator should know about.</param>
-/// <param name="keptLogBytes">Maximum bytes of log to keep for a peer that fetches a snapshot, or the snapshot's size if that is
-/// more.</param>
 /// <param name="instruments">Metrics, or null.</param>
 internal sealed class SnapshotSender(
-    string folder,
     DatabaseSet databases,
-    ReplicaPosition position,
-    Func<string?, Task<ContentSnapshot?>> pin,
+    Func<string, LogIndex, Task<ContentSnapshot?>> pin,
     Func<string, ulong?> originOf,
     Action<string, string> onDamage,
     Func<LogIndex, Term> termAt,
     Func<Term> currentTerm,
     Action<NodeId, PeerMessage> send,
     Action<string> problem,
-    long keptLogBytes,
     NodeRuntime runtime,
     NodeInstruments? instruments = null
 ) : IDisposable
@@ -49,73 +39,46 @@ internal sealed class SnapshotSender(
     /// </summary>
     public const int ChunkBytes = 256 << 10;
 
-    private static readonly TimeSpan _keptUnused = TimeSpan.FromMinutes(1);
+    /// <summary>A receiver requests at most this many chunks, beginning with the first one that it lacks.</summary>
+    public const int ChunksUnderWay = 4;
+
+    /// <summary>Long enough for a slow link or a new connection. Meanwhile, the file's write-ahead log grows.</summary>
+    private const long KeptUnusedMs = 60_000;
 
     private readonly Lock _lock = new();
+
+    // The oldest first.
     private readonly List<Snapshot> _current = [];
-
-    // Deleted by the next sweep, because thousands of files take too long for other threads.
-    private readonly List<Snapshot> _discarded = [];
-
-    // The databases that are being copied, with null for all of them.
-    private readonly HashSet<string?> _making = [];
-    private LogIndex? _makingFrom;
-    private int _generation;
+    private readonly HashSet<(NodeId To, string Database)> _pinning = [];
 
     // A peer repeats its request every second.
     private readonly LogThrottle _throttle = new(runtime.Time);
+    private bool _isDisposed;
 
-    /// <summary>
-    /// The log must keep all entries after this one while a peer may need them; null if there is no such peer. A snapshot that would keep
-    /// too much of the log is discarded, and its receiver requests a new one.
-    /// </summary>
-    /// <param name="logBytes">Current size of the log.</param>
-    public LogIndex? KeepLogAfter(long logBytes)
-    {
-        lock (_lock)
-        {
-            Discard(s => s.Database is null && logBytes > Math.Max(keptLogBytes, s.ByteCount));
-
-            // A copy in progress fails if the log is truncated after its index, and is started again.
-            var making = _makingFrom is not null && logBytes > keptLogBytes && logBytes > databases.TotalByteCount ? null : _makingFrom;
-            return _current.Find(s => s.Database is null) is { Index: var kept } && (making is not { } from || kept < from) ? kept : making;
-        }
-    }
-
-    /// <summary>Deletes leftovers of an earlier process.</summary>
-    public void Clear()
-    {
-        foreach (var left in Directory.EnumerateDirectories(folder, "outgoing-*"))
-        {
-            FileRemoval.DeleteFolder(left);
-        }
-    }
-
-    /// <summary>Discards the copies of a file, because it is bad; all copies for the cluster's.</summary>
+    /// <summary>Ends the snapshots of a file, because it is bad; all snapshots for the cluster's.</summary>
     public void Discard(string name)
     {
         lock (_lock)
         {
-            _generation++;
-            Discard(s => name == DatabaseName.Cluster || s.Parts.Any(part => part.Name == name));
+            _current.ForEach(snapshot => snapshot.IsOver |= name == DatabaseName.Cluster || name == snapshot.Offer.Database);
         }
     }
 
-    /// <summary>Offers a snapshot to a peer. Makes a new one if the current one does not fit, unless that is in progress.</summary>
+    /// <summary>Offers a snapshot to a peer.</summary>
     /// <param name="to">The peer, which repeats its request.</param>
-    /// <param name="request">What it needs. It gets no answer if this node has no good copy of that.</param>
+    /// <param name="request">What it needs. It gets no answer if this node has no good file of that.</param>
     public async Task OfferAsync(NodeId to, SnapshotRequest request)
     {
-        var database = request.Database;
-        if (originOf(database ?? DatabaseName.Cluster) is null || (database is not null && !databases.Names.Contains(database)))
+        var name = request.Database;
+        if (originOf(name) is null || !databases.Files.Contains(name))
         {
             return;
         }
 
-        var snapshot = Find(s => s.Database == database && s.Index >= request.MinIndex && s.After <= request.After);
+        var snapshot = Find(s => s.To == to && s.Offer.Database == name && s.Offer.Index >= request.MinIndex && !s.HasBegun);
         lock (_lock)
         {
-            if (snapshot is null && !_making.Add(database))
+            if (snapshot is null && !_pinning.Add((to, name)))
             {
                 return;
             }
@@ -123,269 +86,200 @@ internal sealed class SnapshotSender(
 
         try
         {
-            snapshot ??= await runtime.Run(() => MakeAsync(request));
-            send(
-                to,
-                new SnapshotOffer(snapshot.Id, snapshot.Index, snapshot.Term, snapshot.CreatedIn, snapshot.Parts, snapshot.Sha256)
-                {
-                    Database = database,
-                    Omitted = snapshot.Omitted,
-                }
-            );
-        }
-        catch (Exception e) when (DiskFullException.Find(e) is { } refusal)
-        {
-            if (_throttle.IsDue(to.ToString()))
+            if ((snapshot ?? await runtime.Run(() => BeginAsync(to, request))) is { Offer: var offer })
             {
-                problem($"Node {to} needs a snapshot, but this node has no room for the copy. {refusal.Message} Add disk space.");
+                send(to, offer);
             }
         }
-        catch (Exception e)
-            when (e
-                    is StorageFailedException
-                        or DatabaseTamperedException
-                        or RaftStorageException
-                        or IOException
-                        or UnauthorizedAccessException
-                        or ArgumentOutOfRangeException
-                        or InvalidOperationException
-            )
+        catch (Exception e) when (IsOfStorage(e))
         {
-            // The database was discarded at this moment, the disk failed, or this node itself installed a snapshot and its log begins after
-            // the copy. This node continues without a copy; the peer retries, here or with another node.
-            problem(e.Message);
-            var path = e is StorageFailedException { IsDamage: true } failed ? failed.Path : (e as DatabaseTamperedException)?.Path;
-            if (databases.NameOf(path) is { } damaged)
-            {
-                // A comparison could not confirm this: it needs a majority, which may need this snapshot.
-                onDamage(damaged, e.Message);
-            }
+            Report(to, e);
         }
     }
 
     /// <summary>Sends a chunk, or an empty one if the snapshot no longer exists.</summary>
     public async Task SendChunkAsync(NodeId to, SnapshotChunkRequest request)
     {
-        var bytes = ReadOnlyMemory<byte>.Empty;
-        var isLast = false;
-        try
+        SnapshotChunk? chunk = new(request.Id, request.Number, default);
+        if (Find(s => s.To == to && s.Offer.Id == request.Id) is { } snapshot)
         {
-            (bytes, isLast) = await runtime.Run(() => ReadChunk(request));
-        }
-        catch (IOException) when (Find(s => s.Id == request.Id) is null)
-        {
-            // It was discarded at this moment.
-        }
-        catch (IOException e)
-        {
-            problem($"A snapshot could not be read back: {e.Message}");
-        }
-
-        send(to, new SnapshotChunk(request.Id, request.Offset, bytes));
-        if (!bytes.IsEmpty)
-        {
-            instruments?.SnapshotPieceSent(bytes.Length, isLast);
-        }
-    }
-
-    private (ReadOnlyMemory<byte> Bytes, bool IsLast) ReadChunk(SnapshotChunkRequest request)
-    {
-        if (Find(s => s.Id == request.Id) is { } snapshot && request.Offset >= 0 && request.Offset < snapshot.ByteCount)
-        {
-            var buffer = new byte[Math.Min(ChunkBytes, snapshot.ByteCount - request.Offset)];
-            for (var count = 0; count < buffer.Length; )
+            try
             {
-                var (part, offset) = snapshot.Locate(request.Offset + count);
-                var wanted = buffer.AsMemory(count, (int)Math.Min(buffer.Length - count, snapshot.Parts[part].ByteCount - offset));
-                using var file = File.OpenHandle(
-                    DatabaseFile.PathIn(snapshot.Folder, snapshot.Parts[part].Name),
-                    share: FileShare.Read | FileShare.Delete
-                );
-                var read = RandomAccess.Read(file, wanted.Span, offset);
-                count += read > 0 ? read : throw new EndOfStreamException($"{snapshot.Folder} was truncated.");
+                chunk = await runtime.Run(() => Read(snapshot, request.Number));
             }
-
-            return (buffer, request.Offset + buffer.Length == snapshot.ByteCount);
+            catch (Exception e) when (IsOfStorage(e))
+            {
+                snapshot.IsOver = true;
+                Report(to, e);
+            }
         }
 
-        return default;
+        if (chunk is not null)
+        {
+            send(to, chunk);
+            instruments?.SnapshotPieceSent(chunk.Bytes.Length, chunk.IsLast);
+        }
     }
 
-    /// <summary>Deletes the snapshots that no peer needs any longer. Called regularly.</summary>
+    /// <summary>Closes the snapshots that no peer needs any longer. Called regularly.</summary>
     public void Sweep()
     {
-        List<Snapshot> discarded;
+        List<Snapshot> over;
         lock (_lock)
         {
-            Discard(s => runtime.Time.GetTickMs() - s.UsedAtMs > _keptUnused.TotalMilliseconds);
-            discarded = [.. _discarded];
-            _discarded.Clear();
+            over = _current.FindAll(s => _isDisposed || s.IsOver || runtime.Time.GetTickMs() - s.UsedAtMs > KeptUnusedMs);
+            _current.RemoveAll(over.Contains);
         }
 
-        discarded.ForEach(snapshot => Delete(snapshot.Folder));
+        over.ForEach(snapshot => snapshot.Dispose());
     }
 
     public void Dispose()
     {
-        Discard(DatabaseName.Cluster);
+        _isDisposed = true;
         Sweep();
     }
 
-    private static void Delete(string path)
-    {
-        if (Directory.Exists(path))
-        {
-            FileRemoval.DeleteFolder(path);
-        }
-    }
+    /// <summary>The file was closed at this moment, the disk failed, or this node's log begins after the snapshot by now.</summary>
+    private static bool IsOfStorage(Exception error) =>
+        error
+            is StorageFailedException
+                or DatabaseTamperedException
+                or RaftStorageException
+                or IOException
+                or UnauthorizedAccessException
+                or ArgumentOutOfRangeException;
 
-    /// <summary>The caller holds the lock.</summary>
-    private void Discard(Predicate<Snapshot> isOver)
+    /// <summary>This node continues; the peer asks again, here or at another node.</summary>
+    private void Report(NodeId to, Exception error)
     {
-        var over = _current.FindAll(isOver);
-        _current.RemoveAll(over.Contains);
-        _discarded.AddRange(over);
+        if (_throttle.IsDue(to.ToString()))
+        {
+            problem($"Node {to} could not be sent a snapshot, and will ask again. {error.Message}");
+        }
+
+        var path = error is StorageFailedException { IsDamage: true } failed ? failed.Path : (error as DatabaseTamperedException)?.Path;
+        if (databases.NameOf(path) is { } damaged)
+        {
+            // A comparison could not confirm this: it needs a majority, which may need this snapshot.
+            onDamage(damaged, error.Message);
+        }
     }
 
     private Snapshot? Find(Predicate<Snapshot> isIt)
     {
         lock (_lock)
         {
-            var snapshot = _current.Find(isIt);
+            var snapshot = _current.FindLast(s => !s.IsOver && isIt(s));
             snapshot?.UsedAtMs = runtime.Time.GetTickMs();
             return snapshot;
         }
     }
 
-    private async Task<Snapshot> MakeAsync(SnapshotRequest request)
+    private SnapshotChunk? Read(Snapshot snapshot, long number)
     {
-        var database = request.Database;
         lock (_lock)
         {
-            _makingFrom = database is null ? position.Applied : _makingFrom;
+            // A peer fetches one snapshot at a time.
+            foreach (var earlier in _current.Take(_current.IndexOf(snapshot)).Where(s => s.To == snapshot.To))
+            {
+                earlier.IsOver = true;
+            }
         }
 
-        var started = runtime.Time.GetTimestamp();
-        var id = runtime.NextRandom();
-        var path = Path.Combine(folder, $"outgoing-{id:x16}");
+        return snapshot.Read(number);
+    }
+
+    private async Task<Snapshot?> BeginAsync(NodeId to, SnapshotRequest request)
+    {
+        var (name, started) = (request.Database, runtime.Time.GetTimestamp());
+        ContentSnapshot? content = null;
         try
         {
-            var generation = Volatile.Read(ref _generation);
-            using var content = await pin(database);
-            var snapshot = Copy(content, id, path, request);
-            lock (_lock)
+            content = await pin(name, request.MinIndex);
+            if (content?.Names is not [_])
             {
-                if (generation != _generation)
-                {
-                    throw new InvalidOperationException("The databases were found to be damaged while they were copied for another node.");
-                }
-
-                Discard(s => s.Database == database);
-                snapshot.UsedAtMs = runtime.Time.GetTickMs();
-                _current.Add(snapshot);
+                return null;
             }
 
-            instruments?.SnapshotMade(runtime.Time.GetElapsedTime(started));
-            return snapshot;
-        }
-        catch
-        {
-            // Especially if the disk is full. The next attempt starts from the beginning.
-            Delete(path);
-            throw;
+            // The term is read after the pin: everything in the snapshot was committed in this term or earlier.
+            var index = new LogIndex(content.Index);
+            var byteCount = content.Open(name).BeginPages(ChunkBytes);
+            var offer = new SnapshotOffer(runtime.NextRandom(), name, index, termAt(index), currentTerm(), byteCount)
+            {
+                Positions = name == DatabaseName.Cluster ? content.Positions : new Dictionary<string, long>(),
+            };
+            lock (_lock)
+            {
+                // Only now, because the file may have been found bad while its lane reached the snapshot's entry.
+                if (_isDisposed || originOf(name) is not { } origin)
+                {
+                    return null;
+                }
+
+                _current.ForEach(s => s.IsOver |= s.To == to && s.Offer.Database == name && !s.HasBegun);
+                _current.Add(new(to, offer with { Origin = origin }, content, runtime) { UsedAtMs = runtime.Time.GetTickMs() });
+                content = null;
+                instruments?.SnapshotMade(runtime.Time.GetElapsedTime(started));
+                return _current[^1];
+            }
         }
         finally
         {
+            content?.Dispose();
             lock (_lock)
             {
-                _making.Remove(database);
-                _makingFrom = database is null ? null : _makingFrom;
+                _pinning.Remove((to, name));
             }
         }
     }
 
-    private Snapshot Copy(ContentSnapshot? content, ulong id, string path, SnapshotRequest request)
+    /// <summary>A snapshot for one peer. It reads its file once, and remembers the chunks that the peer may request again.</summary>
+    private sealed class Snapshot(NodeId to, SnapshotOffer offer, ContentSnapshot content, NodeRuntime runtime) : IDisposable
     {
-        // Only now, because a file may have been found bad while the lanes reached the snapshot's entry.
-        var origins = (content?.Names ?? []).ToDictionary(name => name, originOf);
-        if (content is null || origins.GetValueOrDefault(request.Database ?? DatabaseName.Cluster) is null)
-        {
-            throw new InvalidOperationException("This node cannot send a snapshot now: it is replaying its log, or lacks the database.");
-        }
+        private readonly Lock _reading = new();
+        private readonly SnapshotHash _hash = new();
+        private readonly Queue<SnapshotChunk> _recent = [];
+        private long _readCount;
+        private bool _isClosed;
 
-        var omitted = content.Omit(
-            (name, changedAt) =>
-                name != DatabaseName.Cluster
-                && (origins[name] is null || (request.After > LogIndex.Zero && changedAt <= request.After.Value))
-        );
-        DiskAccount.Of(folder).Require(content.Names.Sum(databases.ByteCount));
-        Directory.CreateDirectory(path);
+        public NodeId To => to;
 
-        // The log may be truncated beyond a single database's copy, so the term is needed now.
-        var (index, term) = (new LogIndex(content.Index), termAt(new(content.Index)));
-        content.CopyTo(name => DatabaseFile.PathIn(path, name));
-        string[] files = [.. content.Names.Select(name => DatabaseFile.PathIn(path, name))];
-        SnapshotPart[] parts =
-        [
-            .. content.Names.Zip(files, (name, file) =>
-                new SnapshotPart(name, new FileInfo(file).Length, origins[name]!.Value, content.PositionOf(name))
-            ),
-        ];
+        public SnapshotOffer Offer => offer;
 
-        // Read after the copy was made: everything in the copy was committed in this term or earlier.
-        return new(id, index, request.Database is null ? termAt(index) : term, currentTerm(), parts, Hash(files), path, request.Database)
-        {
-            After = request.After,
-            Omitted = omitted,
-        };
-    }
+        public bool HasBegun => Volatile.Read(ref _readCount) > 0;
 
-    private static byte[] Hash(string[] files)
-    {
-        using var hash = new SnapshotHash();
-        foreach (var file in files)
-        {
-            using var content = File.OpenRead(file);
-            hash.Add(content);
-        }
-
-        return hash.ToArray();
-    }
-
-    private sealed record Snapshot(
-        ulong Id,
-        LogIndex Index,
-        Term Term,
-        Term CreatedIn,
-        IReadOnlyList<SnapshotPart> Parts,
-        byte[] Sha256,
-        string Folder,
-        string? Database
-    )
-    {
-        // The offset after each part. No file is empty.
-        private readonly long[] _ends = FindEnds(Parts);
-
-        public long ByteCount => _ends[^1];
-
-        public LogIndex After { get; init; }
-
-        public required IReadOnlyDictionary<string, long> Omitted { get; init; }
+        /// <summary>Whether the next sweep closes it.</summary>
+        public bool IsOver { get; set; }
 
         public long UsedAtMs { get; set; }
 
-        /// <summary>Returns the file and the position in it for an offset in the snapshot.</summary>
-        public (int Part, long Offset) Locate(long offset)
+        /// <summary>Returns null for a chunk that does not exist, or that the peer already has.</summary>
+        public SnapshotChunk? Read(long number)
         {
-            var found = Array.BinarySearch(_ends, offset);
-            var part = found >= 0 ? found + 1 : ~found;
-            return (part, offset - (_ends[part] - Parts[part].ByteCount));
+            using var reading = runtime.Enter(_reading);
+            while (!_isClosed && _readCount <= number && number < _readCount + ChunksUnderWay)
+            {
+                var (piece, isLast) = content.Open(offer.Database).ReadPages();
+                var chunk = new SnapshotChunk(offer.Id, _readCount++, piece.Bytes) { Offset = piece.Offset };
+                _hash.Add(chunk);
+                _recent.Enqueue(isLast ? chunk with { Sha256 = _hash.ToArray() } : chunk);
+                _ = _recent.Count > ChunksUnderWay && _recent.TryDequeue(out _);
+                if (isLast)
+                {
+                    Dispose();
+                }
+            }
+
+            return _recent.FirstOrDefault(chunk => chunk.Number == number);
         }
 
-        private static long[] FindEnds(IReadOnlyList<SnapshotPart> parts)
+        public void Dispose()
         {
-            long end = 0;
-            return [.. parts.Select(part => end += part.ByteCount)];
+            using var reading = runtime.Enter(_reading);
+            _isClosed = true;
+            content.Dispose();
+            _hash.Dispose();
         }
     }
 }

@@ -45,7 +45,8 @@ internal sealed class CheckpointSchedule(LogOptions log, int changedMax, DiskAcc
     /// <summary>Begins a checkpoint if one is due.</summary>
     /// <param name="applied">The last entry that all files have.</param>
     /// <param name="logBytes">The size of the entries in the log.</param>
-    public void Sweep(LogIndex applied, long logBytes)
+    /// <param name="tailBytes">The size to which the log is truncated.</param>
+    public void Sweep(LogIndex applied, long logBytes, long tailBytes)
     {
         _logBytesMin = Math.Min(_logBytesMin, logBytes);
         var entryCount = applied - _index;
@@ -55,7 +56,7 @@ internal sealed class CheckpointSchedule(LogOptions log, int changedMax, DiskAcc
         var isDue =
             entryCount >= Math.Max(1, Math.Min(log.CheckpointEntries, log.TailEntriesMax)) * Math.Max(1L, _changed.Count / FilesPerInterval)
             || logBytes - _logBytesMin >= disk.Scale(LogOptions.CheckpointBytes)
-            || (isIdle && logBytes - disk.Scale(LogOptions.CheckpointBytes) >= disk.Scale(log.TailBytesMax))
+            || (isIdle && logBytes - disk.Scale(LogOptions.CheckpointBytes) >= tailBytes)
             || _changed.Count > Math.Max(IdleChangedMax, isIdle ? 0 : changedMax);
         if (_isRunning || entryCount <= 0 || !isDue)
         {

@@ -8,7 +8,6 @@ using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Snapshots;
 using DistDb.Node.Replication.Transactions;
 using DistDb.Node.Storage;
-using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Writes;
 
@@ -106,22 +105,21 @@ internal sealed class DatabaseReplacer(
     /// <summary>Installs the copy of a missing database. Needs only its lane.</summary>
     public void InstallOne(Worker worker, ReceivedSnapshot snapshot)
     {
-        var (name, isInstalled) = (snapshot.Database!, false);
+        var (name, isInstalled) = (snapshot.Database, false);
         if (databases.Missing.Contains(name))
         {
             // Until it has caught up, the copy lacks entries that a start would not apply.
-            Record(snapshot, snapshot.Parts, isComplete: false);
+            Record(snapshot, isComplete: false);
             try
             {
-                var file = DatabaseFile.PathIn(snapshot.Folder, name);
-                isInstalled = databases.Missing.TryInstall(name, file, () => entries.TryCatchUp(worker, snapshot.Index));
+                isInstalled = databases.Missing.TryInstall(name, snapshot.Path, () => entries.TryCatchUp(worker, snapshot.Index));
             }
             catch (Exception e) when (e is DatabaseTamperedException or StorageFailedException { IsDamage: true })
             {
                 events.SnapshotDamaged(snapshot, e.Message);
             }
 
-            Record(snapshot, snapshot.Parts, isComplete: true);
+            Record(snapshot, isComplete: true);
         }
 
         if (isInstalled)
@@ -140,7 +138,7 @@ internal sealed class DatabaseReplacer(
         events.SnapshotDone(snapshot, isInstalled: false);
     }
 
-    /// <summary>Replaces the files that a snapshot of all contains, and starts the log after it.</summary>
+    /// <summary>Replaces the cluster's file, and starts the log after it. The databases that have changed become missing.</summary>
     public void Install(ReceivedSnapshot snapshot)
     {
         var repair = Repair;
@@ -153,7 +151,7 @@ internal sealed class DatabaseReplacer(
 
         try
         {
-            isNeeded = isNeeded && runtime.Wait(raft.MayInstallAsync(snapshot), stopped);
+            isNeeded = isNeeded && runtime.Wait(raft.MayInstallAsync(snapshot, hasFiles: repair is null), stopped);
         }
         catch (OperationCanceledException)
         {
@@ -162,8 +160,8 @@ internal sealed class DatabaseReplacer(
 
         if (isNeeded)
         {
-            databases.KeepCurrent(snapshot.Omitted);
-            Record(snapshot, snapshot.Parts.Where(part => part.Origin != 0), isComplete: true);
+            databases.KeepCurrent(snapshot.Positions);
+            Record(snapshot, isComplete: true);
             SnapshotInstallation.Begin(folder, snapshot);
             if (repair is not null)
             {
@@ -223,8 +221,8 @@ internal sealed class DatabaseReplacer(
         events.SnapshotDone(snapshot, isInstalled);
     }
 
-    private void Record(ReceivedSnapshot snapshot, IEnumerable<SnapshotPart> parts, bool isComplete) =>
-        copies.Add(snapshot.Index, parts.Select(part => (part.Name, part.Origin)), isComplete);
+    private void Record(ReceivedSnapshot snapshot, bool isComplete) =>
+        copies.Add(snapshot.Database, snapshot.Index, snapshot.Origin, isComplete);
 
     /// <summary>Returns false if the snapshot is not a DistDb database.</summary>
     private static bool TryReadMembership(ref ReceivedSnapshot snapshot)
@@ -233,7 +231,7 @@ internal sealed class DatabaseReplacer(
         {
             snapshot = snapshot with
             {
-                Membership = DatabaseFile.ReadMembership(snapshot.ClusterPath) is { } bytes ? MembershipCodec.Decode(bytes) : null,
+                Membership = DatabaseFile.ReadMembership(snapshot.Path) is { } bytes ? MembershipCodec.Decode(bytes) : null,
             };
             return true;
         }

@@ -188,7 +188,7 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
         var mayAuthorize = Scheduler.MayAuthorize;
         var ended = mayAuthorize ? _queue.RefuseEnded(Authority.Check) : [];
         var isStalled = _disks.Room.IsStalled;
-        foreach (var (id, term, failure) in ended.Concat(Scheduler.Sweep(_log.EntryBytes, isStalled)))
+        foreach (var (id, term, failure) in ended.Concat(Scheduler.Sweep(_log.EntryBytes, isStalled, _retention.TailBytes)))
         {
             // A write that has timed out behind a lane without room should name that cause.
             _responder.Refuse(id, term, (isStalled && failure.Code == FailureCode.Timeout ? _disks.RefusalOfAll() : null) ?? failure);
@@ -375,6 +375,6 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
     private void Checkpoint(LogIndex index)
     {
         _databases.WriteCheckpoint(index.Value);
-        _raft.AllowTrim(_retention.KeepAfter() is { } kept ? LogIndex.Min(kept, index) : index);
+        _retention.OnCheckpoint(index);
     }
 }

@@ -135,8 +135,8 @@ internal sealed class WriteScheduler
     /// <summary>Whether all lanes must end their entries, and begin no others.</summary>
     private bool IsClosing => _isStopping || IsInstalling;
 
-    /// <summary>Whether a snapshot of all files waits for the lanes.</summary>
-    private bool IsInstalling => _snapshot is { Database: null };
+    /// <summary>Whether a snapshot of the cluster's file waits for the lanes.</summary>
+    private bool IsInstalling => _snapshot is { IsOfCluster: true };
 
     /// <summary>Whether this node leads, and knows all entries that precede its next proposal and are not its own.</summary>
     private bool MayPropose =>
@@ -251,7 +251,7 @@ internal sealed class WriteScheduler
     public void LacksEntries()
     {
         using var turn = Enter();
-        _isSnapshotVoid = _snapshot is { Database: not null } snapshot && snapshot.Index > _committed;
+        _isSnapshotVoid = _snapshot is { IsOfCluster: false } snapshot && snapshot.Index > _committed;
     }
 
     /// <summary>Whether an operation waits for a lane, which waits for the voters' decision.</summary>
@@ -331,11 +331,23 @@ internal sealed class WriteScheduler
         }
     }
 
+    /// <summary>For each lane that has not applied all its own committed entries, the last of them.</summary>
+    public Dictionary<string, long> ListUnapplied()
+    {
+        lock (_lock)
+        {
+            return _lanes
+                .All.Where(lane => lane.Backlog.Count > 0)
+                .ToDictionary(lane => lane.Name, lane => lane.Backlog.LastOrDefault(entry => entry.Scope.Lane == lane.Name).Index.Value);
+        }
+    }
+
     /// <summary>Begins the work that is due, and ends the writes that have timed out. Called every few dozen milliseconds.</summary>
     /// <param name="logBytes">The size of the entries in the log.</param>
     /// <param name="isStalled">Whether entries wait for room on the disk. Clients then do not wait for them beyond their limits.</param>
+    /// <param name="tailBytes">The size to which the log is truncated.</param>
     /// <returns>The answers to send.</returns>
-    public List<WriteRefused> Sweep(long logBytes, bool isStalled = false)
+    public List<WriteRefused> Sweep(long logBytes, bool isStalled = false, long tailBytes = long.MaxValue)
     {
         List<WriteRefused> refused;
         Dictionary<string, LaneBacklog> backlogs = [];
@@ -361,7 +373,7 @@ internal sealed class WriteScheduler
                 (_historyDue, _historyAt) = (_lanes.Dispatched, _time.DeadlineAfter(HistoryDelay));
             }
 
-            _checkpoints.Sweep(_lanes.Applied, logBytes);
+            _checkpoints.Sweep(_lanes.Applied, logBytes, tailBytes);
         }
 
         _pending.Sweep(backlogs);
@@ -587,7 +599,7 @@ internal sealed class WriteScheduler
                 return new WriteStep.Reject(snapshot);
             }
 
-            if (snapshot.Database is { } name)
+            if (snapshot is { IsOfCluster: false, Database: var name })
             {
                 // Only when its lane has passed the copy's entry, so that no file is ever ahead of the log.
                 if (IsFree(name) && _position.AppliedOf(name) >= snapshot.Index)
@@ -1005,7 +1017,7 @@ internal sealed class WriteScheduler
 
     /// <summary>Whether a snapshot has anything that this node cannot get from its log.</summary>
     private bool IsNeeded(ReceivedSnapshot snapshot) =>
-        snapshot.Database is null ? !_hasContent || _repair is not null || snapshot.Index > _committed : _hasContent && !_isSnapshotVoid;
+        !snapshot.IsOfCluster ? _hasContent && !_isSnapshotVoid : !_hasContent || _repair is not null || snapshot.Index > _committed;
 
     private bool IsFree(string lane) => _lanes.Find(lane)?.IsFree != false;
 

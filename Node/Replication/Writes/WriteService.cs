@@ -79,14 +79,17 @@ internal sealed class WriteService(
         CancellationToken cancellationToken
     )
     {
-        if (availability.Refusal(write.Lane) is { } refusal)
+        var (started, deadline) = (time.GetTimestamp(), time.DeadlineAfter(timeout));
+
+        // A queued write must not wait, or later ones could overtake it.
+        if (
+            (isQueued ? availability.Refusal(write.Lane) : await barrier.AdmitAsync(write.Lane, deadline, cancellationToken)) is { } refusal
+        )
         {
             return new WriteResult.NotDone(refusal);
         }
 
-        var started = time.GetTimestamp();
         var known = writes.Authority.IdOf(write.Database);
-        var deadline = time.DeadlineAfter(timeout);
         using var span = raft.Leadership.Leader == self ? null : NodeTracing.Start("forward", ActivityKind.Client);
         span?.SetTag("distdb.leader", raft.Leadership.Leader?.Value);
         var result = await (

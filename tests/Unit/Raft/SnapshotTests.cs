@@ -42,6 +42,17 @@ public sealed class SnapshotTests
         node.Tick(DefaultOptions.HeartbeatTicks).OfType<InstallSnapshot>().Should().ContainSingle().Which.To.Should().Be(B);
     }
 
+    // Raft Figure 13, step 6. The follower may be part of that entry's majority, and a snapshot would make it give up databases.
+    [Fact]
+    public void A_follower_that_has_the_first_entry_of_the_leaders_log_needs_no_snapshot()
+    {
+        var node = new TestNode(term: 2, entries: Entries(1, 1, 2, 2, 2), commit: 1);
+
+        node.Ask<AppendEntriesRejected>(new InstallSnapshot(A, Me, new(2), new(3), new(2), 0)).HintIndex.Should().Be(new LogIndex(3));
+
+        node.SnapshotsWanted.Should().BeEmpty();
+    }
+
     [Fact]
     public void Replication_resumes_when_the_follower_has_the_snapshot()
     {

@@ -96,7 +96,7 @@ public sealed class DivergenceResolverTests : IDisposable
         EffectOf(10).Should().BeNull();
 
         Directory.CreateDirectory(new NodeFolder(_folder.FullName, new(0)).Path);
-        _copies.Add(_entry, [(Main, 101)], isComplete: true);
+        _copies.Add(Main, _entry, origin: 101, isComplete: true);
         _health.Update(Main, file => file.Replaced());
         _applied.Dispatch(new(12));
         EffectOf(10).Should().Be(Other, "this node knows the decision");

@@ -72,6 +72,18 @@ public sealed class MembershipPolicyTests
     }
 
     [Fact]
+    public void Nodes_that_lack_databases_do_not_replace_those_that_have_them()
+    {
+        var facts = Facts(met: [Identity(1), Identity(2)]) with
+        {
+            Incomplete = new HashSet<NodeId> { new(0), new(2) },
+        };
+        Next(_three.With(Voter(2) with { IsVoter = false }), facts).Should().BeNull();
+        Evaluate(_three, new RemoveChange(new(1)), facts).Failure!.Detail.Should().Contain("lack databases that node 1 has");
+        Evaluate(_three, new RemoveChange(new(2)), facts).Failure.Should().BeNull();
+    }
+
+    [Fact]
     public void Read_replicas_never_vote()
     {
         PeerIdentity[] met = [Identity(1), Identity(2) with { IsReadReplica = true }];

@@ -25,7 +25,7 @@ public sealed class SnapshotInstallationTests : IDisposable
         CreateDatabase(DatabasePath, 3);
         _snapshot = new(Path.Combine(_folder.SnapshotPath, "incoming-1"), new(6), new(2)) { Membership = Membership.OfVoters([new(0)]) };
         Directory.CreateDirectory(_snapshot.Folder);
-        CreateDatabase(_snapshot.ClusterPath, 6);
+        CreateDatabase(_snapshot.Path, 6);
     }
 
     private string DatabasePath => _folder.DatabasePath(DatabaseName.Cluster);
@@ -41,7 +41,6 @@ public sealed class SnapshotInstallationTests : IDisposable
     {
         Restart().Should().BeFalse();
         Place().Should().Be((3L, 0L, 8L));
-        Directory.Exists(_snapshot.Folder).Should().BeTrue("it may still be of use");
     }
 
     [Theory]

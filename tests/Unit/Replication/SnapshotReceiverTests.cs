@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.Security.Cryptography;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Snapshots;
 using DistDb.Node.Transport;
@@ -10,8 +9,7 @@ namespace DistDb.Tests.Unit.Replication;
 /// <summary>Receiving a snapshot, with and without failures. The test is the sender.</summary>
 public sealed class SnapshotReceiverTests : IDisposable
 {
-    /// <summary>Ends in the middle of a chunk.</summary>
-    private const int FirstPartBytes = SnapshotSender.ChunkBytes + 1000;
+    private const int ChunkCount = 6;
 
     private static readonly NodeId _sender = new(2);
 
@@ -20,7 +18,7 @@ public sealed class SnapshotReceiverTests : IDisposable
     private readonly BlockingCollection<ReceivedSnapshot> _received = [];
     private readonly BlockingCollection<string> _problems = [];
     private readonly ManualTime _time = new();
-    private readonly byte[] _content = new byte[(5 * SnapshotSender.ChunkBytes) + 1000];
+    private readonly byte[] _content = new byte[((ChunkCount - 1) * SnapshotSender.ChunkBytes) + 1000];
     private long _partCount;
 
     public SnapshotReceiverTests() => new Random(5).NextBytes(_content);
@@ -51,56 +49,18 @@ public sealed class SnapshotReceiverTests : IDisposable
     }
 
     [Fact]
-    public void Snapshot_transfers_resume_after_a_restart()
+    public void Transfers_that_are_given_up_leave_no_files()
     {
+        _folder.CreateSubdirectory("incoming-of-an-earlier-process");
         using (var inbox = Open())
         {
+            inbox.Clear();
             inbox.OnOffer(_sender, Offer(1));
             inbox.OnChunk(_sender, Chunk(1, 0));
-            inbox.OnChunk(_sender, Chunk(1, SnapshotSender.ChunkBytes));
+            _folder.GetDirectories().Should().ContainSingle();
         }
 
-        _sent.Clear();
-        using var restarted = Open();
-        restarted.OnOffer(new(3), Offer(9));
-        _sent.OfType<SnapshotChunkRequest>().First().Should().Be(new SnapshotChunkRequest(9, 2 * SnapshotSender.ChunkBytes));
-        Answer(restarted, 9, from: new(3));
-        Content(Received()).Should().Equal(_content);
-    }
-
-    [Fact]
-    public void A_transfer_resumes_at_a_file_that_a_power_failure_has_shortened()
-    {
-        using (var inbox = Open())
-        {
-            inbox.OnOffer(_sender, Offer(1));
-            Answer(inbox, 1);
-            File.WriteAllBytes(Path.Combine(Received().Folder, "alpha.db"), _content[..100]);
-        }
-
-        using var restarted = Open();
-        restarted.OnOffer(_sender, Offer(2));
-        Answer(restarted, 2);
-
-        Content(Received()).Should().Equal(_content);
-    }
-
-    [Fact]
-    public void Completely_received_snapshots_are_not_fetched_again_after_a_restart()
-    {
-        using (var inbox = Open())
-        {
-            inbox.OnOffer(_sender, Offer(1));
-            Answer(inbox, 1);
-            Received();
-        }
-
-        _sent.Clear();
-        using var restarted = Open();
-        restarted.OnOffer(_sender, Offer(2));
-
-        Content(Received()).Should().Equal(_content);
-        _sent.Should().BeEmpty();
+        _folder.GetDirectories().Should().BeEmpty();
     }
 
     [Fact]
@@ -108,11 +68,13 @@ public sealed class SnapshotReceiverTests : IDisposable
     {
         using var inbox = Open();
         inbox.OnOffer(_sender, Offer(1));
-        inbox.OnChunk(_sender, Chunk(1, SnapshotSender.ChunkBytes));
+        inbox.OnChunk(_sender, Chunk(1, 1));
+        inbox.OnChunk(_sender, Chunk(1, 0) with { Offset = _content.Length });
+        inbox.OnChunk(_sender, Chunk(1, ChunkCount - 1));
         inbox.OnChunk(new(3), Chunk(1, 0));
         inbox.OnChunk(_sender, Chunk(7, 0));
         inbox.OnOffer(new(3), Offer(8));
-        inbox.Progress.Should().Be((0L, (long)_content.Length));
+        inbox.Progress.Should().Be(("main", 0L, (long)_content.Length));
         Answer(inbox, 1);
         inbox.OnChunk(_sender, Chunk(1, 0));
         Content(Received()).Should().Equal(_content);
@@ -126,9 +88,9 @@ public sealed class SnapshotReceiverTests : IDisposable
         inbox.OnChunk(_sender, new(1, 0, new byte[SnapshotSender.ChunkBytes]));
         Answer(inbox, 1);
         Problem().Should().Contain("damaged");
-        _folder.GetFiles().Should().BeEmpty();
 
-        Until(() => Wants(inbox), "the inbox is free again");
+        Until(() => WantsLater(inbox), "the inbox is free again");
+        _folder.GetDirectories().Should().BeEmpty();
         _sent.Clear();
         inbox.OnOffer(_sender, Offer(1));
         Answer(inbox, 1);
@@ -141,7 +103,7 @@ public sealed class SnapshotReceiverTests : IDisposable
         using var inbox = Open();
         inbox.OnOffer(_sender, Offer(1));
         inbox.OnChunk(_sender, Chunk(1, 0));
-        inbox.OnChunk(_sender, new(1, SnapshotSender.ChunkBytes, default));
+        inbox.OnChunk(_sender, new(1, 1, default));
         inbox.Progress.Should().BeNull();
         Wants(inbox).Should().BeTrue();
     }
@@ -168,22 +130,6 @@ public sealed class SnapshotReceiverTests : IDisposable
         Content(Received()).Should().Equal(_content);
     }
 
-    [Fact]
-    public void A_different_snapshot_replaces_an_incomplete_one()
-    {
-        using (var inbox = Open())
-        {
-            inbox.OnOffer(_sender, Offer(1) with { Sha256 = new byte[32] });
-            inbox.OnChunk(_sender, Chunk(1, 0));
-        }
-
-        using var restarted = Open();
-        restarted.OnOffer(_sender, Offer(2));
-        _folder.GetDirectories().Should().ContainSingle();
-        Answer(restarted, 2);
-        Content(Received()).Should().Equal(_content);
-    }
-
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
@@ -197,9 +143,9 @@ public sealed class SnapshotReceiverTests : IDisposable
         {
             while (_sent.TryDequeue(out var message))
             {
-                if (count++ % 3 != 0)
+                if (count++ % 3 != 0 && message is SnapshotChunkRequest { Number: < ChunkCount and var number })
                 {
-                    inbox.OnChunk(_sender, Chunk(1, ((SnapshotChunkRequest)message).Offset));
+                    inbox.OnChunk(_sender, Chunk(1, number));
                 }
             }
 
@@ -212,19 +158,7 @@ public sealed class SnapshotReceiverTests : IDisposable
     }
 
     [Fact]
-    public void Snapshot_chunks_with_a_wrong_length_are_ignored()
-    {
-        using var inbox = Open();
-        inbox.OnOffer(_sender, Offer(1));
-        inbox.OnChunk(_sender, new(1, 0, _content.AsMemory(0, 100)));
-        inbox.OnChunk(_sender, new(1, 5, _content.AsMemory(5, SnapshotSender.ChunkBytes)));
-        inbox.Progress.Should().Be((0L, (long)_content.Length));
-        Answer(inbox, 1);
-        Content(Received()).Should().Equal(_content);
-    }
-
-    [Fact]
-    public void Snapshot_transfers_continue_with_another_sender_after_a_timeout()
+    public void Snapshot_transfers_begin_again_with_another_sender_after_a_timeout()
     {
         using var inbox = Open();
         inbox.OnOffer(_sender, Offer(1));
@@ -234,7 +168,7 @@ public sealed class SnapshotReceiverTests : IDisposable
         _time.Advance(TimeSpan.FromSeconds(2));
         Wants(inbox).Should().BeTrue();
         inbox.OnOffer(new(3), Offer(4));
-        _sent.OfType<SnapshotChunkRequest>().First().Should().Be(new SnapshotChunkRequest(4, SnapshotSender.ChunkBytes));
+        _sent.OfType<SnapshotChunkRequest>().First().Should().Be(new SnapshotChunkRequest(4, 0));
     }
 
     [Fact]
@@ -258,7 +192,7 @@ public sealed class SnapshotReceiverTests : IDisposable
                 _time.Advance(TimeSpan.FromSeconds(1));
                 _partCount++;
                 inbox.Sweep();
-                inbox.Want(_sender, new(new(10)));
+                inbox.Want(_sender, new(new(10), "main"));
             }
 
             _sent.Should().BeEmpty();
@@ -266,14 +200,25 @@ public sealed class SnapshotReceiverTests : IDisposable
     }
 
     [Fact]
-    public void A_chunk_may_span_many_databases()
+    public void The_cluster_file_comes_before_a_database()
     {
-        const int PartBytes = 1000;
         using var inbox = Open();
-        SnapshotPart[] parts = [.. _content.Chunk(PartBytes).Select((bytes, number) => new SnapshotPart($"d{number:D5}", bytes.Length))];
-        inbox.OnOffer(_sender, Offer(1) with { Parts = parts });
-        inbox.OnChunk(_sender, Chunk(1, 0));
-        inbox.Progress.Should().Be(((long)SnapshotSender.ChunkBytes, (long)_content.Length));
+        inbox.OnOffer(_sender, Offer(1));
+        _sent.Clear();
+
+        inbox.Want(_sender, new(new(10)));
+
+        _sent.Should().Equal(new SnapshotRequest(new(10)));
+        inbox.Progress.Should().BeNull();
+    }
+
+    [Fact]
+    public void An_offer_cannot_name_a_file_in_another_folder()
+    {
+        using var inbox = Open();
+        inbox.OnOffer(_sender, Offer(1) with { Database = "../main" });
+        Problem().Should().Contain("invalid database name");
+        inbox.Progress.Should().BeNull();
     }
 
     [Fact]
@@ -286,53 +231,51 @@ public sealed class SnapshotReceiverTests : IDisposable
         Wants(inbox).Should().BeTrue();
     }
 
-    [Fact]
-    public void No_snapshot_is_requested_during_an_installation()
-    {
-        using var inbox = Open();
-        inbox.OnOffer(_sender, Offer(1));
-        Answer(inbox, 1);
-        Received();
-        Wants(inbox).Should().BeFalse();
-        inbox.OnOffer(_sender, Offer(2));
-        inbox.Progress.Should().BeNull();
-        inbox.Finished();
-        Wants(inbox).Should().BeTrue();
-    }
-
     private SnapshotReceiver Open() =>
         new(_folder.FullName, (_, message) => _sent.Enqueue(message), _ => _partCount, _ => true, _received.Add, _problems.Add, new(_time));
 
-    private SnapshotOffer Offer(ulong id) =>
-        new(
-            id,
-            new(20),
-            new(3),
-            new(3),
-            [new("alpha", FirstPartBytes), new("empty", 0), new("main", _content.Length - FirstPartBytes)],
-            SHA256.HashData(_content)
-        );
+    private SnapshotOffer Offer(ulong id) => new(id, "main", new(20), new(3), new(3), _content.Length);
 
-    private static byte[] Content(ReceivedSnapshot snapshot) =>
-        [.. Directory.GetFiles(snapshot.Folder).Order().SelectMany(File.ReadAllBytes)];
+    private static byte[] Content(ReceivedSnapshot snapshot) => File.ReadAllBytes(snapshot.Path);
 
-    private SnapshotChunk Chunk(ulong id, long offset) =>
-        new(id, offset, _content.AsMemory((int)offset, (int)Math.Min(SnapshotSender.ChunkBytes, _content.Length - offset)));
+    /// <summary>The beginning of the file comes last, as from SQLite.</summary>
+    private SnapshotChunk Chunk(ulong id, long number)
+    {
+        var chunks = _content
+            .Chunk(SnapshotSender.ChunkBytes)
+            .Select(
+                (bytes, i) => new SnapshotChunk(id, (i + ChunkCount - 1) % ChunkCount, bytes) { Offset = i * SnapshotSender.ChunkBytes }
+            )
+            .OrderBy(chunk => chunk.Number)
+            .ToList();
+        using var hash = new SnapshotHash();
+        chunks.ForEach(hash.Add);
+        return chunks[(int)number] with { Sha256 = number == ChunkCount - 1 ? hash.ToArray() : default };
+    }
 
     /// <summary>Sends the requested chunks until there are no more requests.</summary>
-    private void Answer(SnapshotReceiver inbox, ulong id, NodeId? from = null)
+    private void Answer(SnapshotReceiver inbox, ulong id)
     {
         while (_sent.TryDequeue(out var message))
         {
-            inbox.OnChunk(from ?? _sender, Chunk(id, ((SnapshotChunkRequest)message).Offset));
+            if (message is SnapshotChunkRequest { Number: < ChunkCount and var number })
+            {
+                inbox.OnChunk(_sender, Chunk(id, number));
+            }
         }
     }
 
     private bool Wants(SnapshotReceiver inbox)
     {
         _sent.Clear();
-        inbox.Want(_sender, new(new(10)));
+        inbox.Want(_sender, new(new(10), "main"));
         return !_sent.IsEmpty;
+    }
+
+    private bool WantsLater(SnapshotReceiver inbox)
+    {
+        _time.Advance(TimeSpan.FromSeconds(1));
+        return Wants(inbox);
     }
 
     private ReceivedSnapshot Received()

@@ -1,14 +1,12 @@
 using System.Collections.Concurrent;
-using System.Security.Cryptography;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Comparison;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Platform;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication;
 using DistDb.Node.Replication.Snapshots;
 using DistDb.Node.Transport;
+using DistDb.Tests.Support;
 using DistDb.Tests.Support.Sql;
 
 namespace DistDb.Tests.Unit.Replication;
@@ -16,204 +14,177 @@ namespace DistDb.Tests.Unit.Replication;
 /// <summary>Sending snapshots to peers. The test is the peer.</summary>
 public sealed class SnapshotSenderTests : IDisposable
 {
-    private const long KeptLogBytes = 1000;
-
     private static readonly NodeId _peer = new(2);
 
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("distdb-outbox-");
-    private readonly DirectoryInfo _snapshots;
     private readonly ConcurrentQueue<PeerMessage> _sent = new();
     private readonly ConcurrentQueue<string> _problems = new();
-    private readonly ReplicaPosition _position = new(NodeRuntime.Machine);
+    private readonly ManualTime _time = new();
     private readonly DatabaseSet _databases;
-    private readonly SnapshotSender _outbox;
+    private readonly SnapshotSender _sender;
+    private long _index;
     private LogIndex _logBase;
+    private ulong? _origin = 9;
 
     public SnapshotSenderTests()
     {
         SqliteLibrary.Initialize();
-        _snapshots = _folder.CreateSubdirectory("snapshots");
         _databases = new(Path.Combine(_folder.FullName, "databases"), new());
         _databases.Open(baseIndex: 0);
-        WriteUpTo(5);
-        _outbox = new(
-            _snapshots.FullName,
+        Write("CREATE TABLE t(a)");
+        Write("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 900) INSERT INTO t SELECT randomblob(3000) FROM n");
+        _sender = new(
             _databases,
-            _position,
-            name => Task.FromResult<ContentSnapshot?>(_databases.PinNow(name is null ? null : [name])),
-            originOf: _ => 0,
+            (name, _) => Task.FromResult<ContentSnapshot?>(_databases.PinNow([name])),
+            _ => _origin,
             (_, reason) => _problems.Enqueue(reason),
             index => index >= _logBase ? new(2) : throw new ArgumentOutOfRangeException(nameof(index)),
             () => new(7),
             (_, message) => _sent.Enqueue(message),
             _problems.Enqueue,
-            KeptLogBytes,
-            NodeRuntime.Machine
+            new(_time)
         );
     }
 
     public void Dispose()
     {
-        _outbox.Dispose();
+        _sender.Dispose();
         _databases.Dispose();
         _folder.Delete(recursive: true);
     }
 
     [Fact]
-    public async Task Snapshots_can_be_offered_and_fetched()
+    public async Task The_chunks_are_the_file_as_of_the_offer_and_take_no_room()
     {
-        var offer = await OfferAsync(3);
-
-        (offer.Index, offer.Term, offer.CreatedIn).Should().Be((new LogIndex(5), new Term(2), new Term(7)));
-        var content = await FetchAsync(offer);
-        content.Should().HaveCount((int)offer.ByteCount);
-        SHA256.HashData(content).Should().Equal(offer.Sha256.ToArray());
-        offer.Parts.Select(p => p.Name).Should().Equal(_databases.Files);
-        var rest = content;
-        foreach (var part in offer.Parts)
+        var expected = Path.Combine(_folder.FullName, "expected.db");
+        using (var content = _databases.PinNow(["main"]))
         {
-            var copy = Path.Combine(_folder.FullName, part.Name + ".db");
-            await File.WriteAllBytesAsync(copy, rest[..(int)part.ByteCount]);
-            rest = rest[(int)part.ByteCount..];
-            DatabaseFile
-                .ReadPosition(copy)
-                .Index.Should()
-                .Be(
-                    part.Name switch
-                    {
-                        DatabaseName.Cluster => 5,
-                        "other" => 2,
-                        _ => 0,
-                    }
-                );
+            content.CopyTo(_ => expected);
         }
 
-        rest.Should().BeEmpty();
+        var files = _folder.GetFiles("*", SearchOption.AllDirectories).Length;
+        var offer = await OfferAsync(minIndex: 2);
+        (offer.Index, offer.Term, offer.CreatedIn, offer.Origin).Should().Be((new LogIndex(2), new Term(2), new Term(7), 9UL));
+        var file = new byte[offer.ByteCount];
+        using var hash = new SnapshotHash();
+        SnapshotChunk chunk;
+        var number = 0;
+        do
+        {
+            chunk = (await FetchAsync(offer, number++))!;
+            chunk.Bytes.Length.Should().BeInRange(1, SnapshotSender.ChunkBytes + 4096);
+            chunk.Bytes.CopyTo(file.AsMemory((int)chunk.Offset));
+            hash.Add(chunk);
+            Write("UPDATE t SET a = randomblob(3000) WHERE rowid % 7 = 0");
+            _databases.Sync("main", hasLane: true);
+            _folder.GetFiles("*", SearchOption.AllDirectories).Should().HaveCount(files);
+        } while (!chunk.IsLast);
+
+        number.Should().BeGreaterThan(10);
+        chunk.Sha256.ToArray().Should().Equal(hash.ToArray());
+        (await File.ReadAllBytesAsync(expected)).SequenceEqual(file).Should().BeTrue();
+        (await FetchAsync(offer, number)).Should().BeNull("there is no such chunk");
+        (await FetchAsync(offer, number - 1)).Should().Be(chunk, "it may have been lost");
     }
 
-    [Fact]
-    public async Task Snapshots_are_reused_while_they_are_recent_enough()
+    [Theory]
+    [InlineData(512)]
+    [InlineData(65536)]
+    public void Files_with_other_page_sizes_are_read_completely(int pageBytes)
     {
-        Kept().Should().BeNull();
-        var first = await OfferAsync(3);
-        WriteUpTo(9);
-        (await OfferAsync(5)).Id.Should().Be(first.Id);
-        Kept().Should().Be(new LogIndex(5));
+        var (path, copy) = (Path.Combine(_folder.FullName, "odd.db"), Path.Combine(_folder.FullName, "copy.db"));
+        using (var connection = PlainSqlite.Open(path))
+        {
+            PlainSqlite.Run(connection, $"PRAGMA page_size = {pageBytes}; PRAGMA auto_vacuum = INCREMENTAL; PRAGMA journal_mode = WAL");
+            PlainSqlite.Run(connection, "CREATE TABLE _distdb_state AS SELECT 1 AS applied_index, randomblob(1000000) AS filler");
+        }
 
-        var second = await OfferAsync(6);
+        using var snapshot = DatabaseSnapshot.Open("odd", path, index: 1);
+        snapshot.CopyTo(copy);
+        var file = new byte[snapshot.BeginPages(pieceBytes: 10_000)];
+        for (var isLast = false; !isLast; )
+        {
+            (var piece, isLast) = snapshot.ReadPages();
+            piece.Bytes.CopyTo(file.AsMemory((int)piece.Offset));
+        }
 
-        second.Index.Should().Be(new LogIndex(9));
-        Kept().Should().Be(new LogIndex(9));
-        _outbox.Sweep();
-        _snapshots.GetDirectories().Should().ContainSingle("the older one is gone");
-        (await FetchPieceAsync(first.Id, 0)).Should().BeEmpty("its receiver must ask for the newer one");
-        (await FetchPieceAsync(second.Id, second.ByteCount)).Should().BeEmpty();
-        (await FetchPieceAsync(second.Id, -1)).Should().BeEmpty();
+        file.AsSpan().SequenceEqual(File.ReadAllBytes(copy)).Should().BeTrue();
     }
 
     [Fact]
-    public async Task Snapshots_are_deleted_when_the_retained_log_exceeds_their_size()
+    public async Task Chunks_may_be_requested_in_any_order_within_the_window()
     {
-        var offer = await OfferAsync(3);
-        offer.ByteCount.Should().BeGreaterThan(KeptLogBytes);
-        _outbox.KeepLogAfter(offer.ByteCount).Should().Be(new LogIndex(5));
-        _outbox.KeepLogAfter(offer.ByteCount + 1).Should().BeNull();
-        _outbox.Sweep();
-        _snapshots.GetDirectories().Should().BeEmpty();
-        (await FetchPieceAsync(offer.Id, 0)).Should().BeEmpty("its receiver must ask for a newer one");
-        WriteUpTo(7);
-        (await OfferAsync(3)).Index.Should().Be(new LogIndex(7));
+        var offer = await OfferAsync(minIndex: 2);
+
+        (await FetchAsync(offer, SnapshotSender.ChunksUnderWay)).Should().BeNull();
+        (await FetchAsync(offer, -1)).Should().BeNull();
+        foreach (var number in (int[])[3, 0, 2, 0, 1, 4])
+        {
+            (await FetchAsync(offer, number))!.Number.Should().Be(number);
+        }
+
+        (await FetchAsync(offer, 0)).Should().BeNull("a late repetition must not end the transfer");
     }
 
     [Fact]
-    public async Task Snapshots_of_one_database_exist_next_to_that_of_all_and_keep_no_log()
+    public async Task An_offer_is_repeated_while_it_is_recent_enough_and_unused()
     {
-        var one = await OfferAsync(3, "other");
-        (one.Database, one.Parts.Single().Name, Kept()).Should().Be(("other", "other", null));
+        var first = await OfferAsync(minIndex: 1);
+        Write("DELETE FROM t WHERE rowid = 1");
+        (await OfferAsync(minIndex: 2)).Id.Should().Be(first.Id);
 
-        var all = await OfferAsync(3);
+        var second = await OfferAsync(minIndex: 3);
 
-        SHA256.HashData(await FetchAsync(one)).Should().Equal(one.Sha256.ToArray());
-        SHA256.HashData(await FetchAsync(all)).Should().Equal(all.Sha256.ToArray());
+        second.Index.Should().Be(new LogIndex(3));
+        (await FetchAsync(first, 0))!.Bytes.IsEmpty.Should().BeTrue("its receiver must ask for the newer one");
+        (await FetchAsync(second, 0))!.Bytes.IsEmpty.Should().BeFalse();
+        (await OfferAsync(minIndex: 3)).Id.Should().NotBe(second.Id, "the peer has restarted, and needs the first chunk again");
     }
 
     [Fact]
-    public async Task Failed_snapshots_are_reported_and_leave_no_files()
+    public async Task A_snapshot_ends_if_it_is_unused_or_its_file_is_bad()
+    {
+        var unused = await OfferAsync(minIndex: 1);
+        _time.Advance(TimeSpan.FromMinutes(2));
+        _sender.Sweep();
+        (await FetchAsync(unused, 0))!.Bytes.IsEmpty.Should().BeTrue();
+
+        var bad = await OfferAsync(minIndex: 1);
+        _origin = null;
+        _sender.Discard("main");
+        (await FetchAsync(bad, 0))!.Bytes.IsEmpty.Should().BeTrue();
+        await _sender.OfferAsync(_peer, new(new(1), "main"));
+        _sent.Should().BeEmpty();
+    }
+
+    [Fact]
+    public async Task Failures_are_reported_and_do_not_last()
     {
         _logBase = new(6);
-
-        await _outbox.OfferAsync(_peer, new(new(3)));
-
+        await _sender.OfferAsync(_peer, new(new(1), "main"));
         _sent.Should().BeEmpty();
         _problems.Should().ContainSingle();
-        _snapshots.GetDirectories().Should().BeEmpty();
-        Kept().Should().BeNull();
+
         _logBase = LogIndex.Zero;
-        (await OfferAsync(3)).Index.Should().Be(new LogIndex(5));
+        var offer = await OfferAsync(minIndex: 1);
+        (await FetchAsync(offer, 0))!.Bytes.IsEmpty.Should().BeFalse();
+        _databases.Dispose();
+        (await FetchAsync(offer, 1))!.Bytes.IsEmpty.Should().BeTrue();
     }
 
-    [Fact]
-    public async Task Snapshot_transfers_recover_after_a_folder_becomes_writable()
+    private void Write(string sql) =>
+        _databases.Lead(new(++_index, 0, 0), [new WriteCommand { Statements = [TestDatabase.Sql(sql)] }]).Batch.Should().NotBeNull();
+
+    private async Task<SnapshotOffer> OfferAsync(long minIndex)
     {
-        _snapshots.Delete();
-        await File.WriteAllTextAsync(_snapshots.FullName, "in the way");
-        await _outbox.OfferAsync(_peer, new(new(3)));
-        _problems.Should().ContainSingle();
-        File.Delete(_snapshots.FullName);
-        _snapshots.Create();
-        (await OfferAsync(3)).Index.Should().Be(new LogIndex(5));
-    }
-
-    [Fact]
-    public async Task Outgoing_snapshots_of_an_earlier_process_are_deleted()
-    {
-        await OfferAsync(3);
-        _snapshots.CreateSubdirectory("incoming-1");
-        _outbox.Clear();
-        _snapshots.GetDirectories().Select(f => f.Name).Should().Equal("incoming-1");
-    }
-
-    private LogIndex? Kept() => _outbox.KeepLogAfter(logBytes: 0);
-
-    private void WriteUpTo(long index)
-    {
-        for (var next = _position.Applied.Value + 1; next <= index; next++)
-        {
-            if (next == 2)
-            {
-                _databases.Lead(new(next, 0, 0), [new() { Operation = new CreateDatabaseOperation("other", IfNotExists: false) }]);
-            }
-            else
-            {
-                _databases.Bootstrap(next, new(Guid.NewGuid(), SqliteLibrary.Bundled.Fingerprint));
-            }
-
-            _position.Dispatch(new(next));
-        }
-    }
-
-    private async Task<SnapshotOffer> OfferAsync(long minIndex, string? database = null)
-    {
-        await _outbox.OfferAsync(_peer, new(new(minIndex), database));
+        await _sender.OfferAsync(_peer, new(new(minIndex), "main"));
         _sent.TryDequeue(out var message).Should().BeTrue(string.Join('\n', _problems));
         return message.Should().BeOfType<SnapshotOffer>().Subject;
     }
 
-    private async Task<byte[]> FetchPieceAsync(ulong id, long offset)
+    private async Task<SnapshotChunk?> FetchAsync(SnapshotOffer offer, long number)
     {
-        await _outbox.SendChunkAsync(_peer, new(id, offset));
-        _sent.TryDequeue(out var message).Should().BeTrue();
-        return message.Should().BeOfType<SnapshotChunk>().Which.Bytes.ToArray();
-    }
-
-    private async Task<byte[]> FetchAsync(SnapshotOffer offer)
-    {
-        var content = new List<byte>();
-        while (content.Count < offer.ByteCount)
-        {
-            content.AddRange(await FetchPieceAsync(offer.Id, content.Count));
-        }
-
-        return [.. content];
+        await _sender.SendChunkAsync(_peer, new(offer.Id, number));
+        return _sent.TryDequeue(out var message) ? (SnapshotChunk)message : null;
     }
 }

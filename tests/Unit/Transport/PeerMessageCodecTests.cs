@@ -89,13 +89,12 @@ public sealed class PeerMessageCodecTests
                 a.Results.Should().BeEquivalentTo(e.Results, options => options.WithStrictOrdering().ComparingByValue<SqlValue>());
                 break;
             case (SnapshotOffer a, SnapshotOffer e):
-                (a with { Sha256 = default, Parts = [], Omitted = e.Omitted }).Should().Be(e with { Sha256 = default, Parts = [] });
-                a.Omitted.Should().Equal(e.Omitted);
-                a.Parts.Should().Equal(e.Parts);
-                a.Sha256.ToArray().Should().Equal(e.Sha256.ToArray());
+                (a with { Positions = e.Positions }).Should().Be(e);
+                a.Positions.Should().Equal(e.Positions);
                 break;
             case (SnapshotChunk a, SnapshotChunk e):
-                (a with { Bytes = default }).Should().Be(e with { Bytes = default });
+                (a with { Bytes = e.Bytes, Sha256 = e.Sha256 }).Should().Be(e);
+                a.Sha256.ToArray().Should().Equal(e.Sha256.ToArray());
                 a.Bytes.ToArray().Should().Equal(e.Bytes.ToArray());
                 break;
             case (ComparisonReply a, ComparisonReply e):
@@ -195,24 +194,18 @@ public sealed class PeerMessageCodecTests
             ),
             12 => new WriteDuplicate(Id(), term, Index(), random.Results()),
             13 => new RaftPeerMessage(new InstallSnapshot(_from, _to, term, Index(), new(random.Long()), random.Long())),
-            14 => new SnapshotRequest(Index(), Bool() ? random.Text() : null) { After = Index() },
-            15 => new SnapshotOffer(
-                (ulong)random.Long(),
-                Index(),
-                term,
-                Term(),
-                [
-                    .. Enumerable
-                        .Range(0, random.Next(4))
-                        .Select(_ => new SnapshotPart(random.Text(), random.Next(1000), (ulong)random.Long(), random.Long())),
-                ],
-                random.Bytes(32)
-            )
+            14 => new SnapshotRequest(Index(), random.Text()),
+            15 => new SnapshotOffer((ulong)random.Long(), random.Text(), Index(), term, Term(), 1 + random.Next(1000))
             {
-                Omitted = new Dictionary<string, long> { [random.Text()] = Index().Value },
+                Origin = (ulong)random.Long(),
+                Positions = new Dictionary<string, long> { [random.Text()] = Index().Value },
             },
             16 => new SnapshotChunkRequest((ulong)random.Long(), random.Long()),
-            17 => new SnapshotChunk((ulong)random.Long(), random.Long(), random.Bytes(random.Next(40))),
+            17 => new SnapshotChunk((ulong)random.Long(), random.Long(), random.Bytes(random.Next(40)))
+            {
+                Offset = random.Long(),
+                Sha256 = random.Bytes(32),
+            },
             18 => random.Next(3) switch
             {
                 0 => new ComparisonRequest(Index(), Bool() ? random.Text() : null),
@@ -263,6 +256,7 @@ public sealed class PeerMessageCodecTests
             )
             {
                 Doubted = [random.Text()],
+                Holdings = new(Index(), Index(), random.Next(1000), Bool()),
             },
         };
 

@@ -9,7 +9,7 @@ export function healthOf({ reachable, status }: Pick<Member, 'reachable' | 'stat
   }
 
   if (status?.repair) {
-    return { health: 'warn', text: 'repairing' }
+    return { health: 'warn', text: status.repair.catching_up ? `catching up (${status.repair.database_count} to go)` : 'repairing' }
   }
 
   if (status?.snapshot) {
@@ -43,7 +43,7 @@ const problemTitles: Record<string, string> = {
   writes: 'Writes are blocked',
   lag: 'A node is behind',
   versions: 'Versions differ',
-  data: 'Replicas differ',
+  data: 'Replicas differ or are incomplete',
   clocks: 'Clocks differ',
   'disk space': 'Disk space is low',
   'write-ahead logs': 'A write-ahead log is large',

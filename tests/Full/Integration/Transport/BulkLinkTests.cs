@@ -128,7 +128,7 @@ public sealed class BulkLinkTests : IAsyncDisposable
 
     private static SnapshotChunk Chunk(long offset, int bytes = 100_000) => new(1, offset, new byte[bytes]);
 
-    private static IEnumerable<long> Offsets(TransportNode node) => node.Others.Cast<SnapshotChunk>().Select(chunk => chunk.Offset);
+    private static IEnumerable<long> Offsets(TransportNode node) => node.Others.Cast<SnapshotChunk>().Select(chunk => chunk.Number);
 
     private static Task RepeatAsync(TransportNode from, TransportNode to, long offset, Func<bool> until) =>
         Wait.UntilAsync($"repeating chunk {offset} has had its effect", () =>

@@ -1,0 +1,103 @@
+using System.Text;
+using DistDb.Node.Database.Native;
+
+namespace DistDb.Node.Database.Comparison;
+
+/// <summary>
+/// Reads the file that a connection's open transaction sees, piece by piece and without a copy on the disk. Written at their offsets, the
+/// pieces are a database with the same pages. The first page comes last, unless there is only one piece. Not thread safe.
+/// </summary>
+internal sealed unsafe class PageReader : IDisposable
+{
+    private readonly Connection _source;
+    private readonly PageSink _sink = new();
+    private readonly Queue<FilePiece> _pieces = [];
+    private readonly int _pagesAtOnce;
+    private nint _target;
+    private nint _backup;
+    private bool _isDone;
+
+    /// <param name="source">The connection. It must stay open, in the same transaction, until this is disposed.</param>
+    /// <param name="pieceBytes">The size of a piece, or less. The pieces of a database with larger pages have one page.</param>
+    /// <exception cref="StorageFailedException">The file cannot be read.</exception>
+    public PageReader(Connection source, int pieceBytes)
+    {
+        _source = source;
+        var pageBytes = Ask("PRAGMA page_size");
+        (ByteCount, _pagesAtOnce) = (pageBytes * Ask("PRAGMA page_count"), (int)Math.Max(1, pieceBytes / pageBytes));
+    }
+
+    /// <summary>The size of the file, in bytes.</summary>
+    public long ByteCount { get; }
+
+    /// <summary>Whether all pieces were read.</summary>
+    public bool IsComplete => _isDone && _pieces.Count == 0;
+
+    private Sqlite3 Sqlite => _source.Sqlite;
+
+    /// <summary>The next piece. It must not be <see cref="IsComplete"/>.</summary>
+    /// <exception cref="StorageFailedException">The file cannot be read.</exception>
+    public FilePiece Read()
+    {
+        if (_backup == 0)
+        {
+            Begin();
+        }
+
+        while (_pieces.Count == 0)
+        {
+            var code = Sqlite.sqlite3_backup_step(_backup, _pagesAtOnce);
+            _isDone = code == Sqlite3.Done;
+            Check(
+                _isDone ? Sqlite3.Ok
+                : code == Sqlite3.Ok ? Sqlite.sqlite3_db_cacheflush(_target)
+                : code
+            );
+            Array.ForEach(_sink.Take(), _pieces.Enqueue);
+        }
+
+        return _pieces.Dequeue();
+    }
+
+    public void Dispose()
+    {
+        _ = Sqlite.sqlite3_backup_finish(_backup);
+        _ = Sqlite.sqlite3_close_v2(_target);
+        (_backup, _target) = (0, 0);
+    }
+
+    private long Ask(string pragma)
+    {
+        using var statement = _source.CreateInternal(pragma);
+        _ = statement.Step();
+        return statement.Integer(0);
+    }
+
+    private void Begin()
+    {
+        Check(_sink.Open(Sqlite, out _target));
+        var sql = Encoding.UTF8.GetBytes("PRAGMA journal_mode = OFF");
+        fixed (
+            byte* text = sql,
+                main = "main\0"u8
+        )
+        {
+            Check(Sqlite.Prepare(_target, text, sql.Length, 0, out var statement, out _));
+            _ = Sqlite.Step(statement);
+            Check(Sqlite.sqlite3_finalize(statement));
+            _backup = Sqlite.sqlite3_backup_init(_target, main, _source.Handle, main);
+            Check(_backup == 0 ? Sqlite.sqlite3_extended_errcode(_target) : Sqlite3.Ok);
+        }
+    }
+
+    private void Check(int code)
+    {
+        if (code != Sqlite3.Ok)
+        {
+            throw new StorageFailedException($"The pages of {_source.Path} could not be read (SQLite's code {code}).", code)
+            {
+                Path = _source.Path,
+            };
+        }
+    }
+}

@@ -1,0 +1,383 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Recovery;
+using DistDb.Node.Replication;
+using DistDb.Node.Replication.Reads;
+using DistDb.Node.Replication.Writes;
+using DistDb.Node.Transport;
+using DistDb.Tests.Simulator;
+using DistDb.Tests.Support;
+using static DistDb.Tests.Scenarios.TenantCluster;
+
+namespace DistDb.Tests.Scenarios;
+
+/// <summary>A node that has missed the log copies the databases that have changed, one by one (ADR 44).</summary>
+public sealed class CatchUpTests
+{
+    [Scenario]
+    public async Task A_follower_that_has_missed_the_log_gets_only_the_databases_that_have_changed()
+    {
+        await using var cluster = await StartAsync();
+        await cluster.StopAsync(2);
+        await OutrunAsync(cluster);
+        await ChangeAsync(cluster, new DropDatabaseOperation("c", IfExists: false));
+
+        await cluster.StartAsync(2);
+
+        await RequireHealedAsync(cluster, "a", 50);
+        await RequireHealedAsync(cluster, "b", 0);
+        Copied(cluster).Should().BeEquivalentTo(DatabaseName.Cluster, "a", "history_query");
+        Directory.GetDirectories(cluster.FolderOf(2).DatabasesPath).Should().BeEmpty("the outdated files are deleted");
+        File.Exists(cluster.FolderOf(2).DatabasePath("c")).Should().BeFalse();
+    }
+
+    [ScenarioTheory]
+    [InlineData("a")]
+    [InlineData("b")]
+    public async Task A_leader_that_lacks_a_database_lets_a_follower_catch_up_with_the_others(string lost)
+    {
+        await using var cluster = await StartAsync();
+        await cluster.StopAsync(2);
+        await OutrunAsync(cluster);
+        await Task.WhenAll(cluster.StopAsync(0), cluster.StopAsync(1));
+        cluster.DeleteDatabase(0, lost);
+        await Task.WhenAll(cluster.StartAsync(0), cluster.StartAsync(2));
+        await cluster.ElectAsync(0);
+
+        await WriteAsync(cluster, 0, "c");
+
+        // Node 2 must keep its file of the idle database, which may be the last one.
+        await (lost == "a" ? cluster.StartAsync(1) : Task.CompletedTask);
+        await RequireHealedAsync(cluster, lost, lost == "a" ? 50 : 0);
+    }
+
+    [Scenario]
+    public async Task A_leader_that_lacks_a_new_database_does_not_take_an_earlier_one_of_that_name_for_it()
+    {
+        await using var cluster = await StartAsync();
+        await WriteAsync(cluster, 0, "b", count: 7);
+        await cluster.SettleAsync();
+        await cluster.StopAsync(2);
+        await OutrunAsync(cluster);
+        await ChangeAsync(cluster, new DropDatabaseOperation("b", IfExists: false));
+        await ChangeAsync(cluster, new CreateDatabaseOperation("b", IfNotExists: false));
+        await cluster.SettleAsync();
+        await Task.WhenAll(cluster.StopAsync(0), cluster.StopAsync(1));
+        cluster.DeleteDatabase(0, "b");
+        await Task.WhenAll(cluster.StartAsync(0), cluster.StartAsync(2));
+        await cluster.ElectAsync(0);
+        await WriteAsync(cluster, 0, "c");
+        await Task.Delay(TimeSpan.FromSeconds(3), cluster.Time);
+
+        (await QueryAsync(cluster, 2, "b")).Should().BeOfType<QueryResult.NotDone>().Which.Failure.Code.Should().Be(FailureCode.Repairing);
+    }
+
+    [Scenario]
+    public async Task A_file_that_the_leader_cannot_open_does_not_prevent_a_snapshot_of_the_others()
+    {
+        await using var cluster = await StartAsync();
+        await cluster.StopAsync(2);
+        await WriteAsync(cluster, 0, "b");
+        await OutrunAsync(cluster);
+        await Task.WhenAll(cluster.StopAsync(0), cluster.StopAsync(1));
+        File.WriteAllBytes(cluster.FolderOf(0).DatabasePath("b"), new byte[10_000]);
+        await Task.WhenAll(cluster.StartAsync(0), cluster.StartAsync(2));
+        await cluster.ElectAsync(0);
+
+        await WriteAsync(cluster, 0, "c");
+
+        await cluster.StartAsync(1);
+        await RequireHealedAsync(cluster, "b", 1);
+    }
+
+    [Scenario]
+    public async Task A_follower_does_not_wait_for_a_sender_that_has_died()
+    {
+        await using var cluster = await StartAsync();
+        await cluster.StopAsync(2);
+        await OutrunAsync(cluster);
+        var chunks = cluster.Network.Drop(letter => letter is { From: 0, Message: SnapshotChunk });
+        await cluster.StartAsync(2);
+        await cluster.UntilAsync(() => chunks.Count > 0, "the transfer has begun");
+
+        await cluster.CrashAsync(0);
+        await cluster.ElectAsync(1);
+        var started = cluster.Time.GetTimestamp();
+        await WriteAsync(cluster, 1, "b");
+
+        cluster.Time.GetElapsedTime(started).Should().BeLessThan(TimeSpan.FromSeconds(1));
+    }
+
+    [Scenario]
+    public async Task Nodes_are_not_ready_while_the_majority_waits_for_a_snapshot()
+    {
+        await using var cluster = await StartAsync();
+        await cluster.UntilAsync(() => cluster[2].IsReady, "node 2 has caught up once");
+        var entries = cluster.Network.Drop(letter => letter.To == 2);
+        await OutrunAsync(cluster);
+        var requests = cluster.Network.Drop(letter => letter.Message is SnapshotRequest);
+        entries.Remove();
+        await cluster.CrashAsync(1);
+        await Task.Delay(TimeSpan.FromSeconds(3), cluster.Time);
+
+        cluster[2].ProblemWith(ReadinessAspect.Progress).Should().Contain("needs a snapshot");
+        cluster[0].ProblemWith(ReadinessAspect.Leader).Should().Contain("cannot commit");
+        cluster.Running.Should().OnlyContain(node => !node.IsReady);
+        for (var count = 0; count < 3; count++)
+        {
+            var write = new WriteCommand { Database = "b", Statements = [ScenarioCluster.Sql("UPDATE t SET n = n + 1")] };
+            var result = await cluster[0].Offline.Writer.WriteAsync(write, cluster[0].RequestTimeout, memory: null);
+            result.Should().BeOfType<WriteResult.Tentative>();
+        }
+
+        requests.Remove();
+        await cluster.UntilAsync(() => cluster[0].Offline.Outbox.Totals.WaitingCount == 0, "the outbox is submitted");
+        await RequireHealedAsync(cluster, "b", 3);
+    }
+
+    [Scenario]
+    public async Task A_follower_acknowledges_entries_and_serves_its_current_databases_while_it_copies_the_others()
+    {
+        await using var cluster = await StartAsync();
+        var copies = await FallBehindAsync(cluster);
+        await cluster.CrashAsync(0);
+        await cluster.ElectAsync(1);
+
+        await WriteAsync(cluster, 1, "a");
+        await WriteAsync(cluster, 2, "b");
+
+        (await QueryAsync(cluster, 2, "b")).Should().BeOfType<QueryResult.Done>();
+        (await QueryAsync(cluster, 2, "a")).Should().BeOfType<QueryResult.NotDone>().Which.Failure.Detail.Should().Contain("catching up");
+        cluster[2].Repair.Should().BeEquivalentTo(new { IsCatchingUp = true, DatabaseCount = 2 });
+        cluster[2].IsReady.Should().BeFalse();
+        copies.Remove();
+        await RequireHealedAsync(cluster, "a", 51);
+    }
+
+    [ScenarioTheory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Nothing_is_lost_with_the_only_node_that_has_applied_the_writes(bool restarts)
+    {
+        await using var cluster = await StartAsync();
+        await FallBehindAsync(cluster);
+        await cluster.CrashAsync(1);
+
+        // Far more than the log's tail. Node 2 only stores them, and node 1 must not need a snapshot for them.
+        await WriteAsync(cluster, 0, "a", count: 50);
+        if (restarts)
+        {
+            await Task.WhenAll(cluster.CrashAsync(0), cluster.CrashAsync(2));
+            await Task.WhenAll(cluster.StartAsync(0), cluster.StartAsync(2));
+            await cluster.ElectAsync(0);
+        }
+
+        await WriteAsync(cluster, 0, "a", count: 50);
+        await cluster.CrashAsync(0);
+        cluster.Network.Heal();
+        await cluster.StartAsync(1);
+        await cluster.ElectAsync(2);
+
+        await RequireHealedAsync(cluster, "a", 150);
+        await WriteAsync(cluster, 2, "b", count: 20);
+        await cluster.UntilAsync(() => cluster.Running.All(node => node.LastLogIndex - node.FirstLogIndex < 20), "the logs are truncated");
+    }
+
+    [Scenario]
+    public async Task A_slow_copy_is_made_once_although_the_log_moves_on_and_the_leader_changes()
+    {
+        await using var cluster = await StartAsync();
+        await DoAsync(cluster, 0, "a", "CREATE TABLE filler AS SELECT zeroblob(3000000)");
+        await cluster.StopAsync(2);
+        await OutrunAsync(cluster);
+        SimulatedNetwork.Rule HoldChunks() => cluster.Network.Hold(letter => letter.Message is SnapshotChunk { Offset: > 1_000_000 });
+        var chunks = HoldChunks();
+        await cluster.StartAsync(2);
+        await cluster.UntilAsync(() => chunks.Count > 0, "a part has arrived");
+
+        for (var leader = 1; leader >= 0; leader--)
+        {
+            await cluster.ElectAsync(leader);
+            await WriteAsync(cluster, leader, "a", count: 50);
+            await Task.Delay(TimeSpan.FromSeconds(1), cluster.Time);
+            chunks.Release();
+            chunks = HoldChunks();
+        }
+
+        chunks.Release();
+        await RequireHealedAsync(cluster, "a", 150);
+        Copied(cluster).Should().BeEquivalentTo(DatabaseName.Cluster, "a", "history_query");
+    }
+
+    [Scenario]
+    public async Task Databases_that_have_arrived_survive_a_restart_and_the_death_of_their_sender()
+    {
+        await using var cluster = await StartAsync();
+        await cluster.StopAsync(2);
+        await WriteAsync(cluster, 0, "b");
+        await OutrunAsync(cluster);
+        var offers = cluster.Network.Drop(letter => letter.Message is SnapshotOffer { Database: "b" });
+        await cluster.StartAsync(2);
+        await cluster.UntilAsync(() => cluster[2].Repair is { Databases: ["b"] }, "only one database is missing");
+
+        await Task.WhenAll(cluster.CrashAsync(0), cluster.CrashAsync(2));
+        offers.Remove();
+        await cluster.StartAsync(2);
+        cluster[2].Repair.Should().BeEquivalentTo(new { IsCatchingUp = true, DatabaseCount = 1 });
+        await cluster.ElectAsync(1);
+
+        await RequireHealedAsync(cluster, "b", 1);
+        Copied(cluster).Should().BeEquivalentTo(DatabaseName.Cluster, "a", "b", "history_query");
+        cluster.QuarantineFiles(2).Should().BeEmpty();
+    }
+
+    [Scenario]
+    public async Task A_long_write_delays_only_the_copy_of_its_database()
+    {
+        await using var cluster = await StartAsync();
+        await cluster.StopAsync(2);
+        await OutrunAsync(cluster);
+        using (var hold = DiskFault.Hold(cluster.FolderOf(1).DatabasePath("c") + "-wal", FaultyCall.Write))
+        {
+            await DoAsync(cluster, 0, "c", "UPDATE t SET n = 7");
+            await cluster.UntilAsync(() => hold.HeldCount > 0, "node 1 executes the write");
+            await cluster.CrashAsync(0);
+            await cluster.StartAsync(2);
+            await cluster.ElectAsync(1);
+            var started = cluster.Time.GetTimestamp();
+
+            await WriteAsync(cluster, 1, "b");
+
+            cluster.Time.GetElapsedTime(started).Should().BeLessThan(TimeSpan.FromSeconds(1));
+            await cluster.UntilAsync(() => cluster[2].Repair is { Databases: ["c"] }, "node 2 knows that its file lacks the long write");
+        }
+
+        await RequireHealedAsync(cluster, "c", 7);
+    }
+
+    [Scenario]
+    public async Task The_log_is_kept_for_a_follower_that_makes_progress()
+    {
+        await using var cluster = await StartAsync();
+        cluster.Network.LatencyMax[2] = TimeSpan.FromMilliseconds(200);
+        await WriteAsync(cluster, 2, "a");
+
+        await WriteAsync(cluster, 0, "a", count: 300);
+
+        (cluster[0].LastLogIndex - cluster[2].LastLogIndex).Should().BeGreaterThan(2 * Options.Log.TailEntriesMax);
+        cluster.Network.LatencyMax[2] = TimeSpan.FromMilliseconds(1);
+        await cluster.SettleAsync();
+        await RequireHealedAsync(cluster, "a", 301);
+        Copied(cluster).Should().BeEmpty();
+    }
+
+    [Scenario]
+    public async Task A_read_replica_keeps_its_old_database_until_the_copy_has_arrived()
+    {
+        await using var cluster = await StartAsync();
+        await cluster.JoinAsync(3, isReadReplica: true);
+        await RequireHealedAsync(cluster, "a", 0);
+        await cluster.StopAsync(3);
+        await OutrunAsync(cluster);
+        var offers = cluster.Network.Drop(letter => letter.Message is SnapshotOffer { Database: "a" });
+        await cluster.JoinAsync(3, isReadReplica: true);
+        await cluster.UntilAsync(() => offers.Count > 0, "the cluster's file has arrived");
+
+        var link = cluster.Network.Drop(letter => letter.To == 3 || letter.From == 3);
+        await Task.Delay(TimeSpan.FromSeconds(30), cluster.Time);
+        await OutrunAsync(cluster);
+
+        var sale = new WriteCommand { Database = "a", Statements = [ScenarioCluster.Sql("UPDATE t SET n = n + 1")] };
+        (await cluster[3].Offline.Writer.WriteAsync(sale, cluster[3].RequestTimeout, null)).Should().BeOfType<WriteResult.Tentative>();
+        offers.Remove();
+        link.Remove();
+        await cluster.UntilAsync(() => cluster[3].Offline.Outbox.Totals.WaitingCount == 0, "the outbox is submitted");
+        await RequireHealedAsync(cluster, "a", 101);
+        cluster.SnapshotFiles(3).Should().BeEmpty();
+    }
+
+    [Scenario]
+    public async Task A_new_node_votes_only_when_it_has_all_databases()
+    {
+        await using var cluster = await StartAsync();
+        await OutrunAsync(cluster);
+        var offers = cluster.Network.Drop(letter => letter.Message is SnapshotOffer { Database: "c" });
+
+        await cluster.JoinAsync(3);
+        await cluster.UntilAsync(() => cluster[3].Repair is { Databases: ["c"] }, "only one database is missing");
+        await Task.Delay(TimeSpan.FromSeconds(5), cluster.Time);
+
+        cluster[0].Membership.Find(new(3))!.IsVoter.Should().BeFalse();
+        offers.Remove();
+        await cluster.UntilAsync(() => cluster[0].Membership.IsVoter(new(3)), "it votes");
+    }
+
+    [ScenarioTheory]
+    [InlineData(0)]
+    [InlineData(1)]
+    public async Task One_of_two_voters_can_be_rebuilt(int rebuilt)
+    {
+        await using var cluster = await StartAsync(Options with { Raft = new() }, size: 2);
+        await WriteAsync(cluster, 0, "a", count: 50);
+        await Task.WhenAll(cluster.CrashAsync(0), cluster.CrashAsync(1));
+        cluster.Wipe(rebuilt);
+        await Task.WhenAll(cluster.StartAsync(0), cluster.StartAsync(1));
+        await Task.Delay(TimeSpan.FromSeconds(5), cluster.Time);
+        cluster[1 - rebuilt]
+            .ProblemWith(ReadinessAspect.Leader)
+            .Should()
+            .Contain("--rebuild", "only an operator knows that the log is gone");
+        await cluster.StopAsync(rebuilt);
+
+        await cluster.JoinAsync(rebuilt);
+
+        await RequireHealedAsync(cluster, "a", 50);
+        await cluster.UntilAsync(() => cluster.Running.All(node => node.Membership.Voters.Count() == 2), "both vote again");
+        await cluster.CrashAsync(rebuilt);
+        (await QueryAsync(cluster, 1 - rebuilt, "a")).Should().BeOfType<QueryResult.NotDone>("one of two is no majority");
+    }
+
+    [Scenario]
+    public async Task A_node_that_is_catching_up_can_be_recovered_with_the_databases_that_it_has()
+    {
+        await using var cluster = await StartAsync(
+            Options with
+            {
+                Raft = new() { ElectionTimeoutTicksMin = 200, ElectionTimeoutTicksMax = 300 },
+            }
+        );
+        await FallBehindAsync(cluster);
+        await WriteAsync(cluster, 2, "b");
+        await Task.WhenAll(cluster.CrashAsync(0), cluster.CrashAsync(1), cluster.CrashAsync(2));
+
+        ClusterRecovery.Recover(cluster.FolderOf(2), $"{SimulatedCluster.AddressOf(2)}").MissingDatabases.Should().Contain("a");
+        await cluster.StartAsync(2);
+
+        await cluster.UntilAsync(() => cluster[2].IsReady, "it serves the other databases");
+        var outdated = Path.Combine(cluster.FolderOf(2).DatabasesPath, "outdated");
+        File.Exists(Path.Combine(outdated, "a.db")).Should().BeTrue("the operator may restore it");
+        (await cluster[2].Writes.SubmitAsync(new DropDatabaseOperation("a", false), Caller.Node, default))
+            .Should()
+            .BeOfType<WriteResult.Done>();
+        await RequireHealedAsync(cluster, "b", 1);
+        Directory.Exists(outdated).Should().BeFalse();
+    }
+
+    /// <summary>Lets node 2 skip 50 writes to <c>a</c>. It gets no copy of a database until the returned rule is removed.</summary>
+    private static async Task<SimulatedNetwork.Rule> FallBehindAsync(ScenarioCluster cluster)
+    {
+        await cluster.StopAsync(2);
+        await OutrunAsync(cluster);
+        var offers = cluster.Network.Drop(letter => letter.Message is SnapshotOffer { Database: not DatabaseName.Cluster });
+        await cluster.StartAsync(2);
+        await cluster.UntilAsync(() => cluster[2].AppliedIndex == cluster[0].LastLogIndex, "node 2 follows the log");
+        return offers;
+    }
+
+    /// <summary>The files of all snapshots that were begun.</summary>
+    private static List<string> Copied(ScenarioCluster cluster)
+    {
+        var messages = cluster.Network.Sent.Select(letter => letter.Message).ToList();
+        var begun = messages.OfType<SnapshotChunk>().Select(chunk => chunk.Id).ToHashSet();
+        return messages.OfType<SnapshotOffer>().Where(offer => begun.Remove(offer.Id)).Select(offer => offer.Database).ToList();
+    }
+}

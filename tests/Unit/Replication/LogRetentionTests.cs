@@ -1,0 +1,38 @@
+using DistDb.Node.Raft;
+using DistDb.Node.Replication;
+using DistDb.Node.Transport;
+
+namespace DistDb.Tests.Unit.Replication;
+
+/// <summary>How much of the log is kept (ADR 44). The log has the entries after 10.</summary>
+public sealed class LogRetentionTests
+{
+    [Theory]
+    [InlineData("90 80 20", 80)] // an absent voter does not hold the log
+    [InlineData("90 80 ?", 80)]
+    [InlineData("90 ? ?", 0)] // after a start
+    [InlineData("90 80* 20", 20)] // only the absent voter could replace the first
+    [InlineData("90 80* ?", 0)]
+    [InlineData("90 80* 5", 80)] // it cannot follow the log anyway
+    [InlineData("90 80 20*", 80)]
+    [InlineData("90* 80* 70*", 70)] // a database that no node has does not hold the log
+    [InlineData("90 80 70 60* 20", 70)]
+    [InlineData("90*", 90)]
+    public void Entries_are_kept_until_a_majority_with_all_databases_has_them_or_every_voter(string voters, long dispensable)
+    {
+        // Each voter's last entry, with a star if it lacks a database.
+        static Holdings? Parse(string voter) =>
+            long.TryParse(voter.TrimEnd('*'), out var last) ? new(new(last), new(last), voter.Count('*')) : null;
+
+        LogRetention.FindDispensable([.. voters.Split(' ').Select(Parse)], baseIndex: new(10)).Should().Be(new LogIndex(dispensable));
+    }
+
+    [Theory]
+    [InlineData(1, 100_000, 16)]
+    [InlineData(2000, 100_000, 200)]
+    [InlineData(2000, 800, 100)]
+    [InlineData(2000, -5, 16)]
+    [InlineData(500_000, 100_000, 1024)]
+    public void The_tail_is_a_tenth_of_the_data_if_the_disk_has_room(long dataMiB, long roomMiB, long tailMiB) =>
+        new LogOptions().TailBytesFor(dataMiB << 20, roomMiB << 20, scale: bytes => bytes).Should().Be(tailMiB << 20);
+}
