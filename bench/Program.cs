@@ -57,6 +57,7 @@ internal static class Program
             GrowCommand.Create(),
             BulkCommand.Create(),
             LanesCommand.Create(),
+            CatchUpCommand.Create(),
             InProcessCommand.Create(),
         };
         root.SetTool(

@@ -59,7 +59,7 @@ internal sealed class DistDbPeer(string folder, int nodeCount = Peer.ComparedNod
     /// <returns>The size of each file in bytes, by path.</returns>
     public IReadOnlyDictionary<string, long> FilesOf(int id)
     {
-        var own = new DirectoryInfo(Path.Combine(folder, "data", $"node-{id}"));
+        var own = FolderOf(id);
 
         // Exists reads the size, so a file may be deleted at any time.
         return own.EnumerateFiles("*", SearchOption.AllDirectories)
@@ -67,6 +67,9 @@ internal sealed class DistDbPeer(string folder, int nodeCount = Peer.ComparedNod
             .DistinctBy(file => file.FullName)
             .ToDictionary(file => Path.GetRelativePath(own.FullName, file.FullName), file => file.Length);
     }
+
+    /// <summary>Deletes all files of a stopped node.</summary>
+    public void DeleteFilesOf(int id) => FolderOf(id).Delete(recursive: true);
 
     /// <summary>The current process of a node.</summary>
     public PeerProcess ProcessOf(int id) => Nodes[id]!;
@@ -159,4 +162,6 @@ internal sealed class DistDbPeer(string folder, int nodeCount = Peer.ComparedNod
             Running,
             cancellation
         );
+
+    private DirectoryInfo FolderOf(int id) => new(Path.Combine(folder, "data", $"node-{id}"));
 }
