@@ -140,7 +140,7 @@ internal static class ClusterRecovery
             LastTerm = log.TermAt(log.LastIndex),
             AppliedIndex = new(last),
             OldMembership = log.ReadConfigurations() is [.., var newest] ? MembershipCodec.Decode(newest.Data.Span) : log.BaseMembership,
-            MissingDatabases = [.. databases.Missing.All.Keys],
+            MissingDatabases = [.. databases.Missing.All.Keys.Where(name => name != DatabaseName.HistoryQuery.Value)],
             OldClusterId = log.ClusterId ?? databases.Cluster.Id,
         };
     }

@@ -44,19 +44,17 @@ internal sealed partial class LogRetention(
         new(raft.CommitIndex, log.LastIndex, databases.IsOpen ? databases.Missing.All.Count : int.MaxValue, copies.HasUnconfirmed);
 
     /// <summary>
-    /// The last entry that may be deleted if no voter is to be lost without its data, given what the voters have. A voter that needs a
-    /// deleted entry gives up its files of the databases that have changed. So a majority must have the entry and all databases, or every
-    /// voter that can still follow this log must have it.
+    /// The last entry that may be deleted without risking data if a voter is lost. A voter that needs a deleted entry gives up its files of
+    /// the databases that have changed. So a majority must have the entry and all databases, or every voter must have it. That includes
+    /// a voter that seems too far behind to use this log, because it may have come further since its last report.
     /// </summary>
-    /// <param name="voters">What each voter has; null if that is unknown.</param>
-    /// <param name="baseIndex">This log has the entries after this one.</param>
+    /// <param name="voters">What each voter has at least; null if that is unknown.</param>
     /// <param name="trustsCopies">Whether unconfirmed copies count. A voter that gives up its file cannot expose a bad one.</param>
-    public static LogIndex FindDispensable(IReadOnlyList<Holdings?> voters, LogIndex baseIndex, bool trustsCopies = true)
+    public static LogIndex FindDispensable(IReadOnlyList<Holdings?> voters, bool trustsCopies = true)
     {
-        bool IsWhole(Holdings? voter) => voter is { MissingCount: 0 } has && (trustsCopies || !has.HasUnconfirmed);
-        var ofMajority = Quorum.Reached([.. voters.Select(voter => IsWhole(voter) ? voter!.Value.Committed.Value : 0)]);
-        var ofAll = voters.Where(voter => !(voter?.Last < baseIndex)).Min(voter => (long?)(voter?.Committed.Value ?? 0));
-        return new(Math.Max(ofMajority, ofAll ?? 0));
+        bool IsComplete(Holdings? voter) => voter is { MissingCount: 0 } has && (trustsCopies || !has.HasUnconfirmed);
+        var ofMajority = Quorum.Reached([.. voters.Select(voter => IsComplete(voter) ? voter!.Value.Committed.Value : 0)]);
+        return new(Math.Max(ofMajority, voters.Min(voter => voter?.Committed.Value ?? 0)));
     }
 
     /// <summary>All files have an entry on disk.</summary>
@@ -107,18 +105,14 @@ internal sealed partial class LogRetention(
 
     private LogIndex? FindDispensable(bool trustsCopies) =>
         directory.Membership is var members && members.IsVoter(self)
-            ? FindDispensable(
-                [.. members.Voters.Select(voter => voter == self ? Holdings : reports.HoldingsOf(voter))],
-                log.BaseIndex,
-                trustsCopies
-            )
+            ? FindDispensable([.. members.Voters.Select(voter => voter == self ? Holdings : reports.HoldingsOf(voter))], trustsCopies)
             : null;
 
     [LoggerMessage(
         EventId = 436,
         Level = LogLevel.Warning,
         Message = "The log has grown to {MiB} MiB. It keeps the entries that an absent voter lacks, because too few of the others have all "
-            + "databases. Start or remove that voter, or restore or drop the databases that have no good copy."
+            + "databases. Start that voter. If it is lost, remove it, or restore or drop the databases that only it had."
     )]
     private partial void LogGrows(long miB);
 }

@@ -52,10 +52,10 @@ internal sealed class NodeAvailability(
 
     public CancellationToken Stopped => state.Stopping;
 
-    /// <summary>Whether there are two voters, and no learner that the other one could have promoted without this node.</summary>
+    /// <summary>Whether two voters are committed, and no learner that the other one could have promoted without this node.</summary>
     private bool IsOneOfTwo =>
         IsMember
-        && directory.Membership is var members
+        && raft.View is { IsCommitted: true, Membership: var members }
         && members.IsVoter(self)
         && members.Members.Count(m => m.IsVoter || transport.IdentityOf(m.Id) is not { IsReadReplica: true }) == 2;
 

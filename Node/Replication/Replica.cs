@@ -214,7 +214,9 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
                 transport,
                 Writes.Scheduler.Propose,
                 () => Writes.Applied.Rules.Master,
-                CountMissing,
+                Reports,
+                Log,
+                Databases.Missing,
                 () => Writes.Scheduler.MayAuthorize,
                 caller => Writes.Authority.Check(caller),
                 options.Maintenance.RemoveDeadAfter,
@@ -441,12 +443,6 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
     string? IVerificationEvents.FindObstacle(string? database) => Repair.FindObstacle(database);
 
     void IVerificationEvents.Finished(VerificationResult result, bool isOfContent) => Repair.OnVerified(result, isOfContent);
-
-    /// <summary>A report from before a snapshot does not show which databases that has made missing.</summary>
-    private int CountMissing(NodeId node) =>
-        (node == Id ? Retention.Holdings : Reports.HoldingsOf(node)) is { } has && has.Last >= Log.BaseIndex
-            ? has.MissingCount
-            : int.MaxValue;
 
     /// <summary>Creates the Raft core with the state in the log.</summary>
     /// <param name="cluster">The settings from the command line.</param>

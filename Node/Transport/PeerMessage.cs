@@ -132,8 +132,12 @@ internal sealed record SnapshotOffer(ulong Id, string Database, LogIndex Index, 
 }
 
 /// <summary>Requests a chunk of a snapshot. The receiver limits the number of pending requests, and so controls the rate.</summary>
-/// <param name="Number">From 0.</param>
-internal sealed record SnapshotChunkRequest(ulong Id, long Number) : PeerMessage;
+/// <param name="Number">From 0; negative if the receiver needs no more chunks.</param>
+internal sealed record SnapshotChunkRequest(ulong Id, long Number) : PeerMessage
+{
+    /// <summary>Whether the sender may close the snapshot, which keeps its write-ahead log from being reused.</summary>
+    public bool IsEnd => Number < 0;
+}
 
 /// <summary>A part of a snapshot; empty if the sender no longer has the snapshot.</summary>
 internal sealed record SnapshotChunk(ulong Id, long Number, ReadOnlyMemory<byte> Bytes) : PeerMessage

@@ -20,7 +20,7 @@ internal sealed class JoinOptionGroup
     private readonly Option<bool> _rebuild = new("--rebuild")
     {
         Description =
-            "Move this node's files aside and copy all data from the other nodes, which must be a majority. Use once, after damage.",
+            "Move this node's files aside and copy all data from the other nodes, a majority or one of two voters. Use once, after damage.",
     };
 
     private readonly Option<bool> _readReplica = SettingOption.Create(

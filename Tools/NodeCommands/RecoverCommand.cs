@@ -113,7 +113,9 @@ internal static class RecoverCommand
         );
         if (found.MissingDatabases.Length > 0)
         {
-            output.WriteLine($"  missing     {string.Join(", ", found.MissingDatabases)}; restore or drop these databases afterwards");
+            output.WriteLine(
+                $"  missing     {string.Join(", ", found.MissingDatabases)}; these databases stay unusable until they are restored"
+            );
         }
 
         output.WriteLine(

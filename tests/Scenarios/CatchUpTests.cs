@@ -178,8 +178,52 @@ public sealed class CatchUpTests
         await cluster.ElectAsync(2);
 
         await RequireHealedAsync(cluster, "a", 150);
-        await WriteAsync(cluster, 2, "b", count: 20);
+        cluster.Wipe(0);
+        await cluster.StartAsync(0);
         await cluster.UntilAsync(() => cluster.Running.All(node => node.LastLogIndex - node.FirstLogIndex < 20), "the logs are truncated");
+    }
+
+    [Scenario]
+    public async Task An_old_report_does_not_make_a_follower_delete_the_entries_that_its_sender_needs()
+    {
+        await using var cluster = await StartAsync();
+        await Task.Delay(TimeSpan.FromSeconds(1), cluster.Time);
+        cluster.Network.CutOff(2);
+        await OutrunAsync(cluster);
+        await cluster.CrashAsync(1);
+        cluster.Network.Heal();
+        cluster.Network.Drop(letter => letter.Message is SnapshotOffer { Database: not DatabaseName.Cluster });
+
+        await WriteAsync(cluster, 0, "a", count: 50);
+        await Task.Delay(TimeSpan.FromSeconds(2), cluster.Time);
+        await cluster.CrashAsync(0);
+        cluster.Network.Heal();
+        await cluster.StartAsync(1);
+        await cluster.ElectAsync(2);
+
+        await RequireHealedAsync(cluster, "a", 100);
+    }
+
+    [Scenario]
+    public async Task A_node_that_cannot_store_a_copy_says_so_and_does_not_hold_the_files_of_its_senders()
+    {
+        await using var cluster = await StartAsync();
+        await DoAsync(cluster, 0, "a", "CREATE TABLE filler AS SELECT zeroblob(6000000)");
+        var offers = await FallBehindAsync(cluster);
+
+        // A copy must leave a quarter of the reserve, which is 64 MiB.
+        cluster.Machines[2].Disk.Fill(68 << 20);
+        offers.Remove();
+
+        await cluster.UntilAsync(() => cluster[2].Repair is { IsCatchingUp: false }, "it no longer looks harmless");
+
+        cluster[2].Repair!.Step.Should().Contain("cannot be stored");
+        cluster.Messages.Should().ContainMatch("*has received nothing*");
+        cluster
+            .Network.Sent.Should()
+            .Contain(letter => letter.Message is SnapshotChunkRequest && ((SnapshotChunkRequest)letter.Message).IsEnd);
+        cluster.Machines[2].Disk.Heal();
+        await RequireHealedAsync(cluster, "a", 50);
     }
 
     [Scenario]
@@ -309,6 +353,18 @@ public sealed class CatchUpTests
         cluster[0].Membership.Find(new(3))!.IsVoter.Should().BeFalse();
         offers.Remove();
         await cluster.UntilAsync(() => cluster[0].Membership.IsVoter(new(3)), "it votes");
+    }
+
+    [Scenario]
+    public async Task The_node_with_the_only_copy_of_a_database_is_not_removed()
+    {
+        await using var cluster = await StartAsync();
+        await StopAllAsync(cluster, node => cluster.DeleteDatabase(node, node == 2 ? "b" : "a"));
+        cluster.Network.Drop(letter => letter.Message is SnapshotOffer);
+        await StartAllAsync(cluster);
+        await Task.Delay(TimeSpan.FromSeconds(1), cluster.Time);
+
+        (await cluster[0].RemoveMemberAsync(new(2), Caller.Node, default))!.Detail.Should().Contain("has the database \"a\"");
     }
 
     [ScenarioTheory]

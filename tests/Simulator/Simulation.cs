@@ -112,6 +112,13 @@ internal sealed class Simulation
     private async Task SetUpAsync()
     {
         await Task.WhenAll(_cluster.Members.Select(_cluster.StartAsync));
+        if (Random.Next(4) == 0)
+        {
+            Announce("The cluster is formed during faults.");
+            await CauseFaultsAsync(pauseFactor: 0.2);
+            await _nemesis.HealAsync(_cluster.Members);
+        }
+
         await _cluster.UntilAsync(IsHealthy, "the cluster is formed");
         foreach (var database in RandomCluster.Databases)
         {
@@ -188,14 +195,19 @@ internal sealed class Simulation
         Announce("A round with a donor that fails for good begins.");
         var voters = Random.Shuffled(_cluster.Voters);
         var (lagging, donor, away) = (voters[0], voters[1], voters[Quorum.Size(voters.Length)..]);
-        lagging.Kill();
+        _nemesis.Break(lagging);
         await _cluster.PauseAsync(6);
         using var copies = _cluster.Network.Drop(letter =>
             letter.To == lagging.Id && letter.Message is SnapshotOffer { Database: not DatabaseName.Cluster }
         );
-        await _nemesis.HealAsync([lagging]);
-        await _cluster.PauseAsync(1);
+        if (Random.Next(2) == 0)
+        {
+            await _nemesis.HealAsync([lagging]);
+            await _cluster.PauseAsync(1);
+        }
+
         Array.ForEach(away, machine => machine.Kill());
+        await _nemesis.HealAsync([lagging]);
         await _cluster.PauseAsync(6);
         await _damage.LoseFolderAsync(donor);
     }
@@ -240,7 +252,7 @@ internal sealed class Simulation
         var first = victims.First().First;
         await (
             hasFaults
-                ? Random.Pick<Func<Task>>(CauseFaultsAsync, () => InterruptAsync(first, [.. _cluster.Voters.Except([first])]))()
+                ? Random.Pick<Func<Task>>(() => CauseFaultsAsync(), () => InterruptAsync(first, [.. _cluster.Voters.Except([first])]))()
                 : Task.CompletedTask
         );
         await _nemesis.HealAsync(_cluster.Members);
@@ -380,11 +392,11 @@ internal sealed class Simulation
         }
     }
 
-    private async Task CauseFaultsAsync()
+    private async Task CauseFaultsAsync(double pauseFactor = 1)
     {
         for (var count = Random.Next(1, 10); count > 0; count--)
         {
-            await _cluster.PauseAsync(Random.Pick(0.05, 0.5, 2));
+            await _cluster.PauseAsync(pauseFactor * Random.Pick(0.05, 0.5, 2));
             await _nemesis.StepAsync();
             _cluster.ThrowIfAnyNodeFailed();
         }

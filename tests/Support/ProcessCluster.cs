@@ -285,6 +285,9 @@ internal sealed class ProcessCluster : IAsyncDisposable
                 var status = await node.StatusAsync();
                 positions.Add(status?.GetProperty("applied_index").GetInt64());
                 positions.Add(status?.GetProperty("last_log_index").GetInt64());
+
+                // A node skips the entries of a database that it lacks.
+                positions.UnionWith(status?.GetProperty("repair").ValueKind == JsonValueKind.Object ? [null] : []);
             }
 
             return positions.Count == 1 && positions.Single() is not null;

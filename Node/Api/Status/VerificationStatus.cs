@@ -87,7 +87,7 @@ internal sealed record TableDifferenceStatus(string Table, IReadOnlyList<int> No
 /// <param name="QuarantineFolder">The folder of the damaged files; null while they have not been moved.</param>
 /// <param name="Databases">The first 100 databases that are affected; empty if all are. The other members describe the first.</param>
 /// <param name="DatabaseCount">The number of those databases.</param>
-/// <param name="CatchingUp">Whether nothing is wrong with them, but the node has missed their changes, or is new.</param>
+/// <param name="CatchingUp">Whether the node has only missed their changes or is new, and copies are arriving.</param>
 internal sealed record RepairStatus(
     string Reason,
     DateTimeOffset Since,

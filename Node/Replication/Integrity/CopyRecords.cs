@@ -27,6 +27,9 @@ internal sealed class CopyRecords
     private readonly SortedDictionary<string, Copy> _copies = new(StringComparer.Ordinal);
     private bool _isChanged;
 
+    // Null after a change. It is asked for many times a second, and there may be thousands of copies.
+    private bool? _hasUnconfirmed;
+
     /// <summary>Reads the records, and deletes the databases whose installation an earlier process has not completed.</summary>
     /// <param name="folder">The node's folder. Its databases are closed.</param>
     /// <param name="logId">The id of this node's log.</param>
@@ -78,7 +81,7 @@ internal sealed class CopyRecords
         {
             lock (_lock)
             {
-                return _copies.Values.Any(copy => copy.Origin != 0);
+                return _hasUnconfirmed ??= _copies.Values.Any(copy => copy.Origin != 0);
             }
         }
     }
@@ -100,7 +103,7 @@ internal sealed class CopyRecords
         var (copy, exists) = (new Copy(index, origin, isComplete), File.Exists(_path));
         lock (_lock)
         {
-            (_copies[name], _isChanged) = (copy, _isChanged || !exists);
+            (_copies[name], _isChanged, _hasUnconfirmed) = (copy, _isChanged || !exists, null);
         }
 
         if (exists)
@@ -125,7 +128,7 @@ internal sealed class CopyRecords
             {
                 if (_copies.GetValueOrDefault(name) is { Origin: not 0 } copy && copy.Index < index)
                 {
-                    (_copies[name], _isChanged) = (copy with { Origin = 0 }, true);
+                    (_copies[name], _isChanged, _hasUnconfirmed) = (copy with { Origin = 0 }, true, null);
                 }
             }
         }

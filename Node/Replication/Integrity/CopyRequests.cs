@@ -36,11 +36,14 @@ internal sealed partial class CopyRequests(
     /// <summary>How long peers are not asked whose files may be bad. By then, they have probably been compared.</summary>
     private const long AvoidedMs = 10_000;
 
-    /// <summary>How long a read replica waits for a database that no peer sends. It may have been dropped.</summary>
+    /// <summary>If no copy makes progress for this long, something is wrong, or the database that a read replica wants was dropped.</summary>
     private const long PatienceMs = 10_000;
 
     /// <summary>How often the log may outrun a read replica's copies, before it follows the log like a voter.</summary>
     private const int OutrunCountMax = 3;
+
+    /// <summary>No more copies are fetched while this many wait, because each needs room beside its outdated file.</summary>
+    private const int ArrivedMax = 2;
 
     private readonly Lock _lock = new();
 
@@ -57,6 +60,9 @@ internal sealed partial class CopyRequests(
     // In the order of their installation. Only the first one may be in progress.
     private readonly OrderedDictionary<string, ReceivedSnapshot> _arrived = [];
     private bool _isInstalling;
+    private long _offeredBytes;
+    private long _busyAtMs = time.GetTickMs();
+    private volatile bool _isStalled;
 
     // The leader's last word about entries that it no longer has.
     private (LogIndex BaseIndex, long AtMs)? _lacked;
@@ -74,6 +80,9 @@ internal sealed partial class CopyRequests(
             }
         }
     }
+
+    /// <summary>Whether databases are missing, and no copy has made progress for a while.</summary>
+    public bool IsStalled => _isStalled;
 
     /// <summary>The file that is being fetched or installed, or null.</summary>
     public string? Current
@@ -128,8 +137,11 @@ internal sealed partial class CopyRequests(
     {
         lock (_lock)
         {
-            return !_arrived.ContainsKey(offer.Database)
+            var isOfUse =
+                !_arrived.ContainsKey(offer.Database)
                 && (_minIndexes.TryGetValue(offer.Database, out var min) ? offer.Index >= min : offer.Database == DatabaseName.Cluster);
+            _offeredBytes = Math.Max(_offeredBytes, isOfUse ? offer.ByteCount : 0);
+            return isOfUse;
         }
     }
 
@@ -141,7 +153,7 @@ internal sealed partial class CopyRequests(
         {
             isNew = _arrived.TryAdd(snapshot.Database, snapshot);
             _round = snapshot.IsOfCluster ? [] : _round;
-            (_turn, _progressAtMs) = (null, time.GetTickMs());
+            (_turn, _offeredBytes, _progressAtMs, _busyAtMs) = (null, 0, time.GetTickMs(), time.GetTickMs());
         }
 
         Delete(isNew ? [] : [snapshot]);
@@ -190,9 +202,9 @@ internal sealed partial class CopyRequests(
     /// <param name="baseIndex">The log has the entries after this one. A copy from before it is of no use any more.</param>
     public LogIndex? KeepLogAfter(long logBytes, long logBytesMax, LogIndex baseIndex)
     {
-        var isTooLarge = logBytes > Math.Max(logBytesMax, receiver.Progress?.Total ?? 0);
         lock (_lock)
         {
+            var isTooLarge = logBytes > Math.Max(logBytesMax, _offeredBytes);
             foreach (var (name, min) in _minIndexes.Where(wanted => wanted.Key != DatabaseName.Cluster))
             {
                 _ = (min < baseIndex || !(IsWanted(name) || _arrived.ContainsKey(name))) && _minIndexes.Remove(name);
@@ -206,12 +218,13 @@ internal sealed partial class CopyRequests(
     /// <summary>What is being done to get a file, as a sentence.</summary>
     public string Describe(string name)
     {
-        var progress = receiver.Progress;
+        var (progress, failure) = (receiver.Progress, receiver.Failure);
         lock (_lock)
         {
             return _arrived.ContainsKey(name) ? "Its copy has arrived, and is being installed."
                 : progress is var (file, arrived, total) && file == name
                     ? $"{DiskRoom.Format(arrived)} of {DiskRoom.Format(total)} have arrived."
+                : failure is not null ? failure
                 : _turn?.Name == name ? $"Requesting a copy from node {_turn.Donor}."
                 : FindDonors(name).Any() ? "It waits for other copies."
                 : name == DatabaseName.Cluster ? "No node with a good copy can be reached; retrying."
@@ -230,6 +243,8 @@ internal sealed partial class CopyRequests(
         {
             var now = time.GetTickMs();
             _progressAtMs = isArriving || !LacksEntries ? now : _progressAtMs;
+            _busyAtMs = isArriving || _arrived.Count > 0 || databases.Missing.All.IsEmpty ? now : _busyAtMs;
+            _isStalled = now - _busyAtMs >= PatienceMs;
             if (Deferred?.Index < _lacked?.BaseIndex)
             {
                 outrun.AddRange(_arrived.Values);
@@ -246,7 +261,10 @@ internal sealed partial class CopyRequests(
 
             // The leader sends the cluster's file, and the databases that are missing are known only afterwards.
             var awaitsCluster = _arrived.ContainsKey(DatabaseName.Cluster) || (LacksEntries && health.CanServe(DatabaseName.Cluster));
-            _turn = (awaitsCluster && deferred is null) || now < _pausedUntilMs ? null : NextTurn(isArriving, now);
+            _turn =
+                ((awaitsCluster || _arrived.Count >= ArrivedMax) && deferred is null) || now < _pausedUntilMs
+                    ? null
+                    : NextTurn(isArriving, now);
             if (_turn is { Name: var name, Donor: var donor })
             {
                 // After a start, the cluster's file may have operations that the lanes have not reached again, and will skip.

@@ -14,6 +14,9 @@ internal sealed class HealthMonitor(NodeRuntime runtime)
     private volatile ImmutableSortedDictionary<string, FileHealth> _files = ImmutableSortedDictionary.Create<string, FileHealth>(
         StringComparer.Ordinal
     );
+
+    // The sum of all files. The Raft loop asks at each tick, and a new node lacks thousands of databases.
+    private volatile int _trouble;
     private TaskCompletionSource _nextChange = runtime.NewCompletion();
 
     /// <summary>Raised after each change, on the thread that made it.</summary>
@@ -25,7 +28,7 @@ internal sealed class HealthMonitor(NodeRuntime runtime)
     /// <summary>
     /// How badly this node is suited to lead: 0 if no file is in doubt, and <see cref="int.MaxValue"/> if the cluster's is.
     /// </summary>
-    public int Trouble => IsTrusted(DatabaseName.Cluster) ? _files.Values.Sum(file => file.Trouble) : int.MaxValue;
+    public int Trouble => IsTrusted(DatabaseName.Cluster) ? _trouble : int.MaxValue;
 
     /// <summary>The health of one file.</summary>
     public FileHealth Of(string name) => _files.GetValueOrDefault(name, FileHealth.Good);
@@ -67,6 +70,7 @@ internal sealed class HealthMonitor(NodeRuntime runtime)
             }
 
             _files = next == FileHealth.Good ? _files.Remove(name) : _files.SetItem(name, next);
+            _trouble += next.Trouble - current.Trouble;
             (changed, _nextChange) = (_nextChange, runtime.NewCompletion());
         }
 

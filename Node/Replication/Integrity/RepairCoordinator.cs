@@ -55,6 +55,7 @@ internal sealed partial class RepairCoordinator(
     private readonly ConcurrentDictionary<string, bool> _kept = [];
     private long _transferAtMs = long.MinValue / 2;
     private long _soundAtMs;
+    private bool _wasStalled;
 
     // As of the last sweep: the entries that nodes disagree about, and those of them that were logged.
     private volatile IReadOnlyList<OpenQuestion> _questions = [];
@@ -79,7 +80,7 @@ internal sealed partial class RepairCoordinator(
                 {
                     Databases = [.. files.Take(RepairView.DatabasesMax).Select(file => file.Key)],
                     DatabaseCount = files.Count,
-                    IsCatchingUp = worst.IsOutdated,
+                    IsCatchingUp = worst.IsOutdated && !requests.IsStalled,
                 }
                 : null;
         }
@@ -175,6 +176,13 @@ internal sealed partial class RepairCoordinator(
     {
         ResolveDivergences();
         SweepLeadership();
+        var isStalled = requests.IsStalled;
+        if (isStalled && !_wasStalled && Repair is { Databases: [var first, ..] } view)
+        {
+            LogStalled(view.DatabaseCount, first, view.Step);
+        }
+
+        _wasStalled = isStalled;
 
         // If a verification without repair found a file bad, the operator decides.
         var mayVerify = isUpToDate && health.FindFailing(null, file => file.State != ContentState.Outvoted) is null;
@@ -578,6 +586,13 @@ internal sealed partial class RepairCoordinator(
         Message = "Repair: the copy is installed, and this node accepts requests {Which}."
     )]
     private partial void LogRepaired(string which);
+
+    [LoggerMessage(
+        EventId = 439,
+        Level = LogLevel.Warning,
+        Message = "This node lacks {Count} databases, such as \"{Database}\", and has received nothing for 10 s. {Step}"
+    )]
+    private partial void LogStalled(int count, string database, string step);
 
     [LoggerMessage(EventId = 438, Level = LogLevel.Information, Message = "Catching up: all databases have arrived.")]
     private partial void LogCaughtUp();

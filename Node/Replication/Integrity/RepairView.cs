@@ -15,6 +15,6 @@ internal sealed record RepairView(string Reason, DateTimeOffset Since, string St
     /// <summary>Their number, including those that are not named.</summary>
     public int DatabaseCount { get; init; }
 
-    /// <summary>Whether all of them are only outdated.</summary>
+    /// <summary>Whether all of them are only outdated, and their copies are arriving.</summary>
     public bool IsCatchingUp { get; init; }
 }

@@ -1,7 +1,9 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Database;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
+using DistDb.Node.Storage;
 using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Members;
@@ -11,7 +13,6 @@ namespace DistDb.Node.Replication.Members;
 /// requested, one at a time. Every node sends its requests to the leader repeatedly, until they are in the log or rejected. A request
 /// describes the desired state, so repeating it is harmless. Thread safe.
 /// </summary>
-/// <param name="countMissing">Returns a member's <see cref="Holdings.MissingCount"/>; the largest if it needs a snapshot.</param>
 internal sealed partial class MembershipManager(
     NodeId self,
     ulong logId,
@@ -20,7 +21,9 @@ internal sealed partial class MembershipManager(
     IPeerTransport transport,
     Action<Membership, Membership> propose,
     Func<NodeId> master,
-    Func<NodeId, int> countMissing,
+    PeerReports reports,
+    RaftStorage log,
+    MissingDatabases missing,
     Func<bool> mayAuthorize,
     Func<Caller, Failure?> authorize,
     TimeSpan removeDeadAfter,
@@ -245,15 +248,16 @@ internal sealed partial class MembershipManager(
         )
         {
             IsAdvertised = cluster.IsAdvertised,
-            Incomplete = FindIncomplete(view.Membership),
-        };
 
-    private HashSet<NodeId> FindIncomplete(Membership members)
-    {
-        var present = members.Members.Where(m => m.Id == self || transport.StateOf(m.Id).IsConnected).ToArray();
-        var fewest = present.Where(m => m.IsVoter).Min(m => (int?)countMissing(m.Id));
-        return [.. present.Select(m => m.Id).Where(id => countMissing(id) > fewest)];
-    }
+            // A report from before a snapshot does not show which databases that has made missing.
+            LacksDatabases = node =>
+                reports.HoldingsOf(node) is not { } has || has.Last < log.BaseIndex || has.MissingCount > missing.All.Count,
+            FindOnlyCopy = node =>
+                missing.All.Keys.FirstOrDefault(name =>
+                    reports.IsTrusted(node, name)
+                    && !view.Membership.Voters.Any(voter => voter != node && voter != self && reports.IsTrusted(voter, name))
+                ),
+        };
 
     [LoggerMessage(
         EventId = 471,

@@ -55,7 +55,7 @@ internal static class MembershipPolicy
             if (
                 !member.IsVoter
                 && MayVote(member.Id, facts)
-                && !facts.Incomplete.Contains(member.Id)
+                && !facts.LacksDatabases(member.Id)
                 && facts.CommitIndex - facts.Followers[member.Id].MatchIndex <= PromotionLagMax
             )
             {
@@ -111,10 +111,10 @@ internal static class MembershipPolicy
                 return Refuse(
                     $"Node {remove.Node} is the master. Make another node the master first (distdb promote <id>), then remove it."
                 );
-            case RemoveChange remove
-                when !facts.Incomplete.Contains(remove.Node) && current.Without(remove.Node).Voters.All(facts.Incomplete.Contains):
+            case RemoveChange remove when facts.FindOnlyCopy(remove.Node) is { } database:
                 return Refuse(
-                    $"All other voters lack databases that node {remove.Node} has. Nothing was changed; wait until they have caught up."
+                    $"Node {remove.Node} has the database \"{database}\", which the other voters lack. Nothing was changed; wait until "
+                        + "they have copied it."
                 );
             case RemoveChange remove when member.IsVoter:
                 var without = current.Without(remove.Node);
@@ -240,8 +240,11 @@ internal sealed record MembershipFacts(
     /// <summary>Whether the leader advertises its URL, see <see cref="PeerIdentity.IsAdvertised"/>.</summary>
     public bool IsAdvertised { get; init; }
 
-    /// <summary>The connected members, including the leader, that lack more databases than another voter, or have not said so.</summary>
-    public IReadOnlySet<NodeId> Incomplete { get; init; } = new HashSet<NodeId>();
+    /// <summary>Whether a member lacks more databases than the leader, or has not said how many.</summary>
+    public Func<NodeId, bool> LacksDatabases { get; init; } = _ => false;
+
+    /// <summary>Returns a database that a connected member has, and no other connected voter; or null.</summary>
+    public Func<NodeId, string?> FindOnlyCopy { get; init; } = _ => null;
 
     /// <summary>Whether the leader or a connected node advertises its URL.</summary>
     public bool Advertises(NodeId node) => node == Self ? IsAdvertised : Met.GetValueOrDefault(node) is { IsAdvertised: true };

@@ -60,7 +60,7 @@ internal sealed class PeerReports(IPeerTransport transport, TimeProvider time)
         : link.Identity is { IsTrusted: true } ? 0
         : int.MaxValue;
 
-    /// <summary>Whether a peer is connected, and is not known to lack or doubt a file.</summary>
+    /// <summary>Whether a peer is connected and reports, and is not known to lack or doubt a file.</summary>
     public bool IsTrusted(NodeId peer, string name) =>
-        transport.StateOf(peer).IsConnected && !IsDoubted(peer) && _reports.GetValueOrDefault(peer)?.Doubted.Contains(name) != true;
+        TroubleOf(peer) < int.MaxValue && _reports.GetValueOrDefault(peer)?.Doubted.Contains(name) != true;
 }

@@ -39,12 +39,13 @@ internal sealed class SnapshotReceiver(
     private string? _requested;
     private long? _requestedAtMs;
 
-    // Whether the last transfer is complete, and its file is being synced.
-    private bool _isFinishing;
+    // The complete transfer whose file is being synced.
+    private Transfer? _finishing;
 
     // The node that was last requested to send something, and its part count at the last check.
     private (NodeId Node, long PartCount)? _sender;
     private long? _problemAtMs;
+    private (string Text, long AtMs)? _failure;
 
     /// <summary>The file that is being fetched, with its received and total bytes; null if there is none.</summary>
     public (string Database, long Arrived, long Total)? Progress
@@ -53,7 +54,19 @@ internal sealed class SnapshotReceiver(
         {
             lock (_lock)
             {
-                return _transfer is { } t ? (t.Offer.Database, t.ArrivedBytes, t.Offer.ByteCount) : null;
+                return (_transfer ?? _finishing) is { } t ? (t.Offer.Database, t.ArrivedBytes, t.Offer.ByteCount) : null;
+            }
+        }
+    }
+
+    /// <summary>Why a snapshot could not be stored in the last seconds, or null.</summary>
+    public string? Failure
+    {
+        get
+        {
+            lock (_lock)
+            {
+                return NowMs - _failure?.AtMs < ResponseTimeoutMs ? _failure!.Value.Text : null;
             }
         }
     }
@@ -79,7 +92,7 @@ internal sealed class SnapshotReceiver(
                 && (t.From == from || isConnected(t.From))
                 && now - t.ReceivedAtMs < (t.From == from ? ResponseTimeoutMs : ReplacementTimeoutMs);
             var isRepeated = _sender?.Node == from && _requested == request.Database && now - _requestedAtMs < SilenceMs;
-            if (_isFinishing || isArriving || isRepeated)
+            if (_finishing is not null || isArriving || isRepeated)
             {
                 return;
             }
@@ -97,8 +110,14 @@ internal sealed class SnapshotReceiver(
         List<long> wanted;
         lock (_lock)
         {
-            if (_isFinishing || _transfer is not null || !TryWrite(() => _transfer = Transfer.Begin(folder, from, offer, NowMs)))
+            if (_finishing is not null || _transfer is not null)
             {
+                return;
+            }
+
+            if (!TryWrite(() => _transfer = Transfer.Begin(folder, from, offer, NowMs)))
+            {
+                Decline(from, offer);
                 return;
             }
 
@@ -199,10 +218,11 @@ internal sealed class SnapshotReceiver(
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
+            _failure = ($"A snapshot cannot be stored in {folder}: {e.Message} The node will try again; free disk space.", NowMs);
             if (!(NowMs - _problemAtMs < RepeatProblemMs))
             {
                 _problemAtMs = NowMs;
-                problem($"A snapshot cannot be stored in {folder}: {e.Message} The node will try again; free disk space.");
+                problem(_failure.Value.Text);
             }
 
             End();
@@ -228,7 +248,7 @@ internal sealed class SnapshotReceiver(
                 return;
             }
 
-            (transfer, _transfer, _isFinishing) = (_transfer, null, true);
+            (transfer, _finishing, _transfer) = (_transfer, _transfer, null);
         }
 
         // Syncing a large file would block the connection's thread.
@@ -252,7 +272,7 @@ internal sealed class SnapshotReceiver(
         lock (_lock)
         {
             // After a failure, the next request waits, so that large files are not sent again and again at full speed.
-            (_isFinishing, _requestedAtMs) = (false, snapshot is null ? NowMs : null);
+            (_finishing, _requestedAtMs) = (null, snapshot is null ? NowMs : null);
         }
 
         if (snapshot is not null)
@@ -267,9 +287,12 @@ internal sealed class SnapshotReceiver(
         if (_transfer is { } transfer)
         {
             _transfer = null;
+            Decline(transfer.From, transfer.Offer);
             Delete(transfer);
         }
     }
+
+    private void Decline(NodeId from, SnapshotOffer offer) => send(from, new SnapshotChunkRequest(offer.Id, Number: -1));
 
     private void Delete(Transfer transfer)
     {

@@ -100,8 +100,15 @@ internal sealed class SnapshotSender(
     /// <summary>Sends a chunk, or an empty one if the snapshot no longer exists.</summary>
     public async Task SendChunkAsync(NodeId to, SnapshotChunkRequest request)
     {
+        var snapshot = Find(s => s.To == to && s.Offer.Id == request.Id);
+        if (request.IsEnd)
+        {
+            snapshot?.IsOver = true;
+            return;
+        }
+
         SnapshotChunk? chunk = new(request.Id, request.Number, default);
-        if (Find(s => s.To == to && s.Offer.Id == request.Id) is { } snapshot)
+        if (snapshot is not null)
         {
             try
             {
@@ -170,9 +177,7 @@ internal sealed class SnapshotSender(
     {
         lock (_lock)
         {
-            var snapshot = _current.FindLast(s => !s.IsOver && isIt(s));
-            snapshot?.UsedAtMs = runtime.Time.GetTickMs();
-            return snapshot;
+            return _current.FindLast(s => !s.IsOver && isIt(s));
         }
     }
 
@@ -180,6 +185,8 @@ internal sealed class SnapshotSender(
     {
         lock (_lock)
         {
+            snapshot.UsedAtMs = runtime.Time.GetTickMs();
+
             // A peer fetches one snapshot at a time.
             foreach (var earlier in _current.Take(_current.IndexOf(snapshot)).Where(s => s.To == snapshot.To))
             {

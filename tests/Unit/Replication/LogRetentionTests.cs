@@ -4,7 +4,7 @@ using DistDb.Node.Transport;
 
 namespace DistDb.Tests.Unit.Replication;
 
-/// <summary>How much of the log is kept (ADR 44). The log has the entries after 10.</summary>
+/// <summary>How much of the log is kept (ADR 44).</summary>
 public sealed class LogRetentionTests
 {
     [Theory]
@@ -13,7 +13,6 @@ public sealed class LogRetentionTests
     [InlineData("90 ? ?", 0)] // after a start
     [InlineData("90 80* 20", 20)] // only the absent voter could replace the first
     [InlineData("90 80* ?", 0)]
-    [InlineData("90 80* 5", 80)] // it cannot follow the log anyway
     [InlineData("90 80 20*", 80)]
     [InlineData("90* 80* 70*", 70)] // a database that no node has does not hold the log
     [InlineData("90 80 70 60* 20", 70)]
@@ -24,7 +23,7 @@ public sealed class LogRetentionTests
         static Holdings? Parse(string voter) =>
             long.TryParse(voter.TrimEnd('*'), out var last) ? new(new(last), new(last), voter.Count('*')) : null;
 
-        LogRetention.FindDispensable([.. voters.Split(' ').Select(Parse)], baseIndex: new(10)).Should().Be(new LogIndex(dispensable));
+        LogRetention.FindDispensable([.. voters.Split(' ').Select(Parse)]).Should().Be(new LogIndex(dispensable));
     }
 
     [Theory]

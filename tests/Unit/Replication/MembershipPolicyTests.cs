@@ -76,10 +76,11 @@ public sealed class MembershipPolicyTests
     {
         var facts = Facts(met: [Identity(1), Identity(2)]) with
         {
-            Incomplete = new HashSet<NodeId> { new(0), new(2) },
+            LacksDatabases = node => node.Value == 2,
+            FindOnlyCopy = node => node.Value == 1 ? "a" : null,
         };
         Next(_three.With(Voter(2) with { IsVoter = false }), facts).Should().BeNull();
-        Evaluate(_three, new RemoveChange(new(1)), facts).Failure!.Detail.Should().Contain("lack databases that node 1 has");
+        Evaluate(_three, new RemoveChange(new(1)), facts).Failure!.Detail.Should().Contain("which the other voters lack");
         Evaluate(_three, new RemoveChange(new(2)), facts).Failure.Should().BeNull();
     }
 

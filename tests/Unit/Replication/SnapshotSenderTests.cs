@@ -117,7 +117,6 @@ public sealed class SnapshotSenderTests : IDisposable
         var offer = await OfferAsync(minIndex: 2);
 
         (await FetchAsync(offer, SnapshotSender.ChunksUnderWay)).Should().BeNull();
-        (await FetchAsync(offer, -1)).Should().BeNull();
         foreach (var number in (int[])[3, 0, 2, 0, 1, 4])
         {
             (await FetchAsync(offer, number))!.Number.Should().Be(number);
@@ -142,12 +141,18 @@ public sealed class SnapshotSenderTests : IDisposable
     }
 
     [Fact]
-    public async Task A_snapshot_ends_if_it_is_unused_or_its_file_is_bad()
+    public async Task A_snapshot_ends_if_it_is_unused_or_declined_or_its_file_is_bad()
     {
         var unused = await OfferAsync(minIndex: 1);
-        _time.Advance(TimeSpan.FromMinutes(2));
+        _time.Advance(TimeSpan.FromSeconds(40));
+        await OfferAsync(minIndex: 1);
+        _time.Advance(TimeSpan.FromSeconds(40));
         _sender.Sweep();
         (await FetchAsync(unused, 0))!.Bytes.IsEmpty.Should().BeTrue();
+
+        var declined = await OfferAsync(minIndex: 1);
+        (await FetchAsync(declined, -1)).Should().BeNull();
+        (await FetchAsync(declined, 0))!.Bytes.IsEmpty.Should().BeTrue();
 
         var bad = await OfferAsync(minIndex: 1);
         _origin = null;

@@ -24,12 +24,25 @@ public sealed class RecoveryTests
         (await cluster[2].LocalQueryAsync("SELECT count(*) FROM t")).Rows.Should().Be("[[0]]");
     }
 
-    [Theory]
-    [InlineData(1, "The other voters are no majority, so continue with distdb recover")]
-    [InlineData(2, "cannot reach node 2")]
-    public async Task Nodes_report_a_voter_that_is_missing_because_it_has_lost_its_log(int nodeCount, string advice)
+    [Fact]
+    public async Task One_of_two_voters_can_be_rebuilt_after_both_have_stopped()
     {
-        await using var cluster = await ProcessCluster.StartAsync(nodeCount, "--timeout", "2s");
+        await using var cluster = await ProcessCluster.StartAsync(1);
+        (await cluster[0].ExecAsync("CREATE TABLE t AS SELECT 7 AS a")).IsOk.Should().BeTrue();
+        cluster[0].Kill();
+        cluster[1].Kill();
+
+        cluster[0].Start("--rebuild");
+        cluster[1].Start();
+
+        await cluster.WaitUntilReadyAsync();
+        (await cluster[0].StrongQueryAsync("SELECT a FROM t")).Rows.Should().Be("[[7]]");
+    }
+
+    [Fact]
+    public async Task Nodes_report_a_voter_that_is_missing_because_it_has_lost_its_log()
+    {
+        await using var cluster = await ProcessCluster.StartAsync(2, "--timeout", "2s");
         await cluster.WaitUntilAsync("node 1 has reported", async () => (await RunAsync(cluster, "status")).Code == 0);
         foreach (var node in cluster.Nodes.Skip(1))
         {
@@ -43,8 +56,8 @@ public sealed class RecoveryTests
         await Wait.ForAsync(async () =>
         {
             var write = await cluster[0].ExecAsync("CREATE TABLE t (a)");
-            write.Detail.Should().Contain("node 1 has lost its log").And.Contain(advice);
-            write.Detail.Contains("recover", StringComparison.Ordinal).Should().Be(nodeCount == 1, "a missing node may return");
+            write.Detail.Should().Contain("node 1 has lost its log").And.Contain("cannot reach node 2");
+            write.Detail.Should().NotContain("recover", "a missing node may return");
             (await cluster[1].GetAsync("/health/ready")).Detail.Should().Contain("waits for the other voters to add it");
             (await RunAsync(cluster, "status", "--url", cluster[1].Address.ToString()))
                 .Output.Should()
