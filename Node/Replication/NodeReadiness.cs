@@ -160,7 +160,7 @@ internal sealed partial class NodeReadiness(
             return;
         }
 
-        if (receiver.Progress is { } snapshot)
+        if (receiver.Progress is { Database: not DatabaseName.Cluster } snapshot)
         {
             _catchUpLoggedAtMs = now;
             LogSnapshotProgress(snapshot.Arrived >> 20, snapshot.Total >> 20, snapshot.Database, databases.Missing.All.Count);

@@ -29,7 +29,7 @@ internal static class CatchUpCommand
     public static Command Create()
     {
         var databases = new Option<int>("--databases") { Description = "Number of databases, at least 2", DefaultValueFactory = _ => 200 };
-        var kilobytes = new Option<int>("--kilobytes") { Description = "Size of each database, in kB", DefaultValueFactory = _ => 10_000 };
+        var kilobytes = new Option<int>("--kilobytes") { Description = "Rows of each database, in kB", DefaultValueFactory = _ => 10_000 };
         var entries = new Option<int>("--entries") { Description = "Small writes that are missed", DefaultValueFactory = _ => 30_000 };
         var command = new Command("catch-up", "Start a cluster on this machine, and measure how a node catches up")
         {
@@ -155,13 +155,16 @@ internal static class CatchUpCommand
         async Task<(string Sent, string Seconds, string Extra)> ReturnAsync(int node)
         {
             int[] others = [.. Enumerable.Range(0, Peer.ComparedNodeCount).Except([node])];
-            long UsedBytes() => others.Sum(id => peer.FilesOf(id).Values.Sum());
-            var (used, sent, started) = (UsedBytes(), LoopbackBytes, Stopwatch.GetTimestamp());
+            long UsedBytes(Func<string, bool> counts) => others.SelectMany(peer.FilesOf).Where(f => counts(f.Key)).Sum(f => f.Value);
+
+            // A copy from the last case may still be there, and be used again.
+            var used = UsedBytes(path => !path.StartsWith("snapshots", StringComparison.Ordinal));
+            var (sent, started) = (LoopbackBytes, Stopwatch.GetTimestamp());
             var peak = used;
             peer.Restart([node]);
             while (!await IsReadyAsync(client, peer.AddressOf(node), cancellation).ConfigureAwait(false))
             {
-                peak = Math.Max(peak, UsedBytes());
+                peak = Math.Max(peak, UsedBytes(_ => true));
                 await Task.Delay(_interval, cancellation).ConfigureAwait(false);
             }
 

@@ -25,12 +25,18 @@ public sealed class ActivityTests(ActivityTests.PatientCluster shared) : IClassF
         var blocked = await FindAsync(item => item is { Database: "forgotten", Kind: "write", BlockedBy: not null });
         var blocker = await FindAsync(item => item.Id == blocked.BlockedBy);
         var late = await SendAsync(0, "forgotten", "exec", "INSERT INTO t VALUES (3)", timeoutMs: 2000);
-        var listed = await FakeCluster.RunToolAsync("activity", "--csv", "--url", $"{Cluster[2].Address}");
+
+        // A list omits the nodes that do not respond within 2 s.
+        await Wait.ForAsync(async () =>
+            (await FakeCluster.RunToolAsync("activity", "--csv", "--url", $"{Cluster[2].Address}"))
+                .Output.Should()
+                .Contain(blocker.Id)
+                .And.Contain(blocked.Id)
+        );
         var cancelled = await FakeCluster.RunToolAsync("activity", "--cancel", blocker.Id, "--url", $"{Cluster[0].Address}");
 
         (blocker.Kind, blocker.State, blocker.Sql, blocker.Node).Should().Be(("transaction", "idle", "INSERT INTO t VALUES (1)", 1));
         late.Detail.Should().Contain(blocker.Id);
-        listed.Output.Should().Contain(blocker.Id).And.Contain(blocked.Id);
         cancelled.Output.Should().StartWith("Cancelled");
         (await waiting).IsOk.Should().BeTrue();
         var error = (await transaction.Awaiting(t => t.CommitAsync()).Should().ThrowAsync<DistDbException>()).Which;
