@@ -167,6 +167,12 @@ internal sealed class SnapshotReceiver(
         lock (_lock)
         {
             NoteParts();
+            if (NowMs - _transfer?.ReceivedAtMs > SnapshotSender.KeptUnusedMs)
+            {
+                // Its sender has closed it. If no other node has the file, it would look like progress for ever.
+                End();
+            }
+
             if (_transfer is not { } transfer || NowMs - Math.Max(transfer.AskedAtMs, transfer.ReceivedAtMs) < SilenceMs)
             {
                 return;

@@ -43,7 +43,7 @@ internal sealed class SnapshotSender(
     public const int ChunksUnderWay = 4;
 
     /// <summary>Long enough for a slow link or a new connection. Meanwhile, the file's write-ahead log grows.</summary>
-    private const long KeptUnusedMs = 60_000;
+    public const long KeptUnusedMs = 60_000;
 
     private readonly Lock _lock = new();
 

@@ -199,6 +199,18 @@ public sealed class SnapshotReceiverTests : IDisposable
     }
 
     [Fact]
+    public void A_silent_transfer_ends_even_if_no_other_sender_is_asked()
+    {
+        using var inbox = Open();
+        inbox.OnOffer(_sender, Offer(1));
+
+        _time.Advance(TimeSpan.FromMinutes(2));
+        inbox.Sweep();
+
+        inbox.Progress.Should().BeNull();
+    }
+
+    [Fact]
     public void The_cluster_file_comes_before_a_database()
     {
         using var inbox = Open();

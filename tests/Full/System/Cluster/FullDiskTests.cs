@@ -225,7 +225,7 @@ public sealed class FullDiskTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_snapshot_that_does_not_fit_waits_until_both_nodes_have_room()
+    public async Task A_snapshot_needs_room_only_on_its_receiver()
     {
         await StartAsync([48, 48, 48], "--log-tail", "5");
         _cluster[2].Kill();
@@ -234,13 +234,11 @@ public sealed class FullDiskTests : IAsyncDisposable
             await UntilDoneAsync(_cluster.Master, Insert(1));
         }
 
-        var leader = await _cluster.FindLeaderAsync();
         _disks[2].Resize(24 << 10);
         _cluster[2].Start();
-        await LoggedAsync(leader, "Node 2 needs a snapshot, but this node has no room");
-        await DoAsync("INSERT INTO t VALUES (1)");
-        _disks[leader.Id].Resize(128 << 10);
         await LoggedAsync(_cluster[2], "A snapshot cannot be stored");
+        await DoAsync("INSERT INTO t VALUES (1)");
+        FreeBytesOf(_cluster.Master).Should().BeLessThan(28 * MiB, "the sender has no room for a copy");
         FreeBytesOf(_cluster[2]).Should().BeGreaterThan(20 * MiB, "the transfer has not begun");
         _disks[2].Resize(64 << 10);
         await _cluster.ConvergeAsync();
