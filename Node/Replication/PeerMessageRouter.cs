@@ -63,11 +63,7 @@ internal sealed partial class PeerMessageRouter(
             case SnapshotOffer offer:
                 // An offer from a later term may contain entries that the leader of this node's term never had. The next offer is accepted
                 // once this node knows that term.
-                if (offer.CreatedIn <= storage.HardState.Term && requests.Accepts(offer))
-                {
-                    receiver.OnOffer(from, offer);
-                }
-
+                receiver.OnOffer(from, offer, isOfUse: offer.CreatedIn <= storage.HardState.Term && requests.Accepts(offer));
                 break;
             case SnapshotChunk chunk:
                 receiver.OnChunk(from, chunk);

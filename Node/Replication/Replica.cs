@@ -133,6 +133,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
             );
             Receiver.Clear();
             Requests = new(
+                Id,
                 Databases,
                 Position,
                 Health,

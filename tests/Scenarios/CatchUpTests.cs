@@ -205,6 +205,26 @@ public sealed class CatchUpTests
     }
 
     [Scenario]
+    public async Task Only_one_of_five_voters_at_a_time_follows_the_log_without_its_databases()
+    {
+        await using var cluster = await StartAsync(size: 5);
+        await Task.WhenAll(cluster.StopAsync(3), cluster.StopAsync(4));
+        await OutrunAsync(cluster);
+        var offers = cluster.Network.Drop(letter => letter.Message is SnapshotOffer { Database: not DatabaseName.Cluster });
+        await cluster.StartAsync(3);
+        await cluster.UntilAsync(() => cluster[3].Repair is not null, "node 3 has waited for its copies in vain");
+        await cluster.CrashAsync(1);
+        await WriteAsync(cluster, 0, "a", count: 20);
+
+        await cluster.StartAsync(4);
+        await Task.Delay(TimeSpan.FromSeconds(5), cluster.Time);
+
+        cluster[4].FirstLogIndex.Should().BeLessThan(cluster[3].FirstLogIndex, "as the leader, it would make node 1 give up its file");
+        offers.Remove();
+        await RequireHealedAsync(cluster, "a", 70);
+    }
+
+    [Scenario]
     public async Task A_node_that_cannot_store_a_copy_says_so_and_does_not_hold_the_files_of_its_senders()
     {
         await using var cluster = await StartAsync();

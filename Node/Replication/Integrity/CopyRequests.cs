@@ -15,9 +15,9 @@ namespace DistDb.Node.Replication.Integrity;
 /// own file. Thread safe.
 /// </summary>
 /// <param name="install">Has a snapshot installed or rejected. <see cref="Done"/> must follow.</param>
-/// <param name="isReadReplica">Whether no majority needs this node. It then fetches the databases that have changed before it installs the
-/// cluster's file, so that its local reads and offline writes go on if its link is slow or fails.</param>
+/// <param name="isReadReplica">Whether no majority needs this node; see <see cref="CopiesFirst"/>.</param>
 internal sealed partial class CopyRequests(
+    NodeId self,
     DatabaseSet databases,
     ReplicaPosition position,
     HealthMonitor health,
@@ -36,10 +36,10 @@ internal sealed partial class CopyRequests(
     /// <summary>How long peers are not asked whose files may be bad. By then, they have probably been compared.</summary>
     private const long AvoidedMs = 10_000;
 
-    /// <summary>If no copy makes progress for this long, something is wrong, or the database that a read replica wants was dropped.</summary>
+    /// <summary>If no copy makes progress for this long, something is wrong, or a database that is copied first was dropped.</summary>
     private const long PatienceMs = 10_000;
 
-    /// <summary>How often the log may outrun a read replica's copies, before it follows the log like a voter.</summary>
+    /// <summary>How often the log may outrun the copies that are fetched first, before this node follows the log without them.</summary>
     private const int OutrunCountMax = 3;
 
     /// <summary>No more copies are fetched while this many wait, because each needs room beside its outdated file.</summary>
@@ -60,7 +60,6 @@ internal sealed partial class CopyRequests(
     // In the order of their installation. Only the first one may be in progress.
     private readonly OrderedDictionary<string, ReceivedSnapshot> _arrived = [];
     private bool _isInstalling;
-    private long _offeredBytes;
     private long _busyAtMs = time.GetTickMs();
     private volatile bool _isStalled;
 
@@ -137,11 +136,8 @@ internal sealed partial class CopyRequests(
     {
         lock (_lock)
         {
-            var isOfUse =
-                !_arrived.ContainsKey(offer.Database)
+            return !_arrived.ContainsKey(offer.Database)
                 && (_minIndexes.TryGetValue(offer.Database, out var min) ? offer.Index >= min : offer.Database == DatabaseName.Cluster);
-            _offeredBytes = Math.Max(_offeredBytes, isOfUse ? offer.ByteCount : 0);
-            return isOfUse;
         }
     }
 
@@ -153,7 +149,7 @@ internal sealed partial class CopyRequests(
         {
             isNew = _arrived.TryAdd(snapshot.Database, snapshot);
             _round = snapshot.IsOfCluster ? [] : _round;
-            (_turn, _offeredBytes, _progressAtMs, _busyAtMs) = (null, 0, time.GetTickMs(), time.GetTickMs());
+            (_turn, _progressAtMs, _busyAtMs) = (null, time.GetTickMs(), time.GetTickMs());
         }
 
         Delete(isNew ? [] : [snapshot]);
@@ -202,9 +198,9 @@ internal sealed partial class CopyRequests(
     /// <param name="baseIndex">The log has the entries after this one. A copy from before it is of no use any more.</param>
     public LogIndex? KeepLogAfter(long logBytes, long logBytesMax, LogIndex baseIndex)
     {
+        var isTooLarge = logBytes > Math.Max(logBytesMax, receiver.Progress?.Total ?? 0);
         lock (_lock)
         {
-            var isTooLarge = logBytes > Math.Max(logBytesMax, _offeredBytes);
             foreach (var (name, min) in _minIndexes.Where(wanted => wanted.Key != DatabaseName.Cluster))
             {
                 _ = (min < baseIndex || !(IsWanted(name) || _arrived.ContainsKey(name))) && _minIndexes.Remove(name);
@@ -291,9 +287,9 @@ internal sealed partial class CopyRequests(
 
     /// <summary>The cluster's file that may wait for the databases which have changed, or null. The caller holds the lock.</summary>
     private ReceivedSnapshot? Deferred =>
-        isReadReplica
-        && !_isInstalling
+        !_isInstalling
         && _arrived.Values.FirstOrDefault() is { IsOfCluster: true } first
+        && CopiesFirst
         && position.Applied > LogIndex.Zero
         && first.Index > position.Dispatched
         && health.CanServe(DatabaseName.Cluster)
@@ -301,6 +297,19 @@ internal sealed partial class CopyRequests(
         && time.GetTickMs() - _progressAtMs < PatienceMs
             ? first
             : null;
+
+    /// <summary>
+    /// Whether this node fetches the databases that have changed before it installs the cluster's file. A read replica does, so that its
+    /// local reads and offline writes go on if its link fails. So does one of five or more voters, if another may lack databases too. That
+    /// one may have helped to commit the snapshot's entry, which the voters with all databases may then lack. If this node led with a log
+    /// that begins there, they would have to give up their files. The caller holds the lock.
+    /// </summary>
+    private bool CopiesFirst =>
+        isReadReplica
+        || (
+            directory.Membership.Voters.Where(voter => voter != self).ToArray() is { Length: >= 4 } others
+            && others.Any(voter => reports.HoldingsOf(voter) is not { MissingCount: 0 } has || has.Committed < _lacked?.BaseIndex)
+        );
 
     /// <summary>Whether a copy of a file must still be fetched. The caller holds the lock.</summary>
     private bool IsWanted(string name) =>

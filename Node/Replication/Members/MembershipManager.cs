@@ -252,6 +252,7 @@ internal sealed partial class MembershipManager(
             // A report from before a snapshot does not show which databases that has made missing.
             LacksDatabases = node =>
                 reports.HoldingsOf(node) is not { } has || has.Last < log.BaseIndex || has.MissingCount > missing.All.Count,
+            CountMissing = node => node == self ? missing.All.Count : reports.HoldingsOf(node)?.MissingCount ?? 0,
             FindOnlyCopy = node =>
                 missing.All.Keys.FirstOrDefault(name =>
                     reports.IsTrusted(node, name)

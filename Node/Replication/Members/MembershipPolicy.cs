@@ -79,6 +79,7 @@ internal static class MembershipPolicy
             facts.Dead.Contains(m.Id)
             && m.Id != facts.Master
             && (!m.IsVoter || current.Voters.Count() > VotersMin)
+            && !IsNeededForItsDatabases(current, m, facts)
             && CanCommit(current.Without(m.Id), facts)
         );
 
@@ -115,6 +116,11 @@ internal static class MembershipPolicy
                 return Refuse(
                     $"Node {remove.Node} has the database \"{database}\", which the other voters lack. Nothing was changed; wait until "
                         + "they have copied it."
+                );
+            case RemoveChange remove when facts.Met.ContainsKey(remove.Node) && IsNeededForItsDatabases(current, member, facts):
+                return Refuse(
+                    $"Without node {remove.Node}, no majority of the voters would have all databases. Nothing was changed; wait until "
+                        + "the others have caught up."
                 );
             case RemoveChange remove when member.IsVoter:
                 var without = current.Without(remove.Node);
@@ -171,6 +177,12 @@ internal static class MembershipPolicy
         next.Voters.Count(v =>
             v == facts.Self || (facts.Followers.TryGetValue(v, out var follower) && follower is { IsActive: true, MayVote: true })
         ) >= Quorum.Size(next.Voters.Count());
+
+    /// <summary>Whether a member is a voter, and no majority of the others has as many databases.</summary>
+    private static bool IsNeededForItsDatabases(Membership current, Member member, MembershipFacts facts) =>
+        member.IsVoter
+        && current.Without(member.Id).Voters.ToArray() is var others
+        && others.Count(voter => facts.CountMissing(voter) <= facts.CountMissing(member.Id)) < Quorum.Size(others.Length);
 
     /// <summary>The first configuration in a log: the nodes reached so far, with the ids of their logs.</summary>
     private static Membership Begin(Membership current, MembershipFacts facts) =>
@@ -242,6 +254,9 @@ internal sealed record MembershipFacts(
 
     /// <summary>Whether a member lacks more databases than the leader, or has not said how many.</summary>
     public Func<NodeId, bool> LacksDatabases { get; init; } = _ => false;
+
+    /// <summary>Returns the number of databases that a member lacks according to its last report; 0 if there is none.</summary>
+    public Func<NodeId, int> CountMissing { get; init; } = _ => 0;
 
     /// <summary>Returns a database that a connected member has, and no other connected voter; or null.</summary>
     public Func<NodeId, string?> FindOnlyCopy { get; init; } = _ => null;

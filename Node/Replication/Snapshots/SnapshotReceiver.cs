@@ -105,17 +105,19 @@ internal sealed class SnapshotReceiver(
         send(from, request);
     }
 
-    public void OnOffer(NodeId from, SnapshotOffer offer)
+    /// <summary>Begins to fetch a snapshot, or declines it.</summary>
+    public void OnOffer(NodeId from, SnapshotOffer offer, bool isOfUse = true)
     {
         List<long> wanted;
         lock (_lock)
         {
-            if (_finishing is not null || _transfer is not null)
+            var current = _transfer ?? _finishing;
+            if (current?.Offer.Id == offer.Id)
             {
                 return;
             }
 
-            if (!TryWrite(() => _transfer = Transfer.Begin(folder, from, offer, NowMs)))
+            if (!isOfUse || current is not null || !TryWrite(() => _transfer = Transfer.Begin(folder, from, offer, NowMs)))
             {
                 Decline(from, offer);
                 return;

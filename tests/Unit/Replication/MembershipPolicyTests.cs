@@ -85,6 +85,19 @@ public sealed class MembershipPolicyTests
     }
 
     [Fact]
+    public void A_majority_with_all_databases_remains_unless_an_operator_removes_a_lost_node()
+    {
+        var four = _three.With(Voter(3));
+        var facts = Facts(met: [Identity(1), Identity(2), Identity(3)]) with { CountMissing = node => node.Value is 1 or 2 ? 7 : 0 };
+        var lost = Facts(met: [Identity(1), Identity(2)], silent: 3, dead: 3) with { CountMissing = facts.CountMissing };
+
+        Evaluate(four, new RemoveChange(new(3)), facts).Failure!.Detail.Should().Contain("no majority of the voters would have");
+        Evaluate(four, new RemoveChange(new(2)), facts).Failure.Should().BeNull();
+        FindDead(four, lost).Should().BeNull();
+        Evaluate(four, new RemoveChange(new(3)), lost).Failure.Should().BeNull();
+    }
+
+    [Fact]
     public void Read_replicas_never_vote()
     {
         PeerIdentity[] met = [Identity(1), Identity(2) with { IsReadReplica = true }];
