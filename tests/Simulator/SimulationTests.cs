@@ -21,7 +21,7 @@ public sealed class SimulationTests
 
     /// <summary>A change of the node can make them do something else. The bugs that they have found also have tests of their own.</summary>
     [Theory]
-    [InlineData(380)] // a snapshot that is resumed after a power failure
+    [InlineData(380)] // a power failure during a snapshot
     [InlineData(1416)] // copies of a damaged file made their receiver give up
     [InlineData(1597)] // the leader wrote once more after an operator had chosen another node
     public async Task Seeds_that_have_failed_pass(int seed) => await RunAsync(new(seed));
