@@ -41,7 +41,7 @@ internal static class ClusterRecovery
         using var held = NodeLock.Acquire(folder.Path);
         using var log = Open(folder);
         var summary = Summarize(folder, log, out var timeMs);
-        if (summary.MissingDatabases.Length > 0)
+        if (summary.MissingDatabases.Count > 0)
         {
             // Otherwise the node, which has no peer to copy from, would not start.
             using var databases = new DatabaseSet(folder.DatabasesPath, new());

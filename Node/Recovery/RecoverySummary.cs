@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using DistDb.Node.Raft;
 
 namespace DistDb.Node.Recovery;
@@ -32,7 +31,7 @@ internal sealed record RecoverySummary
     public required Guid? OldClusterId { get; init; }
 
     /// <summary>The databases of which it has no current file. They cannot be used until they are restored or dropped.</summary>
-    public ImmutableArray<string> MissingDatabases { get; init; } = [];
+    public IReadOnlyList<string> MissingDatabases { get; init; } = [];
 
     /// <summary>The new cluster's id; null if nothing was changed yet.</summary>
     public Guid? NewClusterId { get; init; }

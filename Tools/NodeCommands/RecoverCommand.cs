@@ -111,7 +111,7 @@ internal static class RecoverCommand
         output.WriteLine(
             $"  data        at entry {found.AppliedIndex}; the recovery applies the remaining log entries, acknowledged or not"
         );
-        if (found.MissingDatabases.Length > 0)
+        if (found.MissingDatabases.Count > 0)
         {
             output.WriteLine(
                 $"  missing     {string.Join(", ", found.MissingDatabases)}; these databases stay unusable until they are restored"

@@ -318,7 +318,7 @@ internal sealed class SnapshotReceiver(
     /// <summary>A snapshot that is being received.</summary>
     private sealed class Transfer(NodeId from, SnapshotOffer offer, string folder, long nowMs) : IDisposable
     {
-        private readonly CountedFile _file = new(DatabaseFile.PathIn(folder, offer.Database), FileMode.Create, DiskUse.Replay);
+        private readonly FileStream _file = new CountedFile(DatabaseFile.PathIn(folder, offer.Database), FileMode.Create, DiskUse.Replay);
         private readonly SnapshotHash _hash = new();
 
         // Chunks that arrived before earlier ones, and wait for them because of the hash.

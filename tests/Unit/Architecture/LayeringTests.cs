@@ -198,6 +198,7 @@ public sealed partial class LayeringTests
         "BackupFolder",
         "SqliteExtensions",
         "GeopolyFunctions",
+        "PageSink",
         "ExtensionLoader",
     ];
 

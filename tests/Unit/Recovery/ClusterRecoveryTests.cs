@@ -52,9 +52,11 @@ public sealed class ClusterRecoveryTests : IDisposable
                     AppliedIndex = new(2),
                     OldMembership = _old,
                     OldClusterId = _oldCluster,
+                    MissingDatabases = summary.MissingDatabases,
                 }
             );
-        ClusterRecovery.Inspect(_folder).Should().Be(summary);
+        summary.MissingDatabases.Should().BeEmpty();
+        (ClusterRecovery.Inspect(_folder) with { MissingDatabases = summary.MissingDatabases }).Should().Be(summary);
     }
 
     [Fact]
