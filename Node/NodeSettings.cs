@@ -102,7 +102,7 @@ internal sealed record NodeSettings
             yield return $"extensions  {Database.Extensions.Fingerprint}";
         }
 
-        yield return $"log tail    at most {Replication.Log.TailEntriesMax} entries, {Replication.Log.TailBytesMax} bytes";
+        yield return $"log tail    up to {Replication.Log.TailEntriesMax} entries, {Replication.Log.TailBytesMax} bytes";
         yield return $"transactions rolled back after {Replication.Transactions.Idle:c} idle, "
             + $"or {Replication.Transactions.Timeout:c} in total";
         yield return Replication.Maintenance.VerifyInterval == TimeSpan.Zero

@@ -37,7 +37,7 @@ public sealed class OptionTests : IDisposable
         ("--open-databases", "901", "901 open databases"),
         ("--compact-when", "25%", "compacted above 25 % of free pages"),
         ("--extensions", "extensions", "extensions numbers "),
-        ("--log-tail", "9002", "log tail at most 9002 entries"),
+        ("--log-tail", "9002", "log tail up to 9002 entries"),
         ("--log-tail-bytes", "60000002", "60000002 bytes"),
         ("--transaction-idle", "4s", "after 00:00:04 idle"),
         ("--transaction-timeout", "29s", "or 00:00:29 in total"),
