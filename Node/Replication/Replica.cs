@@ -133,17 +133,14 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
             );
             Receiver.Clear();
             Requests = new(
-                Id,
                 Databases,
                 Position,
                 Health,
-                Directory,
-                Reports,
                 Receiver,
+                new CopyTurns(Health, Directory, Reports, time, logger),
+                new SnapshotDeferral(Id, cluster.IsReadReplica, Directory, Reports, time),
                 snapshot => Writes!.Scheduler.Install(snapshot),
-                cluster.IsReadReplica,
-                time,
-                logger
+                time
             );
 
             // Writes

@@ -235,10 +235,10 @@ public sealed class CatchUpTests
         cluster.Machines[2].Disk.Fill(68 << 20);
         offers.Remove();
 
-        await cluster.UntilAsync(() => cluster[2].Repair is { IsCatchingUp: false }, "it no longer looks harmless");
+        await cluster.UntilAsync(() => cluster.Messages.Any(m => m.Contains("has received nothing", StringComparison.Ordinal)), "it warns");
 
+        cluster[2].Repair!.IsCatchingUp.Should().BeFalse();
         cluster[2].Repair!.Step.Should().Contain("cannot be stored");
-        cluster.Messages.Should().ContainMatch("*has received nothing*");
         cluster
             .Network.Sent.Should()
             .Contain(letter => letter.Message is SnapshotChunkRequest && ((SnapshotChunkRequest)letter.Message).IsEnd);

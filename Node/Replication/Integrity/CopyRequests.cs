@@ -3,7 +3,6 @@ using DistDb.Node.Database;
 using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication.Members;
 using DistDb.Node.Replication.Snapshots;
 using DistDb.Node.Transport;
 
@@ -15,32 +14,19 @@ namespace DistDb.Node.Replication.Integrity;
 /// own file. Thread safe.
 /// </summary>
 /// <param name="install">Has a snapshot installed or rejected. <see cref="Done"/> must follow.</param>
-/// <param name="isReadReplica">Whether no majority needs this node; see <see cref="CopiesFirst"/>.</param>
-internal sealed partial class CopyRequests(
-    NodeId self,
+internal sealed class CopyRequests(
     DatabaseSet databases,
     ReplicaPosition position,
     HealthMonitor health,
-    MemberDirectory directory,
-    PeerReports reports,
     SnapshotReceiver receiver,
+    CopyTurns turns,
+    SnapshotDeferral deferral,
     Action<ReceivedSnapshot> install,
-    bool isReadReplica,
-    TimeProvider time,
-    ILogger logger
+    TimeProvider time
 )
 {
-    /// <summary>If nothing arrives for this long, the next donor or database gets its turn.</summary>
-    private const long TurnMs = 2000;
-
-    /// <summary>How long peers are not asked whose files may be bad. By then, they have probably been compared.</summary>
-    private const long AvoidedMs = 10_000;
-
-    /// <summary>If no copy makes progress for this long, something is wrong, or a database that is copied first was dropped.</summary>
-    private const long PatienceMs = 10_000;
-
-    /// <summary>How often the log may outrun the copies that are fetched first, before this node follows the log without them.</summary>
-    private const int OutrunCountMax = 3;
+    /// <summary>The pause after a copy that could not be installed. Otherwise it would be sent again and again at full speed.</summary>
+    private const long PauseMs = 500;
 
     /// <summary>No more copies are fetched while this many wait, because each needs room beside its outdated file.</summary>
     private const int ArrivedMax = 2;
@@ -49,24 +35,12 @@ internal sealed partial class CopyRequests(
 
     // The last entry that the copy of each file must include. It stays the same, or no offer that is long on its way would be new enough.
     private readonly Dictionary<string, LogIndex> _minIndexes = [];
-    private readonly Dictionary<string, (IReadOnlyList<NodeId> Peers, long SinceMs)> _unfitDonors = [];
-    private readonly Dictionary<NodeId, long> _silentAtMs = [];
-
-    // The files whose turn has not come yet in this round.
-    private Queue<string> _round = [];
-    private Turn? _turn;
     private long _pausedUntilMs = long.MinValue;
 
     // In the order of their installation. Only the first one may be in progress.
     private readonly OrderedDictionary<string, ReceivedSnapshot> _arrived = [];
     private bool _isInstalling;
     private long _busyAtMs = time.GetTickMs();
-    private volatile bool _isStalled;
-
-    // The leader's last word about entries that it no longer has.
-    private (LogIndex BaseIndex, long AtMs)? _lacked;
-    private long _progressAtMs;
-    private int _outrunCount;
 
     /// <summary>Whether the leader no longer has the entries that this node needs next.</summary>
     public bool LacksEntries
@@ -75,13 +49,13 @@ internal sealed partial class CopyRequests(
         {
             lock (_lock)
             {
-                return time.GetTickMs() - _lacked?.AtMs < TurnMs;
+                return deferral.LacksEntries;
             }
         }
     }
 
     /// <summary>Whether databases are missing, and no copy has made progress for a while.</summary>
-    public bool IsStalled => _isStalled;
+    public bool IsStalled => time.GetTickMs() - Interlocked.Read(ref _busyAtMs) >= SnapshotDeferral.PatienceMs;
 
     /// <summary>The file that is being fetched or installed, or null.</summary>
     public string? Current
@@ -90,7 +64,7 @@ internal sealed partial class CopyRequests(
         {
             lock (_lock)
             {
-                return _turn?.Name ?? _arrived.Keys.FirstOrDefault();
+                return turns.Current?.Name ?? _arrived.Keys.FirstOrDefault();
             }
         }
     }
@@ -100,7 +74,7 @@ internal sealed partial class CopyRequests(
     {
         lock (_lock)
         {
-            _lacked = (baseIndex, time.GetTickMs());
+            deferral.OnLacksEntries(baseIndex);
             if (_arrived.ContainsKey(DatabaseName.Cluster) || time.GetTickMs() < _pausedUntilMs)
             {
                 return;
@@ -127,7 +101,7 @@ internal sealed partial class CopyRequests(
     {
         lock (_lock)
         {
-            _unfitDonors[name] = (peers, time.GetTickMs());
+            turns.Avoid(name, peers);
         }
     }
 
@@ -148,8 +122,9 @@ internal sealed partial class CopyRequests(
         lock (_lock)
         {
             isNew = _arrived.TryAdd(snapshot.Database, snapshot);
-            _round = snapshot.IsOfCluster ? [] : _round;
-            (_turn, _progressAtMs, _busyAtMs) = (null, time.GetTickMs(), time.GetTickMs());
+            _busyAtMs = time.GetTickMs();
+            turns.End(endsRound: snapshot.IsOfCluster);
+            deferral.OnProgress();
         }
 
         Delete(isNew ? [] : [snapshot]);
@@ -170,29 +145,26 @@ internal sealed partial class CopyRequests(
             else if (isInstalled)
             {
                 Forget();
-                (_lacked, _outrunCount) = (null, 0);
+                deferral.OnInstalled();
             }
 
-            if (!isInstalled)
-            {
-                // A copy that cannot be installed must not be sent again and again at full speed.
-                _pausedUntilMs = LacksEntries && !snapshot.IsOfCluster ? _pausedUntilMs : time.GetTickMs() + (TurnMs / 4);
-            }
-            else if (snapshot.Origin != 0)
+            if (isInstalled)
             {
                 // If the copy of an unconfirmed file turns out to be bad, its donor would send the same again at once.
-                _unfitDonors[snapshot.Database] = ([snapshot.From], time.GetTickMs());
+                turns.Avoid(snapshot.Database, snapshot.Origin == 0 ? [] : [snapshot.From]);
             }
-            else
+            else if (snapshot.IsOfCluster || !deferral.LacksEntries)
             {
-                _unfitDonors.Remove(snapshot.Database);
+                _pausedUntilMs = time.GetTickMs() + PauseMs;
             }
         }
 
         Sweep();
     }
 
-    /// <summary>The log must keep all entries after this one, for copies that will need them; null if there is no such copy.</summary>
+    /// <summary>
+    /// Returns the entry after which the log must keep all others, because a requested copy will apply them; null if there is no such copy.
+    /// </summary>
     /// <param name="logBytes">The current size of the log.</param>
     /// <param name="logBytesMax">Nothing is kept if the log is larger than this, and than the copy that is on its way.</param>
     /// <param name="baseIndex">The log has the entries after this one. A copy from before it is of no use any more.</param>
@@ -201,9 +173,13 @@ internal sealed partial class CopyRequests(
         var isTooLarge = logBytes > Math.Max(logBytesMax, receiver.Progress?.Total ?? 0);
         lock (_lock)
         {
+            var deferred = FindDeferred();
             foreach (var (name, min) in _minIndexes.Where(wanted => wanted.Key != DatabaseName.Cluster))
             {
-                _ = (min < baseIndex || !(IsWanted(name) || _arrived.ContainsKey(name))) && _minIndexes.Remove(name);
+                if (min < baseIndex || !(IsWanted(name, deferred) || _arrived.ContainsKey(name)))
+                {
+                    _minIndexes.Remove(name);
+                }
             }
 
             var kept = _minIndexes.Values.Where(_ => !isTooLarge).Concat(_arrived.Values.Select(snapshot => snapshot.Index));
@@ -221,8 +197,8 @@ internal sealed partial class CopyRequests(
                 : progress is var (file, arrived, total) && file == name
                     ? $"{DiskRoom.Format(arrived)} of {DiskRoom.Format(total)} have arrived."
                 : failure is not null ? failure
-                : _turn?.Name == name ? $"Requesting a copy from node {_turn.Donor}."
-                : FindDonors(name).Any() ? "It waits for other copies."
+                : turns.Current?.Name == name ? $"Requesting a copy from node {turns.Current.Donor}."
+                : turns.FindDonors(name).Any() ? "It waits for other copies."
                 : name == DatabaseName.Cluster ? "No node with a good copy can be reached; retrying."
                 : "No node with a good copy can be reached; retrying. If there is none, restore or drop the database.";
         }
@@ -234,40 +210,33 @@ internal sealed partial class CopyRequests(
         var isArriving = receiver.Progress is not null;
         List<ReceivedSnapshot> outrun = [];
         ReceivedSnapshot? due = null;
-        (NodeId Donor, SnapshotRequest Request)? next = null;
+        (NodeId Donor, SnapshotRequest Request)? next;
         lock (_lock)
         {
-            var now = time.GetTickMs();
-            _progressAtMs = isArriving || !LacksEntries ? now : _progressAtMs;
-            _busyAtMs = isArriving || _arrived.Count > 0 || databases.Missing.All.IsEmpty ? now : _busyAtMs;
-            _isStalled = now - _busyAtMs >= PatienceMs;
-            if (Deferred?.Index < _lacked?.BaseIndex)
+            if (isArriving || !deferral.LacksEntries)
+            {
+                deferral.OnProgress();
+            }
+
+            if (isArriving || _arrived.Count > 0 || databases.Missing.All.IsEmpty)
+            {
+                _busyAtMs = time.GetTickMs();
+            }
+
+            if (FindDeferred() is { } old && deferral.NoteIfOutrun(old.Index))
             {
                 outrun.AddRange(_arrived.Values);
                 _arrived.Clear();
                 Forget();
-                _outrunCount++;
             }
 
-            var deferred = Deferred is { } first && first.Positions.Keys.Any(IsWanted) ? first : null;
+            var deferred = FindDeferred() is { } first && first.Positions.Keys.Any(name => IsWanted(name, first)) ? first : null;
             if (deferred is null && !_isInstalling && _arrived.Count > 0)
             {
                 (due, _isInstalling) = (_arrived.GetAt(0).Value, true);
             }
 
-            // The leader sends the cluster's file, and the databases that are missing are known only afterwards.
-            var awaitsCluster = _arrived.ContainsKey(DatabaseName.Cluster) || (LacksEntries && health.CanServe(DatabaseName.Cluster));
-            _turn =
-                ((awaitsCluster || _arrived.Count >= ArrivedMax) && deferred is null) || now < _pausedUntilMs
-                    ? null
-                    : NextTurn(isArriving, now);
-            if (_turn is { Name: var name, Donor: var donor })
-            {
-                // After a start, the cluster's file may have operations that the lanes have not reached again, and will skip.
-                var reached = LogIndex.Max(position.Dispatched, new(databases.PositionOf(DatabaseName.Cluster)));
-                _minIndexes.TryAdd(name, deferred?.Index ?? reached);
-                next = (donor, new(_minIndexes[name], name));
-            }
+            next = NextRequest(deferred, isArriving);
         }
 
         Delete(outrun);
@@ -285,118 +254,68 @@ internal sealed partial class CopyRequests(
 
     private static void Delete(List<ReceivedSnapshot> snapshots) => snapshots.ForEach(unused => FileRemoval.DeleteFolder(unused.Folder));
 
+    /// <summary>The request that is due and its donor, or null. The caller holds the lock.</summary>
+    private (NodeId Donor, SnapshotRequest Request)? NextRequest(ReceivedSnapshot? deferred, bool isArriving)
+    {
+        // The leader sends the cluster's file, and the databases that are missing are known only afterwards.
+        var awaitsCluster = _arrived.ContainsKey(DatabaseName.Cluster) || (deferral.LacksEntries && health.CanServe(DatabaseName.Cluster));
+        if (((awaitsCluster || _arrived.Count >= ArrivedMax) && deferred is null) || time.GetTickMs() < _pausedUntilMs)
+        {
+            turns.End();
+            return null;
+        }
+
+        // Databases that were written lately come first, because clients probably wait for them.
+        bool IsWantedNow(string name) => IsWanted(name, deferred);
+        var names = deferred?.Positions.Keys ?? databases.Missing.All.Keys.Append(DatabaseName.Cluster);
+        turns.Advance(isArriving, IsWantedNow, round: names.Where(IsWantedNow).OrderByDescending(databases.PositionOf));
+        if (turns.Current is not { } turn)
+        {
+            return null;
+        }
+
+        // After a start, the cluster's file may have operations that the lanes have not reached again, and will skip.
+        var reached = LogIndex.Max(position.Dispatched, new(databases.PositionOf(DatabaseName.Cluster)));
+        _minIndexes.TryAdd(turn.Name, deferred?.Index ?? reached);
+        return (turn.Donor, new(_minIndexes[turn.Name], turn.Name));
+    }
+
     /// <summary>The cluster's file that may wait for the databases which have changed, or null. The caller holds the lock.</summary>
-    private ReceivedSnapshot? Deferred =>
+    private ReceivedSnapshot? FindDeferred() =>
         !_isInstalling
         && _arrived.Values.FirstOrDefault() is { IsOfCluster: true } first
-        && CopiesFirst
+        && deferral.Applies
         && position.Applied > LogIndex.Zero
         && first.Index > position.Dispatched
         && health.CanServe(DatabaseName.Cluster)
-        && _outrunCount < OutrunCountMax
-        && time.GetTickMs() - _progressAtMs < PatienceMs
             ? first
             : null;
 
-    /// <summary>
-    /// Whether this node fetches the databases that have changed before it installs the cluster's file. A read replica does, so that its
-    /// local reads and offline writes go on if its link fails. So does one of five or more voters, if another may lack databases too. That
-    /// one may have helped to commit the snapshot's entry, which the voters with all databases may then lack. If this node led with a log
-    /// that begins there, they would have to give up their files. The caller holds the lock.
-    /// </summary>
-    private bool CopiesFirst =>
-        isReadReplica
-        || (
-            directory.Membership.Voters.Where(voter => voter != self).ToArray() is { Length: >= 4 } others
-            && others.Any(voter => reports.HoldingsOf(voter) is not { MissingCount: 0 } has || has.Committed < _lacked?.BaseIndex)
-        );
-
     /// <summary>Whether a copy of a file must still be fetched. The caller holds the lock.</summary>
-    private bool IsWanted(string name) =>
-        !_arrived.ContainsKey(name)
-        && !health.Of(name).IsBeyondRepair
-        && (
-            _minIndexes.ContainsKey(DatabaseName.Cluster) ? name == DatabaseName.Cluster
-            : Deferred is { } deferred
-                ? databases.Names.Contains(name)
-                    && !databases.Missing.Contains(name)
-                    && deferred.Positions.GetValueOrDefault(name) > databases.PositionOf(name)
-            : databases.Missing.Contains(name)
-        );
+    /// <param name="deferred">The result of <see cref="FindDeferred"/>.</param>
+    private bool IsWanted(string name, ReceivedSnapshot? deferred)
+    {
+        if (_arrived.ContainsKey(name) || health.Of(name).IsBeyondRepair)
+        {
+            return false;
+        }
+
+        if (_minIndexes.ContainsKey(DatabaseName.Cluster))
+        {
+            return name == DatabaseName.Cluster;
+        }
+
+        return deferred is null
+            ? databases.Missing.Contains(name)
+            : databases.Names.Contains(name)
+                && !databases.Missing.Contains(name)
+                && deferred.Positions.GetValueOrDefault(name) > databases.PositionOf(name);
+    }
 
     /// <summary>The caller holds the lock.</summary>
     private void Forget()
     {
         _minIndexes.Clear();
-        (_round, _turn) = ([], null);
+        turns.End(endsRound: true);
     }
-
-    /// <summary>Continues the turn, with the next donor if nothing arrives, or begins the next file's. The caller holds the lock.</summary>
-    private Turn? NextTurn(bool isArriving, long nowMs)
-    {
-        if (_turn is { } turn && IsWanted(turn.Name))
-        {
-            if (FindDonors(turn.Name).Contains(turn.Donor) && (isArriving || nowMs - turn.SinceMs < TurnMs))
-            {
-                return isArriving ? turn with { SinceMs = nowMs } : turn;
-            }
-
-            _silentAtMs[turn.Donor] = nowMs;
-            if (Begin(turn.Name, [.. turn.Asked, turn.Donor], nowMs) is { } withOther)
-            {
-                return withOther;
-            }
-        }
-
-        if (_round.Count == 0)
-        {
-            // Databases that were written lately come first, because clients probably wait for them.
-            var names = Deferred?.Positions.Keys ?? databases.Missing.All.Keys.Append(DatabaseName.Cluster);
-            _round = new(names.Where(IsWanted).OrderByDescending(databases.PositionOf));
-        }
-
-        while (_round.TryDequeue(out var name))
-        {
-            if (IsWanted(name) && Begin(name, [], nowMs) is { } next)
-            {
-                return next;
-            }
-        }
-
-        return null;
-    }
-
-    /// <summary>The caller holds the lock.</summary>
-    private Turn? Begin(string name, NodeId[] asked, long nowMs)
-    {
-        if (FindDonors(name).Except(asked).ToArray() is not [var donor, ..])
-        {
-            return null;
-        }
-
-        if ((name, donor) != (_turn?.Name, _turn?.Donor) && health.Of(name) is { Reason: not null, IsOutdated: false })
-        {
-            LogAsks(name == DatabaseName.Cluster ? "the cluster's file" : $"the database \"{name}\"", donor);
-        }
-
-        return new(name, donor, asked, nowMs);
-    }
-
-    /// <summary>The peers to ask, in that order. A read replica may be behind a slow link. The caller holds the lock.</summary>
-    private IEnumerable<NodeId> FindDonors(string name)
-    {
-        var avoided = _unfitDonors.TryGetValue(name, out var unfit) && time.GetTickMs() - unfit.SinceMs < AvoidedMs ? unfit.Peers : [];
-        return directory
-            .Peers.Where(peer => reports.IsTrusted(peer, name))
-            .Except(avoided)
-            .OrderBy(peer => (!directory.Membership.IsVoter(peer), _silentAtMs.GetValueOrDefault(peer, long.MinValue), peer.Value));
-    }
-
-    [LoggerMessage(EventId = 427, Level = LogLevel.Information, Message = "Repair: requesting a copy of {What} from node {Peer}.")]
-    private partial void LogAsks(string what, NodeId peer);
-
-    /// <summary>The file that is being requested.</summary>
-    /// <param name="Asked">The donors that have not sent it in this turn.</param>
-    /// <param name="SinceMs">When this donor was first asked, or was last sending.</param>
-    private sealed record Turn(string Name, NodeId Donor, NodeId[] Asked, long SinceMs);
 }

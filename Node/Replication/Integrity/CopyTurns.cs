@@ -1,0 +1,119 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Raft;
+using DistDb.Node.Replication.Members;
+
+namespace DistDb.Node.Replication.Integrity;
+
+/// <summary>The file that a node is requesting, and the peer that it asks.</summary>
+/// <param name="Asked">The donors that have not sent the file in this turn.</param>
+/// <param name="SinceMs">When this donor was first asked, or was last sending.</param>
+internal sealed record CopyTurn(string Name, NodeId Donor, NodeId[] Asked, long SinceMs);
+
+/// <summary>
+/// Lets the wanted files and their donors take turns, so that a database which no peer can send does not delay the others. Not thread
+/// safe; <see cref="CopyRequests"/> owns it.
+/// </summary>
+internal sealed partial class CopyTurns(
+    HealthMonitor health,
+    MemberDirectory directory,
+    PeerReports reports,
+    TimeProvider time,
+    ILogger logger
+)
+{
+    /// <summary>If nothing arrives for this long, the next donor or database gets its turn.</summary>
+    public const long TurnMs = 2000;
+
+    /// <summary>How long peers are not asked whose files may be bad. By then, they have probably been compared.</summary>
+    private const long AvoidedMs = 10_000;
+
+    private readonly Dictionary<string, (IReadOnlyList<NodeId> Peers, long SinceMs)> _avoided = [];
+    private readonly Dictionary<NodeId, long> _silentAtMs = [];
+
+    // The files whose turn has not come yet in this round.
+    private Queue<string> _round = [];
+
+    /// <summary>The running turn, or null.</summary>
+    public CopyTurn? Current { get; private set; }
+
+    /// <summary>Ends the running turn.</summary>
+    /// <param name="endsRound">Whether the order of the other files must be decided again.</param>
+    public void End(bool endsRound = false) => (Current, _round) = (null, endsRound ? [] : _round);
+
+    /// <summary>Does not ask some peers for a file for a while. It replaces the peers of an earlier call.</summary>
+    public void Avoid(string name, IReadOnlyList<NodeId> peers)
+    {
+        foreach (var (expired, _) in _avoided.Where(file => !IsRecent(file.Value.SinceMs)))
+        {
+            _avoided.Remove(expired);
+        }
+
+        if (peers.Count == 0)
+        {
+            _avoided.Remove(name);
+        }
+        else
+        {
+            _avoided[name] = (peers, time.GetTickMs());
+        }
+    }
+
+    /// <summary>The peers to ask for a file, in that order. Read replicas are last, because they may be behind a slow link.</summary>
+    public IEnumerable<NodeId> FindDonors(string name) =>
+        directory
+            .Peers.Where(peer => reports.IsTrusted(peer, name))
+            .Except(_avoided.TryGetValue(name, out var avoided) && IsRecent(avoided.SinceMs) ? avoided.Peers : [])
+            .OrderBy(peer => (!directory.Membership.IsVoter(peer), _silentAtMs.GetValueOrDefault(peer, long.MinValue), peer.Value));
+
+    /// <summary>Continues the running turn, with the next donor if nothing arrives, or begins the next file's.</summary>
+    /// <param name="isArriving">Whether a snapshot is arriving.</param>
+    /// <param name="isWanted">Whether a file must still be fetched.</param>
+    /// <param name="round">The files of a new round, in their order. It is enumerated only if one begins.</param>
+    public void Advance(bool isArriving, Func<string, bool> isWanted, IEnumerable<string> round)
+    {
+        var next = Current is { } turn && isWanted(turn.Name) ? Continue(turn, isArriving) : null;
+        if (next is null && _round.Count == 0)
+        {
+            _round = new(round);
+        }
+
+        while (next is null && _round.TryDequeue(out var name))
+        {
+            next = isWanted(name) ? Begin(name, []) : null;
+        }
+
+        Current = next;
+    }
+
+    private bool IsRecent(long sinceMs) => time.GetTickMs() - sinceMs < AvoidedMs;
+
+    private CopyTurn? Continue(CopyTurn turn, bool isArriving)
+    {
+        var now = time.GetTickMs();
+        if (FindDonors(turn.Name).Contains(turn.Donor) && (isArriving || now - turn.SinceMs < TurnMs))
+        {
+            return isArriving ? turn with { SinceMs = now } : turn;
+        }
+
+        _silentAtMs[turn.Donor] = now;
+        return Begin(turn.Name, [.. turn.Asked, turn.Donor]);
+    }
+
+    private CopyTurn? Begin(string name, NodeId[] asked)
+    {
+        if (FindDonors(name).Except(asked).ToArray() is not [var donor, ..])
+        {
+            return null;
+        }
+
+        if ((name, donor) != (Current?.Name, Current?.Donor) && health.Of(name) is { Reason: not null, IsOutdated: false })
+        {
+            LogAsks(name == DatabaseName.Cluster ? "the cluster's file" : $"the database \"{name}\"", donor);
+        }
+
+        return new(name, donor, asked, time.GetTickMs());
+    }
+
+    [LoggerMessage(EventId = 427, Level = LogLevel.Information, Message = "Repair: requesting a copy of {What} from node {Peer}.")]
+    private partial void LogAsks(string what, NodeId peer);
+}

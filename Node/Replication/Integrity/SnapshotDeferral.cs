@@ -1,0 +1,53 @@
+using DistDb.Node.Raft;
+using DistDb.Node.Replication.Members;
+
+namespace DistDb.Node.Replication.Integrity;
+
+/// <summary>
+/// Knows whether this node has missed the log, and decides whether it then fetches the databases that have changed before it installs the
+/// cluster's file (ADR 44). Not thread safe; <see cref="CopyRequests"/> owns it.
+/// <para>A read replica does, so that its local reads and offline writes go on if its link fails. So does one of five or more voters, if
+/// another may lack databases too. That voter may have helped to commit the snapshot's entry, which the voters with all databases may then
+/// lack. If this node led with a log that begins there, they would have to give up their files.</para>
+/// </summary>
+internal sealed class SnapshotDeferral(NodeId self, bool isReadReplica, MemberDirectory directory, PeerReports reports, TimeProvider time)
+{
+    /// <summary>If no copy makes progress for this long, something is wrong, or a database that is copied first was dropped.</summary>
+    public const long PatienceMs = 10_000;
+
+    /// <summary>How often the log may outrun the copies that are fetched first, before this node follows the log without them.</summary>
+    private const int OutrunCountMax = 3;
+
+    // The leader's last message about entries that it no longer has.
+    private (LogIndex BaseIndex, long AtMs)? _lacked;
+    private long _progressAtMs;
+    private int _outrunCount;
+
+    /// <summary>Whether the leader no longer has the entries that this node needs next.</summary>
+    public bool LacksEntries => time.GetTickMs() - _lacked?.AtMs < CopyTurns.TurnMs;
+
+    /// <summary>Whether the cluster's file should wait for the databases.</summary>
+    public bool Applies =>
+        (isReadReplica || MayOtherVoterLack) && _outrunCount < OutrunCountMax && time.GetTickMs() - _progressAtMs < PatienceMs;
+
+    private bool MayOtherVoterLack =>
+        directory.Membership.Voters.Where(voter => voter != self).ToArray() is { Length: >= 4 } others
+        && others.Any(voter => reports.HoldingsOf(voter) is not { MissingCount: 0 } has || has.Committed < _lacked?.BaseIndex);
+
+    /// <summary>The leader has reported that its log begins after an entry which this node lacks.</summary>
+    public void OnLacksEntries(LogIndex baseIndex) => _lacked = (baseIndex, time.GetTickMs());
+
+    /// <summary>A copy is arriving, or there is nothing to wait for. The <see cref="PatienceMs"/> begin again.</summary>
+    public void OnProgress() => _progressAtMs = time.GetTickMs();
+
+    /// <summary>The cluster's file was installed, so this node follows the log again.</summary>
+    public void OnInstalled() => (_lacked, _outrunCount) = (null, 0);
+
+    /// <summary>Returns whether the leader's log begins after a deferred file's entry by now. Each such answer is counted.</summary>
+    public bool NoteIfOutrun(LogIndex deferred)
+    {
+        var isOutrun = deferred < _lacked?.BaseIndex;
+        _outrunCount += isOutrun ? 1 : 0;
+        return isOutrun;
+    }
+}
