@@ -56,7 +56,14 @@ internal sealed class ContentPinner(
             }
             finally
             {
-                (isReached ? (Action)content.Complete : content.Dispose)();
+                if (isReached)
+                {
+                    content.Complete(name is null || isOfCluster ? null : [name]);
+                }
+                else
+                {
+                    content.Dispose();
+                }
             }
 
             if (isReached && isOfCluster)

@@ -62,12 +62,13 @@ internal sealed class ContentSnapshot(
     public IReadOnlyDictionary<string, long> Positions => _positions;
 
     /// <summary>Makes it readable. Call it when the lanes of its databases have applied all entries up to <see cref="Index"/>.</summary>
-    public void Complete()
+    /// <param name="selected">The files that it includes, if the caller knows them. That saves a look at each of thousands.</param>
+    public void Complete(IEnumerable<string>? selected = null)
     {
         using (_runtime.Enter(_lock))
         {
             var files = list.Files;
-            foreach (var name in files)
+            foreach (var name in selected ?? files)
             {
                 Decide(name);
             }

@@ -182,7 +182,7 @@ internal sealed class LocalComparisons(
                 await position.WaitForAsync(name, index, comparison.Ended);
             }
 
-            comparison.Content.Complete();
+            comparison.Content.Complete(comparison.Operation.Databases);
         }
 
         List<KeyValuePair<NodeId, ComparisonRequest>> waiting;
