@@ -32,6 +32,9 @@ internal sealed partial class NodeReadiness(
     private const long ProgressReportMs = 2000;
     private const long UnreadyReportMs = 1000;
 
+    /// <summary>The nodes of a cluster start within this time, unless something is wrong.</summary>
+    private const long NeverReadyReportMs = 15_000;
+
     /// <summary>Finding faults takes a millisecond with a thousand open databases.</summary>
     private const long FaultReportMs = 2000;
 
@@ -42,7 +45,9 @@ internal sealed partial class NodeReadiness(
     private long _faultsDueAtMs;
     private long? _unreadySinceMs;
     private IReadOnlyDictionary<string, string> _reportedFaults = new Dictionary<string, string>();
-    private bool _saidReady;
+
+    // What the log has said last; null if the node has been neither ready nor unready for long.
+    private bool? _saidReady;
 
     /// <summary>Whether this node can serve writes and strong reads.</summary>
     public bool IsReady =>
@@ -120,12 +125,12 @@ internal sealed partial class NodeReadiness(
             _unreadySinceMs ??= time.GetTickMs();
         }
 
-        if (isReady && !_saidReady)
+        if (isReady && _saidReady != true)
         {
             _saidReady = true;
             LogReady();
         }
-        else if (_saidReady && time.GetTickMs() - _unreadySinceMs > UnreadyReportMs)
+        else if (_saidReady != false && time.GetTickMs() - _unreadySinceMs > (_saidReady is null ? NeverReadyReportMs : UnreadyReportMs))
         {
             _saidReady = false;
             var problems = string.Join(' ', Enum.GetValues<ReadinessAspect>().Select(ProblemWith).OfType<string>());

@@ -13,6 +13,19 @@ public sealed class ClusterPhaseTests : IDisposable
     public void Dispose() => _files.Delete(recursive: true);
 
     [Scenario]
+    public async Task A_node_that_has_never_been_ready_logs_the_reason()
+    {
+        await using var cluster = await ScenarioCluster.FormAsync(_ => ScenarioCluster.Options with { StartsFromBackup = true });
+
+        await cluster.UntilAsync(
+            () => cluster.Messages.Count(message => message.StartsWith("This node is not ready", StringComparison.Ordinal)) == cluster.Size,
+            "each node has logged that it is not ready"
+        );
+
+        cluster.Messages.Should().ContainMatch("This node is not ready: This node waits for the cluster's data (--restore-from)*");
+    }
+
+    [Scenario]
     public async Task Partial_restore_is_hidden_after_a_crash_and_a_complete_one_cannot_be_repeated()
     {
         await using var cluster = await ScenarioCluster.FormAsync(_ => ScenarioCluster.Options with { StartsFromBackup = true });
