@@ -206,7 +206,7 @@ internal sealed class DatabaseSet : IDisposable
         OpenFiles(() => survey.Run(baseIndex, mayRenewHistory, findChanged), mayLack);
         (OpenedIndex, _clusterOpenedAt) = (survey.Index, PositionOf(DatabaseName.Cluster));
         Interlocked.Exchange(ref _lastTimeMs, survey.TimeMs);
-        Missing.Found(null);
+        Missing.EndExpecting();
         return survey.IsHistoryRenewed;
 
         void OnDamage(string name, StorageFailedException error) =>

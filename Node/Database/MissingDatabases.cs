@@ -122,28 +122,29 @@ internal sealed class MissingDatabases(DatabaseCache databases, DatabaseList lis
     }
 
     /// <summary>Lets clients use a database that was installed or restored, or forgets a dropped one. Deletes its outdated file.</summary>
-    /// <param name="name">The database; null to delete only what is left over.</param>
     /// <exception cref="IOException">A file cannot be deleted.</exception>
-    public void Found(string? name)
+    public void Found(string name)
     {
-        if (name is not null)
+        list.SetMissing(name, null);
+        using (DiskAccount.RuntimeOf(databases.Folder).Enter(_deleting))
         {
-            list.SetMissing(name, null);
+            if (DatabaseFile.PathIn(OutdatedFolder, name) is var path && File.Exists(path))
+            {
+                DatabaseFile.Delete(path);
+            }
         }
 
+        EndExpecting();
+    }
+
+    /// <summary>Undoes <see cref="Expect"/> if no database is outdated any longer. From then on, a missing file is damage.</summary>
+    /// <exception cref="IOException">A file cannot be deleted.</exception>
+    public void EndExpecting()
+    {
         using var deleting = DiskAccount.RuntimeOf(databases.Folder).Enter(_deleting);
-        if (!Directory.Exists(OutdatedFolder))
-        {
-            return;
-        }
-
-        if (!All.Values.Any(missing => missing.IsOutdated))
+        if (Directory.Exists(OutdatedFolder) && !All.Values.Any(missing => missing.IsOutdated))
         {
             FileRemoval.DeleteFolder(OutdatedFolder);
-        }
-        else if (name is not null && DatabaseFile.PathIn(OutdatedFolder, name) is var path && File.Exists(path))
-        {
-            DatabaseFile.Delete(path);
         }
     }
 

@@ -21,7 +21,7 @@ internal sealed partial class RaftNode
     public bool MayInstall(LogIndex index, Term term) => IsCompatible(index, term) && (Role != Role.Leader || HoldsCommitted(index, term));
 
     /// <summary>Whether this node's log has an entry, and so all entries before it.</summary>
-    public bool Holds(LogIndex index, Term term) => index >= _log.BaseIndex && _log.TermAt(index) == term;
+    public bool Holds(LogIndex index, Term term) => _log.TermAt(index) == term;
 
     /// <summary>The term of the entry at <see cref="CommitIndex"/>.</summary>
     public Term CommitTerm => _log.TermAt(CommitIndex)!.Value;

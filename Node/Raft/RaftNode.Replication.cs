@@ -302,7 +302,7 @@ internal sealed partial class RaftNode
         }
 
         OnLeaderMessage(m.From);
-        if (CommitIndex < m.BaseIndex && _log.TermAt(m.BaseIndex) == m.BaseTerm)
+        if (CommitIndex < m.BaseIndex && Holds(m.BaseIndex, m.BaseTerm))
         {
             // The logs match up to that entry, so this node lacks only the news of its commit.
             CommitIndex = m.BaseIndex;

@@ -18,6 +18,25 @@ internal sealed class DistDbPeer(string folder, int nodeCount = Peer.ComparedNod
     /// <summary>Further options for the nodes.</summary>
     public IReadOnlyList<string> Options { get; init; } = [];
 
+    /// <summary>Starts a cluster in a temporary folder, runs a measurement on it, and deletes it.</summary>
+    public static async Task UseTemporaryAsync(Func<DistDbPeer, Task> measure, CancellationToken cancellation)
+    {
+        var folder = Directory.CreateTempSubdirectory("distdb-bench-");
+        try
+        {
+            var peer = new DistDbPeer(folder.FullName);
+            await using (peer.ConfigureAwait(false))
+            {
+                await peer.StartAsync(cancellation).ConfigureAwait(false);
+                await measure(peer).ConfigureAwait(false);
+            }
+        }
+        finally
+        {
+            folder.Delete(recursive: true);
+        }
+    }
+
     public override string? Describe(Job job) =>
         job switch
         {

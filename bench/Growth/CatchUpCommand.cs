@@ -40,24 +40,15 @@ internal static class CatchUpCommand
         command.SetTool(
             async (parsed, cancellation) =>
             {
-                var folder = Directory.CreateTempSubdirectory("distdb-catch-up-");
-                try
-                {
-                    var peer = new DistDbPeer(folder.FullName);
-                    await using (peer.ConfigureAwait(false))
-                    {
-                        using var client = new ClusterClient(TimeSpan.FromMinutes(1));
-                        await peer.StartAsync(cancellation).ConfigureAwait(false);
-                        await FillAsync(client, peer, parsed.GetValue(databases), parsed.GetValue(kilobytes), cancellation)
-                            .ConfigureAwait(false);
-                        await MeasureAsync(client, peer, parsed.GetValue(entries), cancellation).ConfigureAwait(false);
-                    }
+                await DistDbPeer.UseTemporaryAsync(RunAsync, cancellation).ConfigureAwait(false);
+                return ExitCode.Success;
 
-                    return ExitCode.Success;
-                }
-                finally
+                async Task RunAsync(DistDbPeer peer)
                 {
-                    folder.Delete(recursive: true);
+                    using var client = new ClusterClient(TimeSpan.FromMinutes(1));
+                    await FillAsync(client, peer, parsed.GetValue(databases), parsed.GetValue(kilobytes), cancellation)
+                        .ConfigureAwait(false);
+                    await MeasureAsync(client, peer, parsed.GetValue(entries), cancellation).ConfigureAwait(false);
                 }
             }
         );

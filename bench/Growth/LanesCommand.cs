@@ -47,32 +47,11 @@ internal static class LanesCommand
         return command;
     }
 
-    private static async Task WithClusterAsync(
+    private static Task WithClusterAsync(
         int size,
         Func<DistDbPeer, int, CancellationToken, Task> measure,
         CancellationToken cancellation
-    )
-    {
-        if (size == 0)
-        {
-            return;
-        }
-
-        var folder = Directory.CreateTempSubdirectory("distdb-lanes-");
-        try
-        {
-            var peer = new DistDbPeer(folder.FullName);
-            await using (peer.ConfigureAwait(false))
-            {
-                await peer.StartAsync(cancellation).ConfigureAwait(false);
-                await measure(peer, size, cancellation).ConfigureAwait(false);
-            }
-        }
-        finally
-        {
-            folder.Delete(recursive: true);
-        }
-    }
+    ) => size == 0 ? Task.CompletedTask : DistDbPeer.UseTemporaryAsync(peer => measure(peer, size, cancellation), cancellation);
 
     /// <summary>Migrates a table in <c>main</c>, while clients use another database through the leader and a follower.</summary>
     private static async Task MigrateAsync(DistDbPeer peer, int megabytes, CancellationToken cancellation)

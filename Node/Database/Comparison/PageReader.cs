@@ -1,4 +1,3 @@
-using System.Text;
 using DistDb.Node.Database.Native;
 
 namespace DistDb.Node.Database.Comparison;
@@ -41,7 +40,8 @@ internal sealed unsafe class PageReader : IDisposable
     {
         if (_backup == 0)
         {
-            Begin();
+            Check(_sink.Open(Sqlite, out _target));
+            Check(Sqlite.BeginBackup(_source.Handle, _target, "PRAGMA journal_mode = OFF"u8, out _backup));
         }
 
         while (_pieces.Count == 0)
@@ -71,23 +71,6 @@ internal sealed unsafe class PageReader : IDisposable
         using var statement = _source.CreateInternal(pragma);
         _ = statement.Step();
         return statement.Integer(0);
-    }
-
-    private void Begin()
-    {
-        Check(_sink.Open(Sqlite, out _target));
-        var sql = Encoding.UTF8.GetBytes("PRAGMA journal_mode = OFF");
-        fixed (
-            byte* text = sql,
-                main = "main\0"u8
-        )
-        {
-            Check(Sqlite.Prepare(_target, text, sql.Length, 0, out var statement, out _));
-            _ = Sqlite.Step(statement);
-            Check(Sqlite.sqlite3_finalize(statement));
-            _backup = Sqlite.sqlite3_backup_init(_target, main, _source.Handle, main);
-            Check(_backup == 0 ? Sqlite.sqlite3_extended_errcode(_target) : Sqlite3.Ok);
-        }
     }
 
     private void Check(int code)

@@ -259,18 +259,15 @@ internal static class DatabaseFile
     {
         // 16 MiB.
         const int PagesAtOnce = 4096;
-        fixed (byte* main = "main\0"u8)
+        var code = sqlite.BeginBackup(source, target, "PRAGMA synchronous = OFF"u8, out var backup);
+        if (code != Sqlite3.Ok)
         {
-            var backup = sqlite.sqlite3_backup_init(target, main, source, main);
-            if (backup == 0)
-            {
-                return sqlite.sqlite3_extended_errcode(target);
-            }
-
-            while (sqlite.sqlite3_backup_step(backup, PagesAtOnce) == Sqlite3.Ok && !cancellationToken.IsCancellationRequested) { }
-
-            return sqlite.sqlite3_backup_finish(backup);
+            return code;
         }
+
+        while (sqlite.sqlite3_backup_step(backup, PagesAtOnce) == Sqlite3.Ok && !cancellationToken.IsCancellationRequested) { }
+
+        return sqlite.sqlite3_backup_finish(backup);
     }
 
     private static unsafe void Backup(Connection source, string copy, CancellationToken cancellationToken)
@@ -288,11 +285,6 @@ internal static class DatabaseFile
                 Sqlite3.OpenReadWrite | Sqlite3.OpenCreate,
                 CountedVfs.NameOf(sqlite, DiskAccount.Of(copy))
             );
-            if (code == Sqlite3.Ok)
-            {
-                code = TurnOffSyncs(sqlite, target);
-            }
-
             if (code == Sqlite3.Ok)
             {
                 code = CopyPages(sqlite, source.Handle, target, cancellationToken);
@@ -316,18 +308,6 @@ internal static class DatabaseFile
         finally
         {
             _ = sqlite.sqlite3_close_v2(target);
-        }
-    }
-
-    private static unsafe int TurnOffSyncs(Sqlite3 sqlite, nint connection)
-    {
-        var sql = "PRAGMA synchronous = OFF"u8;
-        fixed (byte* text = sql)
-        {
-            // SQLite executes this pragma when it compiles it.
-            var code = sqlite.Prepare(connection, text, sql.Length, 0, out var statement, out _);
-            _ = sqlite.sqlite3_finalize(statement);
-            return code;
         }
     }
 

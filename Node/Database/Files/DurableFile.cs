@@ -21,11 +21,7 @@ internal static class DurableFile
     {
         using var handle = File.OpenHandle(path, FileMode.Open, FileAccess.ReadWrite);
         var (bytes, end) = (Encoding.UTF8.GetBytes(text), RandomAccess.GetLength(handle));
-        using (new DiskScope(DiskUse.Essential) { Waits = true })
-        {
-            CountedFile.Write(DiskAccount.Of(path), bytes.Length, () => RandomAccess.Write(handle, bytes, end));
-        }
-
+        WriteWhenThereIsRoom(path, bytes.Length, () => RandomAccess.Write(handle, bytes, end));
         FileSync.Sync(handle, path);
     }
 
@@ -35,13 +31,15 @@ internal static class DurableFile
     {
         var draft = path + ".draft";
         var bytes = Encoding.UTF8.GetBytes(text);
-        using (new DiskScope(DiskUse.Essential) { Waits = true })
-        {
-            CountedFile.Write(DiskAccount.Of(path), bytes.Length, () => File.WriteAllBytes(draft, bytes));
-        }
-
+        WriteWhenThereIsRoom(path, bytes.Length, () => File.WriteAllBytes(draft, bytes));
         Flush(draft);
         FileRemoval.Replace(draft, path);
         FolderSync.Flush(Path.GetDirectoryName(path)!);
+    }
+
+    private static void WriteWhenThereIsRoom(string path, int byteCount, Action write)
+    {
+        using var scope = new DiskScope(DiskUse.Essential) { Waits = true };
+        CountedFile.Write(DiskAccount.Of(path), byteCount, write);
     }
 }

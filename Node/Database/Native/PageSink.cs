@@ -110,7 +110,9 @@ internal sealed unsafe class PageSink
         return Sqlite3.Ok;
     }
 
-    /// <summary>Zeros in place of a page that was written would damage the copy, so that is an error.</summary>
+    /// <summary>
+    /// The sink does not keep what was written. If SQLite reads such a page again, this fails, because zeros would damage the copy.
+    /// </summary>
     [UnmanagedCallersOnly]
     private static int Read(SinkFile* file, void* buffer, int count, long offset)
     {

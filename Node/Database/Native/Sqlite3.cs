@@ -231,6 +231,35 @@ internal sealed unsafe class Sqlite3(nint library)
         }
     }
 
+    /// <summary>Begins to copy the pages of one connection's database to another's; see <c>sqlite3_backup_init</c>.</summary>
+    /// <param name="pragma">A statement that configures the target first, in UTF-8.</param>
+    /// <param name="backup">The handle for <c>sqlite3_backup_step</c>; 0 after an error.</param>
+    /// <returns>SQLite's result code.</returns>
+    public int BeginBackup(nint source, nint target, ReadOnlySpan<byte> pragma, out nint backup)
+    {
+        backup = 0;
+        fixed (byte* text = pragma)
+        fixed (byte* main = "main\0"u8)
+        {
+            var code = Prepare(target, text, pragma.Length, 0, out var statement, out _);
+            if (code != Ok)
+            {
+                return code;
+            }
+
+            // An error of the step is also the result of finalizing.
+            _ = Step(statement);
+            code = sqlite3_finalize(statement);
+            if (code != Ok)
+            {
+                return code;
+            }
+
+            backup = sqlite3_backup_init(target, main, source, main);
+            return backup == 0 ? sqlite3_extended_errcode(target) : Ok;
+        }
+    }
+
     /// <summary>sqlite3_test_control, for an option that takes an int and a pointer.</summary>
     public int TestControl(int option, int value, nint pointer) => _testControl.Call(option, value, pointer, 0);
 
