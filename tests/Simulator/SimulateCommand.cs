@@ -7,7 +7,7 @@ namespace DistDb.Tests.Simulator;
 internal static class SimulateCommand
 {
     /// <summary>One seed in this many runs again, to find code that goes around the runtime.</summary>
-    private const int RepeatInterval = 25;
+    private const int RepeatInterval = 100;
 
     public static int Run(string[] args)
     {

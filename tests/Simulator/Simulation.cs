@@ -44,8 +44,6 @@ internal sealed class Simulation
 
     private Random Random => _cluster.Random;
 
-    private TimeSpan PauseMax => _pauseMax + _nemesis.FindAftereffects();
-
     /// <summary>Runs a seed. It does not throw.</summary>
     public static async Task<SimulationResult> RunAsync(SimulationOptions options)
     {
@@ -230,7 +228,7 @@ internal sealed class Simulation
         await _nemesis.HealAsync(Random.Pick(voters[..2], voters[1..]));
         await _cluster.PauseAsync(3);
         await _nemesis.HealAsync(_cluster.Members);
-        await WithinAsync(WriteAllAsync(_ => true, except: [database]), "the other databases are written", PauseMax);
+        await WithoutPauseAsync(WriteAllAsync(_ => true, except: [database]), "the other databases are written");
         await EndTiesAsync([database]);
     }
 
@@ -256,7 +254,7 @@ internal sealed class Simulation
                 : Task.CompletedTask
         );
         await _nemesis.HealAsync(_cluster.Members);
-        await WithinAsync(WriteAllAsync(_ => true, except: changed), "the unchanged databases are written", PauseMax);
+        await WithoutPauseAsync(WriteAllAsync(_ => true, except: changed), "the unchanged databases are written");
 
         // Otherwise, the good files are a majority of witnesses, and the cluster must heal by itself.
         var hasLagged = _cluster
@@ -433,7 +431,7 @@ internal sealed class Simulation
         }
 
         await _nemesis.HealAsync(majority);
-        await WithinAsync(WriteAllAsync(majority.Contains), "a bare majority has written each database", PauseMax);
+        await WithoutPauseAsync(WriteAllAsync(majority.Contains), "a bare majority has written each database");
         _cluster.Count(voters.Length > 2 ? "progress with a bare majority" : "progress with two voters");
     }
 
@@ -529,6 +527,15 @@ internal sealed class Simulation
     {
         await _cluster.UntilAsync(() => work.IsCompleted, what, limit);
         await work;
+    }
+
+    /// <summary>Requires writes within <see cref="_pauseMax"/>, after the end of lingering faults and of idle clients' turns.</summary>
+    private async Task WithoutPauseAsync(Task writes, string what)
+    {
+        var end = _cluster.Loop.Now + _nemesis.FindAftereffects() + _pauseMax;
+        bool IsLate() => _cluster.Loop.Now > end && _cluster.Loop.Now > _cluster.HeldUntil + _pauseMax;
+        await _cluster.UntilAsync(() => writes.IsCompleted || IsLate(), what, _recoveryMax);
+        await WithinAsync(writes, what, TimeSpan.Zero);
     }
 
     /// <summary>Ends the run as soon as some work fails, so that the timeline ends with its cause.</summary>

@@ -130,7 +130,13 @@ internal sealed class ListWorkload(RandomCluster cluster) : Workload(cluster)
         foreach (var step in plan)
         {
             // Some clients forget their transaction for a while, and some undo a statement that would spoil the list.
-            await Cluster.PauseAsync(Random.Next(50) == 0 ? 3 : 0.01);
+            var pause = Cluster.Loop.Draw(TimeSpan.FromSeconds(Random.Next(50) == 0 ? 3 : 0.01));
+            if (mode == TransactionMode.Immediate && pause.TotalSeconds > 0.1 && Cluster.Loop.Now + pause > Cluster.HeldUntil)
+            {
+                Cluster.HeldUntil = Cluster.Loop.Now + pause;
+            }
+
+            await Cluster.Loop.DelayAsync(pause);
             string[] undone =
                 step is ListStep.Append && Random.Next(8) == 0 ? ["SAVEPOINT s", "DELETE FROM lists", "ROLLBACK TO s", "RELEASE s"] : [];
             steps.AddRange(step is ListStep.Append ? [step] : []);
