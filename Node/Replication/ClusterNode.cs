@@ -382,6 +382,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
         {
             Doubted = [.. _replica.Health.Files.Where(file => !file.Value.IsTrusted).Select(file => file.Key).Take(NodeReport.DoubtedMax)],
             Holdings = _replica.Retention.Holdings,
+            IsCopying = _replica.Receiver.Progress is not null,
         };
 
         // After it has lost its log, a node does not know its peers, which would keep showing its last report from before.

@@ -88,6 +88,9 @@ internal sealed record NodeReport(long ClockMs, int Trouble, ReadOnlyMemory<byte
 
     /// <summary>What it has of the log and the databases.</summary>
     public Holdings Holdings { get; init; }
+
+    /// <summary>Whether it is fetching a snapshot. The leader must keep its log for that, even if another node is the sender.</summary>
+    public bool IsCopying { get; init; }
 }
 
 /// <summary>What a node has.</summary>

@@ -107,6 +107,7 @@ internal static class PeerMessageCodec
                 writer.WriteSigned(m.Holdings.Last.Value);
                 writer.WriteSigned(m.Holdings.MissingCount);
                 writer.WriteBool(m.Holdings.HasUnconfirmed);
+                writer.WriteBool(m.IsCopying);
                 break;
             case SnapshotRequest m:
                 writer.WriteByte(24);
@@ -545,6 +546,7 @@ internal static class PeerMessageCodec
                 {
                     Doubted = reader.ReadTexts(),
                     Holdings = new(ReadIndex(ref reader), ReadIndex(ref reader), reader.ReadInt32(), reader.ReadBool()),
+                    IsCopying = reader.ReadBool(),
                 };
             case 24:
                 return new SnapshotRequest(ReadIndex(ref reader), reader.ReadText());

@@ -108,6 +108,63 @@ public sealed class CatchUpTests
     }
 
     [Scenario]
+    public async Task A_follower_waits_only_a_second_for_a_sender_that_is_silent_but_looks_connected()
+    {
+        await using var cluster = await StartAsync();
+        await cluster.StopAsync(2);
+        await OutrunAsync(cluster);
+        var chunks = cluster.Network.Drop(letter => letter is { From: 0, Message: SnapshotChunk });
+        await cluster.StartAsync(2);
+        await cluster.UntilAsync(() => chunks.Count > 0, "the transfer has begun");
+        var begun = cluster.Loop.Now;
+
+        await cluster.ElectAsync(1);
+        await cluster.UntilAsync(() => cluster[2].AppliedIndex >= cluster[1].FirstLogIndex, "node 2 follows the log");
+
+        (cluster.Loop.Now - begun).Should().BeLessThan(TimeSpan.FromSeconds(1.5));
+    }
+
+    [Scenario]
+    public async Task One_of_five_voters_that_fetches_its_copies_first_does_not_wait_for_a_donor_that_hangs()
+    {
+        await using var cluster = await StartAsync(size: 5);
+        await Task.WhenAll(cluster.StopAsync(3), cluster.StopAsync(4));
+        await OutrunAsync(cluster);
+        await cluster.ElectAsync(2);
+        cluster.Network.Drop(letter => letter is { From: 0, Message: SnapshotOffer });
+
+        await cluster.StartAsync(4);
+
+        await cluster.UntilAsync(() => cluster[4].AppliedIndex >= cluster[2].FirstLogIndex, "it follows the log", TimeSpan.FromSeconds(1));
+    }
+
+    [Scenario]
+    public async Task The_leader_keeps_its_log_while_another_node_sends_the_copy_that_is_fetched_first()
+    {
+        await using var cluster = await StartAsync(size: 5);
+        await DoAsync(cluster, 0, "a", "CREATE TABLE filler AS SELECT zeroblob(12000000)");
+        await Task.WhenAll(cluster.StopAsync(3), cluster.StopAsync(4));
+        await OutrunAsync(cluster);
+        SimulatedNetwork.Rule HoldChunks() => cluster.Network.Hold(letter => letter.Message is SnapshotChunk { Offset: > 1_000_000 });
+        var chunks = HoldChunks();
+        await cluster.StartAsync(4);
+        await cluster.UntilAsync(() => chunks.Count > 0, "node 0 has sent a part");
+        await cluster.ElectAsync(1);
+
+        for (var step = 0; step < 12; step++)
+        {
+            await WriteAsync(cluster, 1, "b", count: 5);
+            await Task.Delay(TimeSpan.FromSeconds(0.7), cluster.Time);
+            chunks.Release();
+            chunks = HoldChunks();
+        }
+
+        chunks.Release();
+        await cluster.UntilAsync(() => cluster[4] is { IsReady: true, Repair: null }, "node 4 has caught up");
+        Copied(cluster).Should().ContainSingle(name => name == "a");
+    }
+
+    [Scenario]
     public async Task Nodes_are_not_ready_while_the_majority_waits_for_a_snapshot()
     {
         await using var cluster = await StartAsync();

@@ -75,6 +75,9 @@ internal sealed class CopyRequests(
         lock (_lock)
         {
             deferral.OnLacksEntries(baseIndex);
+
+            // The majority may need this node before its deferred copies have arrived. Only the leader is known to be alive.
+            turns.Prefer(leader);
             if (_arrived.ContainsKey(DatabaseName.Cluster) || time.GetTickMs() < _pausedUntilMs)
             {
                 return;
@@ -146,6 +149,7 @@ internal sealed class CopyRequests(
             {
                 Forget();
                 deferral.OnInstalled();
+                turns.Prefer(null);
             }
 
             if (isInstalled)

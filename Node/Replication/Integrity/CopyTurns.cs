@@ -32,6 +32,7 @@ internal sealed partial class CopyTurns(
 
     // The files whose turn has not come yet in this round.
     private Queue<string> _round = [];
+    private NodeId? _preferred;
 
     /// <summary>The running turn, or null.</summary>
     public CopyTurn? Current { get; private set; }
@@ -39,6 +40,16 @@ internal sealed partial class CopyTurns(
     /// <summary>Ends the running turn.</summary>
     /// <param name="endsRound">Whether the order of the other files must be decided again.</param>
     public void End(bool endsRound = false) => (Current, _round) = (null, endsRound ? [] : _round);
+
+    /// <summary>Asks a peer first from now on, and gives up the running turn for that; null to prefer none.</summary>
+    public void Prefer(NodeId? peer)
+    {
+        if (peer != _preferred)
+        {
+            _preferred = peer;
+            End(endsRound: true);
+        }
+    }
 
     /// <summary>Does not ask some peers for a file for a while. It replaces the peers of an earlier call.</summary>
     public void Avoid(string name, IReadOnlyList<NodeId> peers)
@@ -63,7 +74,7 @@ internal sealed partial class CopyTurns(
         directory
             .Peers.Where(peer => reports.IsTrusted(peer, name))
             .Except(_avoided.TryGetValue(name, out var avoided) && IsRecent(avoided.SinceMs) ? avoided.Peers : [])
-            .OrderBy(peer => (!directory.Membership.IsVoter(peer), _silentAtMs.GetValueOrDefault(peer, long.MinValue), peer.Value));
+            .OrderBy(peer => (!directory.Membership.IsVoter(peer), peer != _preferred, SilentAtMs(peer), peer.Value));
 
     /// <summary>Continues the running turn, with the next donor if nothing arrives, or begins the next file's.</summary>
     /// <param name="isArriving">Whether a snapshot is arriving.</param>
@@ -84,6 +95,8 @@ internal sealed partial class CopyTurns(
 
         Current = next;
     }
+
+    private long SilentAtMs(NodeId peer) => _silentAtMs.GetValueOrDefault(peer, long.MinValue);
 
     private bool IsRecent(long sinceMs) => time.GetTickMs() - sinceMs < AvoidedMs;
 

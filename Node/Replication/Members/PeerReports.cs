@@ -20,7 +20,7 @@ internal sealed class PeerReports(IPeerTransport transport, TimeProvider time)
     /// <summary>Stores a peer's report.</summary>
     public void Receive(NodeId from, NodeReport report)
     {
-        if (report.Holdings.Last != HoldingsOf(from)?.Last)
+        if (report.IsCopying || report.Holdings.Last != HoldingsOf(from)?.Last)
         {
             NoteProgress(from);
         }

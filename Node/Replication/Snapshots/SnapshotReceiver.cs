@@ -25,11 +25,10 @@ internal sealed class SnapshotReceiver(
     NodeInstruments? instruments = null
 ) : IDisposable
 {
+    // After this time without a byte, requests are repeated, or go to another node that could send the file. A machine that has lost its
+    // power still looks connected, and a bare majority cannot write while it waits for the cluster's file.
     private const long SilenceMs = 1000;
     private const long ResponseTimeoutMs = 10_000;
-
-    // If another node could send it. A transfer that is given up begins again.
-    private const long ReplacementTimeoutMs = 3000;
 
     // A full disk causes the same error at every attempt, which is every second.
     private const long RepeatProblemMs = 60_000;
@@ -90,7 +89,7 @@ internal sealed class SnapshotReceiver(
                 _transfer is { } t
                 && (t.Offer.Database == DatabaseName.Cluster || request.Database != DatabaseName.Cluster)
                 && (t.From == from || isConnected(t.From))
-                && now - t.ReceivedAtMs < (t.From == from ? ResponseTimeoutMs : ReplacementTimeoutMs);
+                && now - t.ReceivedAtMs < (t.From == from ? ResponseTimeoutMs : SilenceMs);
             var isRepeated = _sender?.Node == from && _requested == request.Database && now - _requestedAtMs < SilenceMs;
             if (_finishing is not null || isArriving || isRepeated)
             {

@@ -257,6 +257,7 @@ public sealed class PeerMessageCodecTests
             {
                 Doubted = [random.Text()],
                 Holdings = new(Index(), Index(), random.Next(1000), Bool()),
+                IsCopying = Bool(),
             },
         };
 
