@@ -132,9 +132,12 @@ internal sealed partial class NodeReadiness(
         }
         else if (_saidReady != false && time.GetTickMs() - _unreadySinceMs > (_saidReady is null ? NeverReadyReportMs : UnreadyReportMs))
         {
-            _saidReady = false;
-            var problems = string.Join(' ', Enum.GetValues<ReadinessAspect>().Select(ProblemWith).OfType<string>());
-            LogUnready(problems);
+            // The node may have become ready just now.
+            if (string.Join(' ', Enum.GetValues<ReadinessAspect>().Select(ProblemWith).OfType<string>()) is { Length: > 0 } problems)
+            {
+                _saidReady = false;
+                LogUnready(problems);
+            }
         }
     }
 

@@ -271,9 +271,17 @@ internal static class ClusterDiagnosis
         node switch
         {
             { Repair: { } repair } => $"{(repair.CatchingUp ? "has yet to copy" : "cannot use")} {Describe(repair)}".TrimEnd('.', ' '),
-            { Verification.Outcome: "differs" or "no_majority" } => "found differences between the replicas",
+            { Verification: { Outcome: "differs" } found } => $"found differences between the replicas{Describe(found)}",
+            { Verification: { Outcome: "no_majority" } found } =>
+                $"found a tie between the replicas{Describe(found)}. Look at the rows that distdb verify lists, and choose a node with --keep",
             _ => null,
         };
+
+    private static string Describe(VerificationStatus found) =>
+        found.Databases.Count == 0
+            ? ""
+            : $" of {string.Join(", ", found.Databases.Take(NamedDatabasesMax).Select(database => $"\"{database.Name}\""))}"
+                + (found.Databases.Count > NamedDatabasesMax ? " and others" : "");
 
     private static string Describe(RepairStatus repair)
     {

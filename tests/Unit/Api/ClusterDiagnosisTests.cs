@@ -41,6 +41,12 @@ public sealed class ClusterDiagnosisTests
         ShouldReport(_good, "versions", "1.0 and 2.0", n => n with { Versions = n.Versions with { Distdb = "2.0" } });
     }
 
+    [Theory]
+    [InlineData("differs", "differences between the replicas of \"shop\"")]
+    [InlineData("no_majority", "a tie between the replicas of \"shop\"")]
+    public void A_database_whose_replicas_differ_is_named(string outcome, string detail) =>
+        ShouldReport(_good, "data", detail, n => n with { Verification = new(outcome, 1, _now, 1, 2, false, [], [new("shop", [])]) });
+
     [Fact]
     public void Free_space_must_hold_a_copy_of_the_databases() =>
         ShouldReport(_good with { DatabaseBytes = 20L << 30 }, "disk space", "Node 0 has only 10240 MiB free. The same applies to node 1.");
