@@ -62,11 +62,22 @@ public sealed class DistDbOutbox
 
     /// <summary>Submits a conflict again; if its token has ended, with this data source's. If it fails, it is a new conflict.</summary>
     /// <param name="id">The write.</param>
-    /// <param name="acceptKeys">Whether it may get other keys than the application was told. Later writes are not adapted.</param>
+    /// <param name="acceptKeys">Whether it may get other keys, return other values, or change fewer rows than the application was told.
+    /// Later writes are not adapted.</param>
     /// <param name="cancellationToken">Cancels the request.</param>
     /// <exception cref="DistDbException">The write is not a conflict, or the request failed.</exception>
     public Task RetryAsync(string id, bool acceptKeys = false, CancellationToken cancellationToken = default) =>
         ChangeAsync($"/outbox/retry?id={Uri.EscapeDataString(id)}&accept_keys={(acceptKeys ? "true" : "false")}", cancellationToken);
+
+    /// <summary>
+    /// Like <see cref="RetryAsync"/>, and lets writes run although their tables have changed (the conflict <c>schema_changed</c>). Use it
+    /// after a migration that has kept the meaning of all names, such as the rebuild of a table.
+    /// </summary>
+    /// <param name="id">The write; null for all conflicts and the writes behind them.</param>
+    /// <param name="cancellationToken">Cancels the request.</param>
+    /// <exception cref="DistDbException">There is no such conflict, or the request failed.</exception>
+    public Task RetryWithNewSchemaAsync(string? id, CancellationToken cancellationToken = default) =>
+        ChangeAsync($"/outbox/retry?{(id is null ? "all=true" : $"id={Uri.EscapeDataString(id)}")}&accept_schema=true", cancellationToken);
 
     /// <summary>Deletes a conflict, or a write that is blocked by one. It will never be executed.</summary>
     /// <param name="id">The write.</param>

@@ -94,11 +94,14 @@ internal enum FailureCode : byte
     /// <summary>No running statement or open transaction has that id.</summary>
     NoSuchActivity = 29,
 
-    /// <summary>A write from an outbox generated other keys than its client was told; nothing was changed.</summary>
+    /// <summary>A write from an outbox generated other keys, or returned other values, than its client was told; nothing was changed.</summary>
     UnexpectedKeys = 30,
 
     /// <summary>A node's disk has no room for the write, the query's temporary files or the copy; nothing was changed.</summary>
     DiskFull = 31,
+
+    /// <summary>A write from an outbox could mean something else under the current schema; nothing was changed.</summary>
+    SchemaChanged = 32,
 }
 
 /// <summary>A failed request, with the information for the client.</summary>

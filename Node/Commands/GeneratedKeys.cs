@@ -2,9 +2,12 @@ using DistDb.Data.Core;
 
 namespace DistDb.Node.Commands;
 
-/// <summary>What an INSERT tells its client about the new rows. Later writes of the client may contain these values.</summary>
+/// <summary>
+/// The values that a statement tells its client, such as a new key or the next number of a counter. Later writes of the client may contain
+/// them, and so may a printed receipt.
+/// </summary>
 /// <param name="Rowid">The INTEGER PRIMARY KEY of the last inserted row; null if the table has none, or no row was inserted.</param>
-/// <param name="Returned">The values of its <c>RETURNING</c> clause, row by row.</param>
+/// <param name="Returned">The values of its result, row by row.</param>
 internal sealed record GeneratedKeys(long? Rowid, IReadOnlyList<SqlValue> Returned)
 {
     private const int DescribedValuesMax = 10;
@@ -21,42 +24,86 @@ internal sealed record GeneratedKeys(long? Rowid, IReadOnlyList<SqlValue> Return
     /// <summary>Whether it has inserted a row whose rowid is not a column, and so no key.</summary>
     public bool HasHiddenRowid { get; init; }
 
-    public bool IsEmpty => Rowid is null && Returned.Count == 0;
-
     /// <summary>The values of a result's rows.</summary>
     public static SqlValue[] ValuesOf(StatementResult result) => [.. (result.Rows?.Rows ?? []).SelectMany(row => row)];
 
-    /// <summary>Compares the results of a write with its <see cref="Statement.ExpectedKeys"/>.</summary>
+    /// <summary>Returns a statement that requires what its client is told by a tentative execution.</summary>
+    public static Statement Expect(Statement statement, StatementResult told) =>
+        statement with
+        {
+            ExpectedKeys = told.Keys?.Rowid is null && told.Rows is null ? null : new(told.Keys?.Rowid, ValuesOf(told)),
+            ChangedRowsMin = MaySkipRows(statement.Sql) ? 0 : told.RowsAffected,
+        };
+
+    /// <summary>Compares the results of a write with what <see cref="Expect"/> has recorded.</summary>
     /// <param name="outcome">The end of the error: what has happened to the write.</param>
     /// <returns>The first difference, or null.</returns>
     public static Failure? Compare(WriteCommand write, IReadOnlyList<StatementResult> results, string outcome)
     {
         foreach (var (i, statement) in write.Statements.Index())
         {
-            if (statement.ExpectedKeys is not { } told)
+            var (position, changed) = (write.IsTransaction ? i : (int?)null, results[i].RowsAffected);
+            if (statement.ExpectedKeys?.FindDifference(results[i]) is { } difference)
             {
-                continue;
+                return new(FailureCode.UnexpectedKeys, $"The statement {difference}. {outcome}", StatementIndex: position);
             }
 
-            // Results that were stored with an idempotency key have no keys.
-            var actual = results[i].Keys ?? new(results[i].LastInsertId, ValuesOf(results[i]));
-            var difference =
-                told.Rowid is { } rowid && rowid != actual.Rowid
-                    ? $"{(actual.Rowid is { } key ? $"got the key {key}" : "inserted no row")}, but its client was told the key {rowid}"
-                : !told.Returned.SequenceEqual(actual.Returned)
-                    ? $"returned {Describe(actual.Returned)}, but its client was told {Describe(told.Returned)}"
-                : null;
-            if (difference is not null)
+            if (changed < statement.ChangedRowsMin)
             {
                 return new(
-                    FailureCode.UnexpectedKeys,
-                    $"The INSERT {difference}. {outcome}",
-                    StatementIndex: write.IsTransaction ? i : null
+                    FailureCode.UnexpectedRows,
+                    $"The statement changed {changed} rows, but its client was told {statement.ChangedRowsMin}: another client has deleted "
+                        + $"or changed the others. {outcome}",
+                    StatementIndex: position
                 );
             }
         }
 
         return null;
+    }
+
+    /// <summary>Whether a statement says itself what happens if a row already exists.</summary>
+    private static bool MaySkipRows(string sql)
+    {
+        for (var tokens = new SqlTokens(sql); !tokens.AtEnd; _ = tokens.Take())
+        {
+            if ((tokens.TakeKeyword("OR") && tokens.IsKeyword("IGNORE")) || (tokens.TakeKeyword("ON") && tokens.IsKeyword("CONFLICT")))
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    /// <summary>How a result differs from these values, as the end of a sentence; or null.</summary>
+    private string? FindDifference(StatementResult result)
+    {
+        // Results that were stored with an idempotency key have no keys.
+        var key = result.Keys is { } keys ? keys.Rowid : result.LastInsertId;
+        if (Rowid is { } rowid && rowid != key)
+        {
+            return $"{(key is null ? "inserted no row" : $"got the key {key}")}, but its client was told the key {rowid}";
+        }
+
+        return HasSameRows(result) ? null : $"returned {Describe(ValuesOf(result))}, but its client was told {Describe(Returned)}";
+    }
+
+    /// <summary>The order does not count, because a new index may change it.</summary>
+    private bool HasSameRows(StatementResult result)
+    {
+        if (result.Rows is not { Rows: [var first, ..] rows })
+        {
+            return Returned.Count == 0;
+        }
+
+        var comparer = EqualityComparer<IReadOnlyList<SqlValue>>.Create(
+            (one, other) => one!.SequenceEqual(other!),
+            row => row.Aggregate(0, HashCode.Combine)
+        );
+        var told = Returned.Chunk(first.Length).CountBy(row => row, comparer).ToDictionary(comparer);
+        return told.Values.Sum() == rows.Count
+            && rows.CountBy(row => row, comparer).All(row => told.GetValueOrDefault(row.Key) == row.Value);
     }
 
     private static string Describe(IReadOnlyList<SqlValue> values) =>

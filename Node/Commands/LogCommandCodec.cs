@@ -20,8 +20,8 @@ namespace DistDb.Node.Commands;
 ///            flags: byte (1 transaction, 2 key, 4 operation, 8 client, 16 token, 32 interactive, 64 more, 128 without foreign keys),
 ///            [more: byte (TokenRole, default admin; plus 16 offline)], [key: text], [client: text], [token: text],
 ///            [interactive: id: 16 bytes, time: signed, seed: 8 bytes], [offline], operation | count, count x statement
-/// offline    outbox: 16 bytes, number: signed, epoch: signed, settled: signed, after: signed, seen: signed, is repetition: bool,
-///            time: signed (-1 for none), seed: 8 bytes
+/// offline    outbox: 16 bytes, number: signed, epoch: signed, settled: signed, after: signed, seen: signed,
+///            flags: byte (1 repetition, 2 tables), time: signed (-1 for none), seed: 8 bytes, [count, count x (name: text, hash: 8 bytes)]
 /// operation  kind: byte, then
 ///             1 promote: node: signed
 ///             2 compare: databases: count, count x text, checks indexes: bool
@@ -37,8 +37,9 @@ namespace DistDb.Node.Commands;
 ///            11 save query: database: text, name: text, sql: text
 ///            12 delete saved query: database: text, name: text
 /// optional   has value: bool, [text]
-/// statement  sql: text, flags: byte (1 named parameters, 2 counters, 4 expected rows, 8 references, 16 expected keys),
-///            [counters], [expected rows: signed], [keys], [count, count x reference], count, count x ([name: text] value)
+/// statement  sql: text, flags: byte (1 named parameters, 2 counters, 4 expected rows, 8 references, 16 expected keys, 32 changed rows),
+///            [counters], [expected rows: signed], [keys], [changed rows: signed],
+///            [count, count x reference], count, count x ([name: text] value)
 /// keys       rowid: value, count, count x value
 /// reference  parameter: signed, statement: signed, column: signed, column name: optional text
 /// counters   flags: byte (1 rowid, 2 changes), [rowid: signed], [changes: signed]
@@ -58,6 +59,8 @@ internal static class LogCommandCodec
     private const byte FlagMore = 64;
     private const byte FlagWithoutForeignKeys = 128;
     private const byte MoreOffline = 16;
+    private const byte OfflineRepetition = 1;
+    private const byte OfflineTables = 2;
     private const byte OperationPromote = 1;
     private const byte OperationCompare = 2;
     private const byte OperationCreateDatabase = 3;
@@ -79,6 +82,7 @@ internal static class LogCommandCodec
     private const byte FormExpectedRows = 4;
     private const byte FormReferences = 8;
     private const byte FormExpectedKeys = 16;
+    private const byte FormChangedRows = 32;
 
     public static byte[] Encode(LogCommand command)
     {
@@ -254,6 +258,7 @@ internal static class LogCommandCodec
                 | (statement.ExpectedRows is null ? 0 : FormExpectedRows)
                 | (statement.References.Count == 0 ? 0 : FormReferences)
                 | (statement.ExpectedKeys is null ? 0 : FormExpectedKeys)
+                | (statement.ChangedRowsMin == 0 ? 0 : FormChangedRows)
             )
         );
         if (statement.Counters is { } counters)
@@ -269,6 +274,11 @@ internal static class LogCommandCodec
         if (statement.ExpectedKeys is { } keys)
         {
             WriteKeys(writer, keys);
+        }
+
+        if (statement.ChangedRowsMin != 0)
+        {
+            writer.WriteSigned(statement.ChangedRowsMin);
         }
 
         if (statement.References.Count > 0)
@@ -517,20 +527,47 @@ internal static class LogCommandCodec
         writer.WriteSigned(offline.Settled);
         writer.WriteSigned(offline.After);
         writer.WriteSigned(offline.Seen);
-        writer.WriteBool(offline.IsRepetition);
+        writer.WriteByte((byte)((offline.IsRepetition ? OfflineRepetition : 0) | (offline.Tables.Count == 0 ? 0 : OfflineTables)));
         writer.WriteSigned(offline.TimeMs ?? -1);
         writer.WriteFixed64(offline.Seed);
+        if (offline.Tables.Count > 0)
+        {
+            writer.WriteUnsigned((ulong)offline.Tables.Count);
+            foreach (var table in offline.Tables)
+            {
+                writer.WriteText(table.Name);
+                writer.WriteFixed64(table.Hash);
+            }
+        }
     }
 
-    private static OfflineContext ReadOffline(ref WireReader reader) =>
-        new(new(reader.ReadRaw(16)), reader.ReadSigned(), reader.ReadSigned(), reader.ReadSigned())
+    private static OfflineContext ReadOffline(ref WireReader reader)
+    {
+        var offline = new OfflineContext(new(reader.ReadRaw(16)), reader.ReadSigned(), reader.ReadSigned(), reader.ReadSigned())
         {
             After = reader.ReadSigned(),
             Seen = reader.ReadSigned(),
-            IsRepetition = reader.ReadBool(),
-            TimeMs = reader.ReadSigned() is >= 0 and var timeMs ? timeMs : null,
-            Seed = reader.ReadFixed64(),
         };
+        var (flags, timeMs, seed) = (reader.ReadByte(), reader.ReadSigned(), reader.ReadFixed64());
+        if ((flags & ~(OfflineRepetition | OfflineTables)) != 0)
+        {
+            throw new InvalidDataException($"Unknown flags {flags} of an offline write; they may have been written by a newer version.");
+        }
+
+        var tables = (flags & OfflineTables) != 0 ? new UsedTable[reader.ReadCount()] : [];
+        for (var i = 0; i < tables.Length; i++)
+        {
+            tables[i] = new(reader.ReadText(), reader.ReadFixed64());
+        }
+
+        return offline with
+        {
+            IsRepetition = (flags & OfflineRepetition) != 0,
+            TimeMs = timeMs >= 0 ? timeMs : null,
+            Seed = seed,
+            Tables = tables,
+        };
+    }
 
     private static void WriteKeys(WireWriter writer, GeneratedKeys keys)
     {
@@ -665,17 +702,20 @@ internal static class LogCommandCodec
         var counters = (form & FormCounters) != 0 ? ReadCounters(ref reader) : null;
         long? expectedRows = (form & FormExpectedRows) != 0 ? reader.ReadSigned() : null;
         var expectedKeys = (form & FormExpectedKeys) != 0 ? ReadKeys(ref reader) : null;
+        var changedRowsMin = (form & FormChangedRows) != 0 ? reader.ReadSigned() : 0;
         var references = (form & FormReferences) != 0 ? new ParameterReference[reader.ReadCount()] : [];
         for (var i = 0; i < references.Length; i++)
         {
             references[i] = new(reader.ReadInt32(), reader.ReadInt32(), reader.ReadInt32(), reader.ReadOptionalText());
         }
 
-        return new(sql, ReadParameters(ref reader, form & ~(FormCounters | FormExpectedRows | FormReferences | FormExpectedKeys)))
+        const int Optional = FormCounters | FormExpectedRows | FormReferences | FormExpectedKeys | FormChangedRows;
+        return new(sql, ReadParameters(ref reader, form & ~Optional))
         {
             Counters = counters,
             ExpectedRows = expectedRows,
             ExpectedKeys = expectedKeys,
+            ChangedRowsMin = changedRowsMin,
             References = references,
         };
     }

@@ -34,6 +34,9 @@ internal sealed record OfflineContext(Guid Outbox, long Number, long Epoch, long
     /// <summary>The seed of <c>random()</c> and <c>randomblob()</c>.</summary>
     public ulong Seed { get; init; }
 
+    /// <summary>The tables and views as its node knew them. The leader rejects the write if one has changed; empty for no check.</summary>
+    public IReadOnlyList<UsedTable> Tables { get; init; } = [];
+
     public bool IsFence => Number == 0;
 
     /// <summary>Whether the leader may execute the write.</summary>

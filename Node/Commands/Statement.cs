@@ -18,11 +18,17 @@ internal sealed record Statement(string Sql, StatementParameters Parameters)
     /// </summary>
     public long? ExpectedRows { get; init; }
 
-    /// <summary>For a write from an outbox, the keys that its client was told; null for any. Otherwise the leader rejects it.</summary>
+    /// <summary>For a write from an outbox, the values that its client was told; null for any. Otherwise the leader rejects it.</summary>
     public GeneratedKeys? ExpectedKeys { get; init; }
+
+    /// <summary>For a write from an outbox, the number of rows that its client was told. With fewer, the leader rejects it.</summary>
+    public long ChangedRowsMin { get; init; }
 
     /// <summary>The parameters whose values come from earlier results. In <see cref="Parameters"/>, they are NULL.</summary>
     public IReadOnlyList<ParameterReference> References { get; init; } = [];
+
+    /// <summary>The statement without the expectations that an outbox has added.</summary>
+    public Statement WithoutTentativeResult() => this with { ExpectedKeys = null, ChangedRowsMin = 0 };
 }
 
 /// <summary>

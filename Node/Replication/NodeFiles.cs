@@ -2,7 +2,9 @@ using DistDb.Node.Database;
 using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 using DistDb.Node.Replication.Consensus;
+using DistDb.Node.Replication.Offline;
 using DistDb.Node.Storage;
+using DistDb.Node.Telemetry;
 
 namespace DistDb.Node.Replication;
 
@@ -42,10 +44,11 @@ internal sealed partial class NodeFiles : IDisposable
 
     /// <summary>
     /// Repairs the folder if files were deleted. They may disappear one by one and in any order, so each is checked every time. The log is
-    /// written again from the open file. Missing databases are noticed by the next write, and copied from another node.
+    /// written again from the open file, and the outbox from memory. Missing databases are noticed by the next write, and copied from
+    /// another node.
     /// </summary>
     /// <exception cref="NodeLockedException">Another process has locked the folder since.</exception>
-    public void Sweep(RaftStorage log, RaftLoop raft)
+    public void Sweep(RaftStorage log, RaftLoop raft, Outbox outbox)
     {
         try
         {
@@ -67,6 +70,12 @@ internal sealed partial class NodeFiles : IDisposable
         {
             LogFolderDeleted(_folder.RaftLogPath);
             _restoring = raft.RestoreFileAsync();
+        }
+        else if (_restoring.IsCompleted && outbox.IsFileDeleted)
+        {
+            // The outbox remembers a failure, and stops the node.
+            LogFolderDeleted(_folder.OutboxPath);
+            _restoring = Disk.Runtime.Run(outbox.RestoreFile).LogFailureAsync(_logger, "Writing the outbox again");
         }
     }
 

@@ -1,6 +1,7 @@
 using System.Globalization;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
+using DistDb.Node.Platform;
 using DistDb.Node.Replication.Offline;
 using DistDb.Node.Replication.Writes;
 
@@ -74,14 +75,24 @@ internal sealed class OfflineService : IOfflineHost, IDisposable
 
     ulong IOfflineHost.CreateSeed() => _seeds.Next();
 
-    Task<WriteResult> IOfflineHost.WriteAsync(
+    async Task<WriteResult> IOfflineHost.WriteAsync(
         WriteCommand write,
         TimeSpan timeout,
         MemoryReservation? memory,
         CancellationToken abandoned
-    ) => _writes.WriteUntilAsync(write, timeout, memory, abandoned);
+    )
+    {
+        var result = await KeepLocallyAsync(_writes.WriteUntilAsync(write, timeout, memory, abandoned));
+        if (result is WriteResult.Done)
+        {
+            // A copy may lack the writes of others for a while, but not one that an offline client was told of.
+            Copies.Invalidate(write.Database);
+        }
 
-    Task<WriteResult> IOfflineHost.QueueAsync(WriteCommand write, TimeSpan timeout) => _writes.QueueAsync(write, timeout);
+        return result;
+    }
+
+    Task<WriteResult> IOfflineHost.QueueAsync(WriteCommand write, TimeSpan timeout) => KeepLocallyAsync(_writes.QueueAsync(write, timeout));
 
     async Task<WriteResult> IOfflineHost.ExecuteTentativelyAsync(
         WriteCommand write,
@@ -103,6 +114,30 @@ internal sealed class OfflineService : IOfflineHost, IDisposable
             : Refuse() ?? result;
 
         WriteResult.NotDone? Refuse() => authority.Check(write.Caller, write.Database, asOf) is { } ended ? new(ended) : null;
+    }
+
+    /// <summary>
+    /// Waits until a committed write would be in this node's replica after a power failure too. Otherwise a node that then starts alone
+    /// would not see the write, neither there nor in its outbox, and would give out the same keys again.
+    /// </summary>
+    private async Task<WriteResult> KeepLocallyAsync(Task<WriteResult> write)
+    {
+        var result = await write;
+        if (result is not WriteResult.Done)
+        {
+            return result;
+        }
+
+        var stored = _replica.Raft.StoreCommitIndexAsync().WaitAsync(_replica.State.Stopping);
+        await stored.SuppressThrowing();
+        return stored.IsCompletedSuccessfully
+            ? result
+            : new WriteResult.NotDone(
+                new(
+                    FailureCode.OutcomeUnknown,
+                    "The write is committed, but this node stops. Send it again with the same id for its result."
+                )
+            );
     }
 
     /// <summary>See <see cref="Outbox.FindLoss"/>. A replica that lacks a database may also be behind, or wait for a copy.</summary>

@@ -55,7 +55,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
 
             // The ballast lets a node start on a full disk, so that something can be deleted.
             using var scope = new DiskScope(DiskUse.Essential);
-            Outbox = new(new OutboxFile(folder.OutboxPath), options.Offline);
+            Outbox = new(new OutboxFile(folder.OutboxPath, folder.Create), options.Offline);
             Log = RaftStorage.Open(folder.RaftLogPath, Id, options.Log.Storage with { Instruments = instruments });
             Directory = new(Id, cluster, transport, Log.Membership ?? cluster.InitialMembership);
             SnapshotInstallation.Recover(folder, Log);
@@ -356,7 +356,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
         Writes.Sweep();
         LeaderCalls.Sweep();
         Members.Sweep();
-        Files.Sweep(Log, Raft);
+        Files.Sweep(Log, Raft, Outbox);
         Receiver.Sweep();
         _sender.Sweep();
         Requests.Sweep();
@@ -453,7 +453,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
             Log.IsVotingSuspended,
             Log.HardState,
             Log,
-            LogIndex.Max(committed, Log.BaseIndex),
+            LogIndex.Max(committed, Log.CommitIndex),
             _options.Raft,
             new Random((int)_options.Runtime.NextRandom(int.MaxValue))
         )

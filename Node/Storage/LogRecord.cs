@@ -5,9 +5,9 @@ namespace DistDb.Node.Storage;
 /// <summary>
 /// One atomic change of the Raft log. Numbers are little endian; the sizes are in bytes. A field after a false "has" is omitted.
 /// <code>
-/// record: clears entries (1), has state (1), state, entries up to the end
+/// record: clears entries (1), has state (1: 0 no, 1 yes, 2 with a commit index), state, entries up to the end
 /// state:  node (4), log id (8), has cluster (1), cluster id (16), suspended (1), term (8), has vote (1), vote (4),
-///         base index (8), base term (8), length of the membership (4), membership
+///         base index (8), base term (8), length of the membership (4), membership, commit index (8)
 /// entry:  index (8), term (8), kind (1), length (4), data
 /// </code>
 /// </summary>
@@ -19,6 +19,9 @@ internal readonly record struct LogRecord(LogState? State, IReadOnlyList<Entry> 
     /// <summary>The bytes of an encoded entry before its data.</summary>
     public const int EntryHeaderBytes = 21;
 
+    private const byte NoState = 0;
+    private const byte StateWithCommitIndex = 2;
+
     /// <summary>The size of the encoded entries.</summary>
     public int EntriesBytes => Entries.Sum(e => EntryHeaderBytes + e.Data.Length);
 
@@ -28,7 +31,7 @@ internal readonly record struct LogRecord(LogState? State, IReadOnlyList<Entry> 
         var stream = new MemoryStream(bytes);
         using var reader = new BinaryReader(stream);
         var clearsEntries = reader.ReadBoolean();
-        var state = reader.ReadBoolean() ? ReadState(reader) : null;
+        var state = reader.ReadByte() is not NoState and var form ? ReadState(reader, form) : null;
         List<Entry> entries = [];
         while (stream.Position < bytes.Length)
         {
@@ -45,7 +48,7 @@ internal readonly record struct LogRecord(LogState? State, IReadOnlyList<Entry> 
         var stream = new MemoryStream(2 + EntriesBytes);
         using var writer = new BinaryWriter(stream);
         writer.Write(ClearsEntries);
-        writer.Write(State is not null);
+        writer.Write(State is null ? NoState : StateWithCommitIndex);
         if (State is not null)
         {
             WriteState(writer, State);
@@ -63,7 +66,7 @@ internal readonly record struct LogRecord(LogState? State, IReadOnlyList<Entry> 
         return stream.GetBuffer().AsMemory(0, (int)stream.Length);
     }
 
-    private static LogState ReadState(BinaryReader reader) =>
+    private static LogState ReadState(BinaryReader reader, byte form) =>
         new(
             Node: new(reader.ReadInt32()),
             LogId: reader.ReadUInt64(),
@@ -72,7 +75,8 @@ internal readonly record struct LogRecord(LogState? State, IReadOnlyList<Entry> 
             HardState: new(new(reader.ReadInt64()), reader.ReadBoolean() ? new NodeId(reader.ReadInt32()) : null),
             BaseIndex: new(reader.ReadInt64()),
             BaseTerm: new(reader.ReadInt64()),
-            BaseMembership: reader.ReadInt32() is > 0 and var length ? MembershipCodec.Decode(reader.ReadBytes(length)) : null
+            BaseMembership: reader.ReadInt32() is > 0 and var length ? MembershipCodec.Decode(reader.ReadBytes(length)) : null,
+            CommitIndex: new(form == StateWithCommitIndex ? reader.ReadInt64() : 0)
         );
 
     private static void WriteState(BinaryWriter writer, LogState state)
@@ -94,5 +98,6 @@ internal readonly record struct LogRecord(LogState? State, IReadOnlyList<Entry> 
         var membership = state.BaseMembership is null ? [] : MembershipCodec.Encode(state.BaseMembership);
         writer.Write(membership.Length);
         writer.Write(membership);
+        writer.Write(state.CommitIndex.Value);
     }
 }

@@ -10,6 +10,7 @@ namespace DistDb.Node.Storage;
 /// <param name="IsVotingSuspended">See <see cref="RaftStorage.IsVotingSuspended"/>.</param>
 /// <param name="BaseIndex">The last compacted entry; 0 for none.</param>
 /// <param name="BaseMembership">The newest configuration up to that entry, or null.</param>
+/// <param name="CommitIndex">An entry that is known to be committed. Later ones may be committed too.</param>
 internal sealed record LogState(
     NodeId Node,
     ulong LogId,
@@ -18,7 +19,8 @@ internal sealed record LogState(
     HardState HardState = default,
     LogIndex BaseIndex = default,
     Term BaseTerm = default,
-    Membership? BaseMembership = null
+    Membership? BaseMembership = null,
+    LogIndex CommitIndex = default
 )
 {
     /// <summary>The state of a new, empty log.</summary>

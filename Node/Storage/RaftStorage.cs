@@ -69,6 +69,9 @@ internal sealed class RaftStorage : ILogStore, IDisposable
 
     public LogIndex BaseIndex => State.BaseIndex;
 
+    /// <summary>The last entry that the file shows to be committed; see <see cref="SetCommitIndex"/>.</summary>
+    public LogIndex CommitIndex => State is var state && state.CommitIndex > state.BaseIndex ? state.CommitIndex : state.BaseIndex;
+
     public LogIndex LastIndex
     {
         get
@@ -229,6 +232,13 @@ internal sealed class RaftStorage : ILogStore, IDisposable
     /// </summary>
     /// <exception cref="RaftStorageException">The disk failed.</exception>
     public void SetClusterId(Guid id) => Write(new(State with { ClusterId = id }, []));
+
+    /// <summary>
+    /// Records that an entry of the file is committed. Raft does not need that, but a node that starts without a majority can apply only
+    /// what it knows to be committed. On disk when this returns. Call it on the thread of <see cref="Append"/>.
+    /// </summary>
+    /// <exception cref="RaftStorageException">The disk failed.</exception>
+    public void SetCommitIndex(LogIndex index) => Write(new(State with { CommitIndex = index }, []));
 
     /// <summary>
     /// Records that the node may vote from now on. On disk when this returns. Call it on the thread of <see cref="Append"/>.

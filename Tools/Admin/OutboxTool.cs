@@ -18,7 +18,11 @@ internal static class OutboxTool
         };
         var acceptsKeys = new Option<bool>("--accept-keys")
         {
-            Description = "Let them get other keys than their clients were told. Writes that contain the old keys are not changed",
+            Description = "Let them get other keys, values or fewer rows than their clients were told. Later writes keep the old keys",
+        };
+        var acceptsSchema = new Option<bool>("--accept-schema")
+        {
+            Description = "Let them run although their tables have changed. Check first what they mean now",
         };
         var takesOver = new Option<bool>("--take-over")
         {
@@ -52,6 +56,7 @@ internal static class OutboxTool
             retry,
             retryAll,
             acceptsKeys,
+            acceptsSchema,
             takesOver,
             discard,
             discardAll,
@@ -60,10 +65,13 @@ internal static class OutboxTool
         };
         command.Validators.Add(result =>
         {
-            if (CountOf(retry, retryAll, discard, discardAll) > 1 || (CountOf(acceptsKeys, takesOver) > 0 && CountOf(retry, retryAll) == 0))
+            if (
+                CountOf(retry, retryAll, discard, discardAll) > 1
+                || (CountOf(acceptsKeys, acceptsSchema, takesOver) > 0 && CountOf(retry, retryAll) == 0)
+            )
             {
                 result.AddError(
-                    "Use only one of --retry, --retry-all, --discard and --discard-all; --accept-keys and --take-over need a retry."
+                    "Use only one of --retry, --retry-all, --discard and --discard-all; --accept-* and --take-over need a retry."
                 );
             }
 
@@ -87,6 +95,7 @@ internal static class OutboxTool
                 var isRetry = parsed.GetValue(retry) is not null || parsed.GetValue(retryAll);
                 var parameters = (id is null ? "all=true" : $"id={Uri.EscapeDataString(id)}") + scope;
                 parameters += parsed.GetValue(acceptsKeys) ? "&accept_keys=true" : "";
+                parameters += parsed.GetValue(acceptsSchema) ? "&accept_schema=true" : "";
                 parameters += parsed.GetValue(takesOver) ? "&take_over=true" : "";
                 await client.ChangeOutboxAsync(node, isRetry ? "retry" : "discard", parameters, cancellation);
                 await (settings.Json || settings.Csv ? TextWriter.Null : output).WriteLineAsync(

@@ -52,7 +52,7 @@ mutate uncommitted-applied $loop 'PublishCommit(ready.CommitIndex);' 'PublishCom
 mutate reads-unconfirmed $loop '_reads.Add(waiter);' 'if (_leadership.IsLeader) waiter.TrySetResult(CommitIndex); else _reads.Add(waiter);'
 mutate log-not-synced Storage/DiskFile.cs 'void Sync() =>' 'void Sync() { } void Unused() =>'
 mutate databases-not-synced Database/Files/DatabaseFile.cs 'FileSync.Sync(log, path + "-wal");' ''
-mutate restart-commits-all Replication/Replica.cs 'LogIndex.Max(committed, Log.BaseIndex)' 'Log.LastIndex'
+mutate restart-commits-all Replication/Replica.cs 'LogIndex.Max(committed, Log.CommitIndex)' 'Log.LastIndex'
 mutate installation-forgotten Replication/Replica.cs 'SnapshotInstallation.Recover(folder, Log);' ''
 mutate snapshot-index-wrong Replication/Snapshots/SnapshotSender.cs '= new LogIndex(content.Index);' '= new LogIndex(content.Index - 1);'
 

@@ -40,6 +40,7 @@ internal sealed class RandomCommands(int seed)
                         IsRepetition = Next(2) == 0,
                         TimeMs = Next(2) == 0 ? null : Next(1000),
                         Seed = (ulong)Long(),
+                        Tables = Many(3, () => new UsedTable(Text(), (ulong)Long())).ToArray(),
                     }
                     : null,
             WithoutForeignKeys = Next(4) == 0,
@@ -78,6 +79,7 @@ internal sealed class RandomCommands(int seed)
                 : StatementParameters.FromNamed(Many(4, Text).Distinct().Select(name => KeyValuePair.Create("p" + name, Value())))
         )
         {
+            ChangedRowsMin = Next(4) == 0 ? Long() : 0,
             ExpectedKeys = Next(4) == 0 ? new(Next(2) == 0 ? null : Long(), Many(3, Value).ToArray()) : null,
         };
 

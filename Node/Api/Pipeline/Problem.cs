@@ -16,6 +16,7 @@ internal static class Problem
             FailureCode.SqlError => ("sql_error", StatusCodes.Status400BadRequest, "SQLite rejected the statement"),
             FailureCode.Constraint => ("constraint", StatusCodes.Status409Conflict, "A constraint was violated"),
             FailureCode.UnexpectedRows => ("unexpected_rows", StatusCodes.Status409Conflict, "Unexpected number of rows"),
+            FailureCode.SchemaChanged => ("schema_changed", StatusCodes.Status409Conflict, "Schema changed"),
             FailureCode.UnexpectedKeys => ("unexpected_keys", StatusCodes.Status409Conflict, "Unexpected keys"),
             FailureCode.Forbidden => ("forbidden", StatusCodes.Status403Forbidden, "Not allowed"),
             FailureCode.NotMaster => ("not_master", StatusCodes.Status403Forbidden, "Schema changes must go to the master"),

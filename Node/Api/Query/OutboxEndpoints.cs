@@ -75,9 +75,13 @@ internal static class OutboxEndpoints
 
     private static IResult Retry(HttpContext context, ClusterNode node)
     {
-        var parameters = ReadParameters(context, node, "database", "id", "all", "accept_keys", "take_over");
+        var parameters = ReadParameters(context, node, "database", "id", "all", "accept_keys", "accept_schema", "take_over");
         var (database, id, acceptsKeys) = (DatabaseOf(context, parameters), IdOf(parameters), IsSet(parameters, "accept_keys"));
-        var (access, takesOver) = (ClientAccess.Of(context), IsSet(parameters, "take_over"));
+        var (access, takesOver, acceptsSchema) = (
+            ClientAccess.Of(context),
+            IsSet(parameters, "take_over"),
+            IsSet(parameters, "accept_schema")
+        );
         var (caller, databaseId) = (access.BeginChange(), node.Offline.IdOf(database));
         return Answer(node.Offline.Outbox.Retry(database, id, Change, SeesOrphans(access)));
 
@@ -110,7 +114,8 @@ internal static class OutboxEndpoints
                 Command = write.Command with
                 {
                     Caller = ended is null ? write.Command.Caller : caller,
-                    Statements = [.. write.Command.Statements.Select(s => acceptsKeys ? s with { ExpectedKeys = null } : s)],
+                    Statements = [.. write.Command.Statements.Select(s => acceptsKeys ? s.WithoutTentativeResult() : s)],
+                    Offline = acceptsSchema ? write.Command.Offline! with { Tables = [] } : write.Command.Offline,
                 },
             };
         }

@@ -155,7 +155,7 @@ internal sealed class IdempotencyStore(
         writer.WriteUnsigned((ulong)command.Statements.Count);
         foreach (var statement in command.Statements)
         {
-            LogCommandCodec.WriteStatement(writer, statement with { Counters = null, ExpectedKeys = null });
+            LogCommandCodec.WriteStatement(writer, statement.WithoutTentativeResult() with { Counters = null });
         }
 
         return SHA256.HashData(writer.Written.Span);

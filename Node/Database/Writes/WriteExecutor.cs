@@ -75,7 +75,9 @@ internal sealed class WriteExecutor(
 
         try
         {
-            return ExecuteStatements(entry, command, ordinal, rights, limit);
+            return UsedSchema.FindChange(connection, command) is { } changed
+                ? new WriteOutcome.Failed(changed)
+                : ExecuteStatements(entry, command, ordinal, rights, limit);
         }
         catch (StorageFailedException e) when (WriterTransaction.IsOfWriteAlone(e, rights))
         {
@@ -125,7 +127,7 @@ internal sealed class WriteExecutor(
     private static Failure? CheckRemembered(WriteCommand command, IReadOnlyList<StatementResult> results, WriteRights rights) =>
         RowCollector.BytesOf(results) is var size && size > rights.ResultBytesMax
             ? NoMemorySetApart(size)
-            : GeneratedKeys.Compare(command, results, "It was already executed with these keys, by another request with the same id.");
+            : GeneratedKeys.Compare(command, results, "It was already executed with this result, by another request with the same id.");
 
     /// <summary>Stores a write's results if it has an idempotency key.</summary>
     /// <returns>Why the write must fail, or null.</returns>
@@ -223,7 +225,12 @@ internal sealed class WriteExecutor(
         }
 
         savepoint.Release(entry);
-        return new WriteOutcome.Succeeded(results, effect) { Summary = statements.Summary, OnlyReads = statements.OnlyReads };
+        return new WriteOutcome.Succeeded(results, effect)
+        {
+            Summary = statements.Summary,
+            OnlyReads = statements.OnlyReads,
+            Tables = rights.FindsKeys ? UsedSchema.Of(connection, command.Statements) : [],
+        };
     }
 
     private WriteOutcome ReplayStatements(

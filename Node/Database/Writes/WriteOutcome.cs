@@ -17,6 +17,9 @@ internal abstract record WriteOutcome
 
         /// <summary>Whether it is a transaction whose statements only read.</summary>
         public bool OnlyReads { get; init; }
+
+        /// <summary>The tables and views that it may use; empty without <see cref="WriteRights.FindsKeys"/>.</summary>
+        public IReadOnlyList<UsedTable> Tables { get; init; } = [];
     }
 
     /// <summary>The write was already executed earlier under the same idempotency key; nothing was done now.</summary>

@@ -42,6 +42,10 @@ internal sealed class RaftLoop : IDisposable
     // After the log had no room for entries, it takes none for this long. Then the leader sends them again.
     private const long FullMs = 1000;
 
+    // The databases are not synced with each write. So after a power failure, only the stored commit index tells a node without a majority
+    // which entries it may apply again. It is stored this often, which costs one sync.
+    private const long CommitIndexIntervalMs = 1000;
+
     private readonly RaftNode _core;
     private readonly RaftStorage _storage;
     private readonly IPeerTransport _transport;
@@ -54,12 +58,14 @@ internal sealed class RaftLoop : IDisposable
     private readonly ReadIndexBatcher _reads;
     private readonly HeartbeatRepeater _heartbeats;
     private readonly List<TaskCompletionSource> _transfers = [];
+    private readonly List<TaskCompletionSource> _awaitingCommitIndex = [];
     private readonly LogThrottle _throttle;
     private readonly StartupCommitPoint _start = new();
     private readonly FollowerPulse _pulse = new();
     private Leadership _leadership;
     private ClusterView _view;
     private long _commitIndex;
+    private long _commitIndexDueMs;
     private Truncation? _truncation;
     private long _fullUntilMs = long.MinValue;
 
@@ -215,6 +221,17 @@ internal sealed class RaftLoop : IDisposable
         return done.Task;
     }
 
+    /// <summary>
+    /// Stores the <see cref="CommitIndex"/> now, so that this node has its entries again after a power failure, even without a majority.
+    /// Concurrent calls share a sync. The task never completes if the loop ends first.
+    /// </summary>
+    public Task StoreCommitIndexAsync()
+    {
+        var done = _options.Runtime.NewCompletion();
+        Post(new StoreCommitIndexInput(done));
+        return done.Task;
+    }
+
     /// <summary>Lets the log return its unused space; see <see cref="RaftStorage.Shrink"/>.</summary>
     public void Shrink() => Post(new ShrinkInput());
 
@@ -328,6 +345,7 @@ internal sealed class RaftLoop : IDisposable
         PublishLeadership();
         PublishView(isTick: elapsed > 0);
         Trim();
+        StoreCommitIndex();
 
         // Ticks without any effect do not wake an idle node.
         _dueTicks = Math.Min(_core.TicksUntilDue, _options.Raft.HeartbeatTicks);
@@ -380,6 +398,24 @@ internal sealed class RaftLoop : IDisposable
             using var writing = _heartbeats.During(bytes: 0);
             _storage.Trim(durable, _options.Log.TailEntriesMax, tailBytes);
         }
+    }
+
+    private void StoreCommitIndex()
+    {
+        var now = _time.GetTickMs();
+        if (CommitIndex <= _storage.CommitIndex)
+        {
+            _commitIndexDueMs = now + CommitIndexIntervalMs;
+        }
+        else if (_awaitingCommitIndex.Count > 0 || now >= _commitIndexDueMs)
+        {
+            using var writing = _heartbeats.During(bytes: 0);
+            _storage.SetCommitIndex(CommitIndex);
+            _commitIndexDueMs = _time.GetTickMs() + CommitIndexIntervalMs;
+        }
+
+        _awaitingCommitIndex.ForEach(done => done.SetResult());
+        _awaitingCommitIndex.Clear();
     }
 
     /// <summary>Makes room in the log for the core's next entries. If there is none, the core takes no entries for a while.</summary>
@@ -466,6 +502,9 @@ internal sealed class RaftLoop : IDisposable
                 }
 
                 restored.SetResult();
+                break;
+            case StoreCommitIndexInput { Done: var stored }:
+                _awaitingCommitIndex.Add(stored);
                 break;
             case ShrinkInput:
                 // Entries of this pass have their room in the old file.
@@ -679,6 +718,8 @@ internal sealed class RaftLoop : IDisposable
     private sealed record ShrinkInput : Input;
 
     private sealed record RestoreFileInput(TaskCompletionSource Done) : Input;
+
+    private sealed record StoreCommitIndexInput(TaskCompletionSource Done) : Input;
 
     private sealed record ClusterIdInput(Guid Id) : Input;
 

@@ -22,12 +22,12 @@ internal interface IOfflineHost
     /// </summary>
     string IdOf(string database);
 
-    /// <summary>Replicates a write.</summary>
+    /// <summary>Replicates a write. If it is done, this node has it even if it starts alone after a power failure.</summary>
     /// <param name="memory">Memory reservation for the result rows; null for no limit.</param>
     /// <param name="abandoned">Ends the wait with what is known about the write.</param>
     Task<WriteResult> WriteAsync(WriteCommand write, TimeSpan timeout, MemoryReservation? memory, CancellationToken abandoned);
 
-    /// <inheritdoc cref="WriteService.QueueAsync"/>
+    /// <summary>The same with the order of <see cref="WriteService.QueueAsync"/>.</summary>
     Task<WriteResult> QueueAsync(WriteCommand write, TimeSpan timeout);
 
     /// <summary>Executes a write on the committed data and the waiting writes. Writes to one database take turns.</summary>

@@ -14,6 +14,9 @@ internal sealed record OfflineWrite(string Id, WriteCommand Command, IReadOnlyLi
     /// <summary>The memory of a write without its statements and results.</summary>
     private const int OverheadBytes = 600;
 
+    /// <summary>The memory of a <see cref="UsedTable"/> without its name.</summary>
+    private const long TableBytes = 64;
+
     /// <summary>The <see cref="DatabaseId"/> of an orphan begins with this.</summary>
     private const string OrphanPrefix = "orphan/";
 
@@ -50,9 +53,13 @@ internal sealed record OfflineWrite(string Id, WriteCommand Command, IReadOnlyLi
     public DateTimeOffset Time => DateTimeOffset.FromUnixTimeMilliseconds(Command.Offline!.TimeMs!.Value);
 
     /// <summary>Its approximate size in memory.</summary>
-    public long Bytes => OverheadBytes + WriteSize.Of(Command.Statements) + Results.Sum(WriteSize.Of);
+    public long Bytes =>
+        OverheadBytes
+        + WriteSize.Of(Command.Statements)
+        + Results.Sum(WriteSize.Of)
+        + Command.Offline!.Tables.Sum(table => TableBytes + table.Name.Length);
 
-    /// <summary>Whether its client was told keys.</summary>
+    /// <summary>Whether its client was told keys, or other values.</summary>
     public bool HasKeys => Command.Statements.Any(statement => statement.ExpectedKeys is not null);
 
     /// <summary>Whether a first attempt with the same <see cref="Request"/> was recent enough for its idempotency key to count.</summary>

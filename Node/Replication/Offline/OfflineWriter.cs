@@ -176,21 +176,21 @@ internal sealed class OfflineWriter(Outbox outbox, IOfflineHost host, OfflineOpt
 
         WriteResult Keep(WriteResult.Tentative tentative)
         {
-            Statement[] statements =
-            [
-                .. write.Statements.Zip(tentative.Results, (s, r) => r.Keys is { IsEmpty: false } ? s with { ExpectedKeys = r.Keys } : s),
-            ];
             var id = write.IdempotencyKey ?? runtime.NewGuid().ToString("N");
-            var kept = new OfflineWrite(id, write with { Statements = statements }, tentative.Results)
+            var command = write with
+            {
+                Statements = [.. write.Statements.Zip(tentative.Results, GeneratedKeys.Expect)],
+                Offline = write.Offline with { Tables = tentative.Tables },
+            };
+            var kept = new OfflineWrite(id, command, tentative.Results)
             {
                 Index = tentative.Index,
                 Timeout = request.Timeout,
-
                 DatabaseId = host.IdOf(database),
             };
             if (doubt is not null && (kept.HasKeys || kept.DatabaseId != idBeforeAttempt))
             {
-                // The leader may have executed it with other keys than the client would be told, or in an earlier database of this name.
+                // The leader may have executed it with other values than the client would be told, or in an earlier database of this name.
                 return doubt;
             }
 

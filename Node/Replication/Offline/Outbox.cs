@@ -74,6 +74,23 @@ internal sealed class Outbox : IDisposable
     /// <summary>The totals of all databases. Reading them never waits for the disk.</summary>
     public OutboxTotals Totals { get; private set; } = new(0, 0, 0);
 
+    /// <inheritdoc cref="OutboxFile.IsDeleted"/>
+    public bool IsFileDeleted => _store.IsDeleted;
+
+    /// <summary>Writes the file again if it was deleted. All writes are also in memory, so none is lost.</summary>
+    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
+    public void RestoreFile()
+    {
+        lock (_lock)
+        {
+            // The new file may be deleted too, by a program that is still at work.
+            while (_store.IsDeleted)
+            {
+                Guard(() => _store.Restore(_queues.Values.SelectMany(queue => queue.Writes.Values)));
+            }
+        }
+    }
+
     /// <summary>Begins an offline write. It ends with <see cref="TryAdd"/> or <see cref="End"/>.</summary>
     /// <returns>Its context, and whether it may be sent to the leader at once, because nothing must precede it.</returns>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
@@ -304,7 +321,7 @@ internal sealed class Outbox : IDisposable
             if (highest > context.Epoch)
             {
                 // An earlier process has used numbers that the store does not know.
-                _numbers = Guard(() => _store.Reserve(highest));
+                Guard(() => _numbers = _store.Reserve(highest));
                 queue.HasDoubts = true;
             }
 
@@ -446,11 +463,7 @@ internal sealed class Outbox : IDisposable
 
     private void Change(OfflineWrite[] saved, OfflineWrite[] deleted, OfflineWrite[]? replaced = null)
     {
-        _ = Guard(() =>
-        {
-            _store.Save(saved, deleted);
-            return true;
-        });
+        Guard(() => _store.Save(saved, deleted));
         foreach (var write in replaced ?? saved.Concat(deleted))
         {
             if (_queues[write.Queue] is var queue && queue.Writes.Remove(write.Position, out var old))
@@ -464,6 +477,9 @@ internal sealed class Outbox : IDisposable
 
         Array.ForEach(saved, Insert);
         Totals = Totals with { Bytes = _size.Bytes };
+
+        // Before the client gets its answer, because a change of a deleted file is not on disk.
+        RestoreFile();
     }
 
     private void Insert(OfflineWrite write)
@@ -494,12 +510,12 @@ internal sealed class Outbox : IDisposable
     }
 
     /// <summary>After a failed sync, the content of the disk is unknown, so the store is not used again.</summary>
-    private T Guard<T>(Func<T> use)
+    private void Guard(Action use)
     {
         _failure?.Throw();
         try
         {
-            return use();
+            use();
         }
         catch (StorageFailedException e)
         {
@@ -510,7 +526,12 @@ internal sealed class Outbox : IDisposable
 
     private (Guid Id, long Number) Draw()
     {
-        var (id, number) = _numbers ?? Guard(() => _store.Reserve(above: 0));
+        if (_numbers is null)
+        {
+            Guard(() => _numbers = _store.Reserve(above: 0));
+        }
+
+        var (id, number) = _numbers!.Value;
         _numbers = (id, number + 1);
         return (id, number);
     }

@@ -17,7 +17,8 @@ namespace DistDb.Node.Replication.Offline;
 ///         and for a conflict: its time in ms, FailureCode, detail, SQLite's code, statement
 /// </code>
 /// </summary>
-internal sealed class OutboxFile(string path) : IDisposable
+/// <param name="createFolder">Creates the file's folder, in case it was deleted.</param>
+internal sealed class OutboxFile(string path, Action createFolder) : IDisposable
 {
     /// <summary>The file's <c>user_version</c>.</summary>
     private const int Version = 1;
@@ -33,8 +34,14 @@ internal sealed class OutboxFile(string path) : IDisposable
             conflict_ms INTEGER, code INTEGER, detail TEXT, sqlite_code INTEGER, statement INTEGER);
         """;
 
-    private SqliteConnection? _connection;
+    private volatile SqliteConnection? _connection;
     private bool _isDisposed;
+
+    // The row of the table "outbox"; null until the file is opened.
+    private (Guid Id, long First)? _reserved;
+
+    /// <summary>Whether the open file, or its write-ahead log, was deleted. Changes then succeed, but are lost. Thread safe.</summary>
+    public bool IsDeleted => _connection is not null && !(File.Exists(path) && File.Exists(path + "-wal"));
 
     /// <summary>Reads all writes, by position.</summary>
     public IReadOnlyList<OfflineWrite> Load() =>
@@ -51,33 +58,40 @@ internal sealed class OutboxFile(string path) : IDisposable
             // The random gap keeps numbers unique even if the file is replaced by an older copy.
             var gap = ReservedCount + (DiskAccount.RuntimeOf(path).NextRandom(int.MaxValue) << 8);
             Run(connection, "UPDATE outbox SET first_number = max(first_number, $0) + $1", above, gap);
-            return PlainSqlite.Read(connection, "SELECT * FROM outbox", row => (new Guid((byte[])row[0]), row.GetInt64(1))).Single();
+            return (_reserved = ReadReserved(connection)).Value;
         });
 
     /// <summary>Adds or replaces some writes, and deletes others.</summary>
-    public void Save(IReadOnlyList<OfflineWrite> saved, IReadOnlyList<OfflineWrite> deleted) =>
-        Use(connection =>
+    public void Save(IReadOnlyList<OfflineWrite> saved, IReadOnlyList<OfflineWrite> deleted) => Change(saved, connection =>
         {
-            Run(connection, "BEGIN IMMEDIATE");
-            foreach (var write in saved)
-            {
-                Run(connection, "REPLACE INTO writes VALUES ($0, $1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12)", ToRow(write));
-            }
-
             foreach (var write in deleted)
             {
                 Run(connection, "DELETE FROM writes WHERE position = $0", write.Position);
             }
-
-            Run(connection, "COMMIT");
-            return true;
         });
+
+    /// <summary>Writes the file again after <see cref="IsDeleted"/>, with the same id and numbers.</summary>
+    /// <param name="writes">All writes.</param>
+    public void Restore(IEnumerable<OfflineWrite> writes)
+    {
+        var (id, first) = _reserved!.Value;
+        _connection!.Dispose();
+        _connection = null;
+        Change(writes, connection =>
+            Run(connection, "DELETE FROM writes; UPDATE outbox SET id = $0, first_number = $1", id.ToByteArray(), first)
+        );
+        _reserved = (id, first);
+    }
 
     public void Dispose()
     {
         _isDisposed = true;
         _connection?.Dispose();
+        _connection = null;
     }
+
+    private static (Guid Id, long First) ReadReserved(SqliteConnection connection) =>
+        PlainSqlite.Read(connection, "SELECT * FROM outbox", row => (new Guid((byte[])row[0]), row.GetInt64(1))).Single();
 
     private static object?[] ToRow(OfflineWrite write)
     {
@@ -141,6 +155,21 @@ internal sealed class OutboxFile(string path) : IDisposable
         command.ExecuteNonQuery();
     }
 
+    /// <summary>Runs some statements, and then saves writes, in one transaction.</summary>
+    private void Change(IEnumerable<OfflineWrite> saved, Action<SqliteConnection> first) =>
+        Use(connection =>
+        {
+            Run(connection, "BEGIN IMMEDIATE");
+            first(connection);
+            foreach (var write in saved)
+            {
+                Run(connection, "REPLACE INTO writes VALUES ($0, $1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12)", ToRow(write));
+            }
+
+            Run(connection, "COMMIT");
+            return true;
+        });
+
     private T Use<T>(Func<SqliteConnection, T> action)
     {
         ObjectDisposedException.ThrowIf(_isDisposed, this);
@@ -151,12 +180,15 @@ internal sealed class OutboxFile(string path) : IDisposable
         {
             if (_connection is null)
             {
+                createFolder();
                 Initialize(_connection = PlainSqlite.Open(path));
+                _reserved = ReadReserved(_connection);
             }
 
             return action(_connection);
         }
-        catch (Exception e) when (e is SqliteException or IOException or InvalidDataException or InvalidCastException)
+        catch (Exception e)
+            when (e is SqliteException or IOException or UnauthorizedAccessException or InvalidDataException or InvalidCastException)
         {
             Dispose();
             throw new StorageFailedException(

@@ -31,14 +31,20 @@ internal sealed class TentativeCopies(
     /// <summary>Each needs disk space and file handles. The least recently used are deleted first.</summary>
     private const int CopiesMax = 32;
 
-    /// <summary>A database of this size is copied in a few dozen milliseconds, so its copy is never outdated.</summary>
-    private const long SmallBytesMax = 32 << 20;
+    /// <summary>A database of this size is copied in a few milliseconds, so its copy is never outdated.</summary>
+    private const long SmallBytesMax = 1 << 20;
 
     /// <summary>The same for this many writes in the outbox.</summary>
-    private const int FewWritesMax = 1000;
+    private const int FewWritesMax = 100;
 
     /// <summary>A copy with more may be outdated for this many times as long as it took to make.</summary>
     private const int ReuseFactor = 10;
+
+    /// <summary>
+    /// And at least for this long. Writes wait behind a conflict for hours, while other clients change the database. Each of them would
+    /// otherwise copy it.
+    /// </summary>
+    private static readonly TimeSpan _reuseMin = TimeSpan.FromSeconds(5);
 
     // Also the lock for the properties of the slots.
     private readonly Dictionary<string, Slot> _slots = [];
@@ -97,7 +103,7 @@ internal sealed class TentativeCopies(
 
         bool Keep(WriteOutcome.Succeeded succeeded)
         {
-            var tentative = new WriteResult.Tentative(Id: null, turn.Index, succeeded.Results);
+            var tentative = new WriteResult.Tentative(Id: null, turn.Index, succeeded.Results) { Tables = succeeded.Tables };
             answer = succeeded.OnlyReads ? tentative : keep(tentative);
             return answer is WriteResult.Tentative { Id: not null };
         }
@@ -266,7 +272,7 @@ internal sealed class TentativeCopies(
             && copy.Index.Value >= databases.CreationOf(database)
             && !copy.ReusedUntil.HasPassed
             && outbox.CountWaiting(database) is > 0 and var count
-            && (count > FewWritesMax || databases.ByteCount(database) > SmallBytesMax);
+            && (count > FewWritesMax || copy.ByteCount > SmallBytesMax);
 
         void Leave()
         {
@@ -312,7 +318,9 @@ internal sealed class TentativeCopies(
             }
 
             copy.Replay(writes.Select(write => (write.Command, write.Timeout)), stopping);
-            return slot.Copy = new(copy, index, revision, runtime.Time.DeadlineAfter(ReuseFactor * runtime.Time.GetElapsedTime(started)));
+            var reuse = ReuseFactor * runtime.Time.GetElapsedTime(started);
+            var reusedUntil = runtime.Time.DeadlineAfter(reuse > _reuseMin ? reuse : _reuseMin);
+            return slot.Copy = new(copy, index, revision, reusedUntil, FileStamp.Of(path).ByteCount);
         }
         catch
         {
@@ -325,7 +333,8 @@ internal sealed class TentativeCopies(
     /// <param name="Index">It includes all entries up to this one.</param>
     /// <param name="Revision">The slot's revision when it was begun.</param>
     /// <param name="ReusedUntil">How long it may be outdated, if it is large.</param>
-    private sealed record Copy(TentativeDatabase Database, LogIndex Index, long Revision, Deadline ReusedUntil);
+    /// <param name="ByteCount">Its size. The original's file may be smaller, because its newest pages are in the write-ahead log.</param>
+    private sealed record Copy(TentativeDatabase Database, LogIndex Index, long Revision, Deadline ReusedUntil, long ByteCount);
 
     /// <summary>The place of one database's copy.</summary>
     private sealed class Slot

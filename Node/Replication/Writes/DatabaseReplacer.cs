@@ -43,7 +43,7 @@ internal sealed class DatabaseReplacer(
     public RepairTask? Repair => Volatile.Read(ref _repair);
 
     /// <summary>Lets the lanes continue with files that were just opened.</summary>
-    /// <param name="known">The last entry that any of them has.</param>
+    /// <param name="known">The last entry that clients may have seen. Reads wait for it.</param>
     public void Resume(LogIndex known)
     {
         replayed.Begin(log.BaseIndex, databases.Cluster.ReadOverruled());

@@ -120,7 +120,7 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
         );
         if (databases.IsOpen)
         {
-            _replacer.Resume(known: new(databases.FindLastIndex()));
+            _replacer.Resume(known: raft.CommitIndex);
         }
     }
 

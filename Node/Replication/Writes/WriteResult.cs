@@ -18,7 +18,11 @@ internal abstract record WriteResult
     /// <param name="Id">Its id in the outbox; null if it is not there, because it only reads.</param>
     /// <param name="Index">The last committed entry that it has seen.</param>
     /// <param name="Results">One for each statement.</param>
-    public sealed record Tentative(string? Id, LogIndex Index, IReadOnlyList<StatementResult> Results) : WriteResult;
+    public sealed record Tentative(string? Id, LogIndex Index, IReadOnlyList<StatementResult> Results) : WriteResult
+    {
+        /// <summary>The tables and views that a new write may use.</summary>
+        public IReadOnlyList<UsedTable> Tables { get; init; } = [];
+    }
 
     /// <summary>The write was not executed; with <see cref="FailureCode.OutcomeUnknown"/>, it may have been.</summary>
     /// <param name="Failure">The error for the client.</param>

@@ -78,5 +78,5 @@ public sealed class OutboxFileTests : IDisposable
 
     private static OutboxReceipts ReceiptsOf(WriteCommand fence) => new(fence.Offline!.Epoch, fence.Offline.Settled, []);
 
-    private Outbox Open() => new(new OutboxFile(FilePath), new());
+    private Outbox Open() => new(new OutboxFile(FilePath, _folder.Create), new());
 }

@@ -21,10 +21,29 @@ export function sqlOf(write: OutboxWrite): string {
   return write.statements.map(statement => statement.query).join(';\n')
 }
 
+/** For the conflicts that an operator can override, by their codes: the parameter of the retry, and what it means. */
+const overrides: Partial<Record<string, { parameter: string; label: string; description: string }>> = {
+  unexpected_keys: {
+    parameter: 'accept_keys',
+    label: 'Accept other keys',
+    description: 'Later writes that contain the old keys are not changed, and may refer to other rows.',
+  },
+  unexpected_rows: {
+    parameter: 'accept_keys',
+    label: 'Accept fewer rows',
+    description: 'It may also get other keys. A number that the client has required with expected_rows still applies.',
+  },
+  schema_changed: {
+    parameter: 'accept_schema',
+    label: 'Accept the new schema',
+    description: 'Check its statements first. SQLite reads the quoted name of a column that no longer exists as a text.',
+  },
+}
+
 /** Shows an offline write with both of its results, and asks before it is retried or discarded. */
 export function WriteDialog({ write, action, base, onDone, onClose }: WriteDialogProps) {
   const connection = useConnection()
-  const [acceptsKeys, setAcceptsKeys] = useState(false)
+  const [accepts, setAccepts] = useState(false)
   const [isForAll, setForAll] = useState(false)
   if (action === 'Details') {
     return (
@@ -35,8 +54,9 @@ export function WriteDialog({ write, action, base, onDone, onClose }: WriteDialo
   }
 
   const isRetry = action === 'Retry'
+  const override = isRetry ? overrides[write.conflict?.code ?? ''] : undefined
   const confirm = async () => {
-    const params = new URLSearchParams({ database: write.database, ...(acceptsKeys && { accept_keys: 'true' }) })
+    const params = new URLSearchParams({ database: write.database, ...(accepts && override && { [override.parameter]: 'true' }) })
     params.set(isForAll ? 'all' : 'id', isForAll ? 'true' : write.id)
     await connection.request(`/outbox/${isRetry ? 'retry' : 'discard'}?${params}`, { method: 'POST', base })
     onDone()
@@ -55,12 +75,12 @@ export function WriteDialog({ write, action, base, onDone, onClose }: WriteDialo
           checked={isForAll}
           onChange={event => setForAll(event.currentTarget.checked)}
         />
-        {isRetry && write.conflict?.code === 'unexpected_keys' && (
+        {override && (
           <Checkbox
-            label="Accept other keys"
-            description="Later writes that contain the old keys are not changed, and may refer to other rows."
-            checked={acceptsKeys}
-            onChange={event => setAcceptsKeys(event.currentTarget.checked)}
+            label={override.label}
+            description={override.description}
+            checked={accepts}
+            onChange={event => setAccepts(event.currentTarget.checked)}
           />
         )}
       </Stack>
