@@ -237,7 +237,9 @@ internal sealed class AlterTableCheck
             }
         }
 
-        return !hasTexts;
+        // It has no converted text of its own. If its texts are gone, they were in a view or another trigger that it uses, or a column has
+        // taken their place. Only a new column can do that, because SQLite converts the texts before it renames one.
+        return !hasTexts && _addedColumn is not null;
     }
 
     private static Failure Broken(SchemaObject broken, string reason) =>

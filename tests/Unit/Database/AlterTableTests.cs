@@ -185,6 +185,26 @@ public sealed class AlterTableTests : IDisposable
         _db.Value("SELECT * FROM v").Should().Be(SqlValue.From(5));
     }
 
+    [Theory]
+    [InlineData("ALTER TABLE other RENAME COLUMN a TO c")]
+    [InlineData("ALTER TABLE other DROP COLUMN b")]
+    [InlineData("ALTER TABLE other ADD COLUMN c")]
+    [InlineData("ALTER TABLE t RENAME COLUMN a TO c")]
+    public void Text_in_double_quotes_in_a_view_that_others_use_does_not_prevent_ALTER_TABLE(string alter)
+    {
+        _db.Do(
+            "CREATE TABLE t(a)",
+            "CREATE TABLE other(a, b)",
+            "CREATE VIEW v1 AS SELECT a || \"-\" AS x FROM t",
+            "CREATE VIEW v2 AS SELECT \"x\" FROM v1",
+            "CREATE TRIGGER tr AFTER INSERT ON other BEGIN SELECT x FROM v2; END",
+            alter,
+            "INSERT INTO t VALUES (5)"
+        );
+
+        _db.Value("SELECT * FROM v2").Text.Should().Be("5-");
+    }
+
     [Fact]
     public void Table_cannot_be_renamed_to_excluded()
     {
