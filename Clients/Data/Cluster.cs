@@ -318,13 +318,23 @@ internal sealed class Cluster
         var isTransient =
             outcome == DistDbOutcome.NotDone
             && (failure.IsRetryable || failure.Code is "timeout" or "busy" or "transaction_lost" or "transaction_timeout");
-        var message =
-            outcome == DistDbOutcome.Unknown && failure.Code != "outcome_unknown"
-                ? failure.Message
-                    + " The outcome of the write is unknown: it was executed completely or not at all, and may "
-                    + "still be executed. Check before you repeat it."
-                : failure.Message;
-        return new(message, failure.Code, isTransient, outcome, failure.InnerException)
+        var (message, inner) = (failure.Message, failure.InnerException);
+        if (outcome == DistDbOutcome.Unknown && failure.Code != "outcome_unknown")
+        {
+            // A refusal says that nothing was done, which is true only for its own attempt.
+            var isRefusal = !failure.MayHaveBeenExecuted && (failure.Status != 0 || failure.Code == "not_master");
+            (message, inner) = isRefusal
+                ? (
+                    $"One attempt got no result, and {failure.Server.GetLeftPart(UriPartial.Authority)} answered another with {failure.Code}.",
+                    failure
+                )
+                : (message, inner);
+            message +=
+                " The outcome of the write is unknown: it was executed completely or not at all, and may still be executed. Check before "
+                + "you repeat it.";
+        }
+
+        return new(message, failure.Code, isTransient, outcome, inner)
         {
             SqliteExtendedErrorCode = failure.SqliteCode,
             Statement = failure.Statement,
