@@ -144,6 +144,14 @@ internal static class ChangesTool
                     await streams.Output.WriteAsync(LinesOf(root));
                     await streams.Output.FlushAsync();
                     break;
+                case "disconnected":
+                    await streams.Error.WriteLineAsync(
+                        $"distdb: node {root.GetProperty("node")} reaches no majority; its changes are delayed until it does."
+                    );
+                    break;
+                case "connected":
+                    await streams.Error.WriteLineAsync($"distdb: node {root.GetProperty("node")} reaches a majority again.");
+                    break;
                 case "gone":
                     await streams.Error.WriteLineAsync($"distdb: {root.GetProperty("detail").GetString()}");
                     _isOver = true;

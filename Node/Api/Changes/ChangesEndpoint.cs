@@ -21,6 +21,9 @@ internal static class ChangesEndpoint
     /// <summary>Interval of heartbeats. They also show whether the client is still connected.</summary>
     private static readonly TimeSpan _heartbeat = TimeSpan.FromSeconds(15);
 
+    /// <summary>How often a waiting stream checks whether its node is still connected to the cluster.</summary>
+    private static readonly TimeSpan _connectionCheck = TimeSpan.FromSeconds(1);
+
     /// <summary>How long to wait before the response begins, so that errors can still have their own status code.</summary>
     private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(1);
 
@@ -57,6 +60,10 @@ internal static class ChangesEndpoint
         private ChangePosition _position;
         private ChangePosition _sent;
         private long _sentAt;
+
+        // Whether the client may have got a part of an entry, and waits for its last event.
+        private bool _isInEntry = request.From?.Piece is not null;
+        private bool _isDisconnected;
 
         // The creation of the database that it follows; null until this node has one.
         private long? _asOf;
@@ -116,11 +123,7 @@ internal static class ChangesEndpoint
             }
 
             await StartAsync(isFromNow).ConfigureAwait(false);
-            while (!await IsDoneAsync(reached, _heartbeat).ConfigureAwait(false))
-            {
-                await CommentAsync("waiting").ConfigureAwait(false);
-            }
-
+            await WaitAsync(reached, "waiting").ConfigureAwait(false);
             return true;
         }
 
@@ -134,7 +137,7 @@ internal static class ChangesEndpoint
                 case ChangesResult.Read { Pieces: var pieces }:
                     return await SendAsync(pieces, next).ConfigureAwait(false);
                 case ChangesResult.Gone { Failure: var failure, Oldest: var oldest }:
-                    await SendEndAsync("gone", json =>
+                    await SendEventAsync("gone", json =>
                         {
                             json.WriteString("code"u8, Problem.Of(failure.Code).Code);
                             json.WriteString("detail"u8, failure.Detail);
@@ -143,7 +146,7 @@ internal static class ChangesEndpoint
                         .ConfigureAwait(false);
                     return false;
                 case ChangesResult.NoDatabase:
-                    await SendEndAsync("dropped", _ => { }).ConfigureAwait(false);
+                    await SendEventAsync("dropped", _ => { }).ConfigureAwait(false);
                     return false;
                 case ChangesResult.NotDone { Failure: var failure }:
                     await CommentAsync(failure.Detail).ConfigureAwait(false);
@@ -193,7 +196,7 @@ internal static class ChangesEndpoint
         {
             if (pieces.Count == 0)
             {
-                await WaitAsync(next).ConfigureAwait(false);
+                await WaitAsync(next, "no new changes").ConfigureAwait(false);
                 return true;
             }
 
@@ -217,7 +220,8 @@ internal static class ChangesEndpoint
         {
             var changes = piece.Read();
             _position = piece.Position;
-            if (!changes.Exists(request.Wants))
+            var isLast = piece.Position.Piece is null;
+            if (!changes.Exists(request.Wants) && !(isLast && _isInEntry))
             {
                 // Send the position, so that the client can continue from here, but at most once a second.
                 if (Environment.TickCount64 - _sentAt > 1000)
@@ -228,13 +232,14 @@ internal static class ChangesEndpoint
                 return;
             }
 
+            _isInEntry = !isLast;
             Write($"event: change\nid: {_position}\ndata: ");
             using var output = new JsonOutput(context) { Stopped = end };
             var json = output.Json;
             json.WriteStartObject();
             json.WriteNumber("index"u8, piece.Position.Index);
             json.WriteNumber("piece"u8, piece.Number);
-            json.WriteBoolean("last"u8, piece.Position.Piece is null);
+            json.WriteBoolean("last"u8, isLast);
             json.WriteString("database"u8, _database);
             json.WriteString("time"u8, DateTimeOffset.FromUnixTimeMilliseconds(piece.TimeMs).UtcDateTime);
             json.WriteStartArray("changes"u8);
@@ -250,10 +255,18 @@ internal static class ChangesEndpoint
             NoteSent();
         }
 
-        private async Task WaitAsync(Task next)
+        /// <param name="comment">The text of the heartbeats.</param>
+        private async Task WaitAsync(Task next, string comment)
         {
-            while (!await IsDoneAsync(next, _heartbeat).ConfigureAwait(false))
+            for (var beatAt = Stopwatch.GetTimestamp(); !await IsDoneAsync(next, _connectionCheck).ConfigureAwait(false); )
             {
+                await ReportConnectionAsync().ConfigureAwait(false);
+                if (Stopwatch.GetElapsedTime(beatAt) < _heartbeat - _connectionCheck)
+                {
+                    continue;
+                }
+
+                beatAt = Stopwatch.GetTimestamp();
                 if (_sent != _position)
                 {
                     SendPosition();
@@ -261,8 +274,21 @@ internal static class ChangesEndpoint
                 }
                 else
                 {
-                    await CommentAsync("no new changes").ConfigureAwait(false);
+                    await CommentAsync(comment).ConfigureAwait(false);
                 }
+            }
+
+            await ReportConnectionAsync().ConfigureAwait(false);
+        }
+
+        /// <summary>Without these events, a client could not tell a node that is cut off from a database that is not written.</summary>
+        private async Task ReportConnectionAsync()
+        {
+            if (node.Offline.Writer.IsCutOff != _isDisconnected)
+            {
+                _isDisconnected = !_isDisconnected;
+                await SendEventAsync(_isDisconnected ? "disconnected" : "connected", json => json.WriteNumber("node"u8, node.Id.Value))
+                    .ConfigureAwait(false);
             }
         }
 
@@ -285,7 +311,7 @@ internal static class ChangesEndpoint
             await _body.FlushAsync(end).ConfigureAwait(false);
         }
 
-        private async Task SendEndAsync(string name, Action<Utf8JsonWriter> write)
+        private async Task SendEventAsync(string name, Action<Utf8JsonWriter> write)
         {
             Event(name, _position, write);
             await _body.FlushAsync(end).ConfigureAwait(false);
@@ -327,15 +353,15 @@ internal static class ChangesEndpoint
 
         private async Task<bool> IsDoneAsync(Task task, TimeSpan timeout)
         {
-            try
+            await task.WaitAsync(timeout, end).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            end.ThrowIfCancellationRequested();
+            if (task.IsCompleted)
             {
-                await task.WaitAsync(timeout, end).ConfigureAwait(false);
+                await task.ConfigureAwait(false);
                 return true;
             }
-            catch (TimeoutException)
-            {
-                return false;
-            }
+
+            return false;
         }
     }
 }

@@ -13,6 +13,26 @@ public sealed class ChangesTests(ApiCluster api)
     private ProcessCluster Cluster => api.Cluster;
 
     [Fact]
+    public async Task An_entry_gets_its_last_event_even_if_that_has_only_changes_of_other_tables()
+    {
+        await DoAsync("main", "CREATE DATABASE pieces");
+        await DoAsync("pieces", "CREATE TABLE orders(n)");
+        await DoAsync("pieces", "CREATE TABLE other AS WITH n(i) AS (SELECT 1 UNION SELECT i + 1 FROM n LIMIT 2500) SELECT i FROM n");
+        var from = await DoAsync("pieces", "CREATE TRIGGER more AFTER INSERT ON orders BEGIN UPDATE other SET i = -i; END");
+        await DoAsync("pieces", "INSERT INTO orders VALUES (1)");
+        await DoAsync("pieces", "UPDATE other SET i = 0");
+        await DoAsync("pieces", "DELETE FROM orders");
+
+        using var stream = await OpenAsync(Cluster[1], $"/changes?database=pieces&table=orders&from={from}");
+        JsonElement[] events = [(await NextAsync(stream)).Data, (await NextAsync(stream)).Data, (await NextAsync(stream)).Data];
+
+        events
+            .Select(e => (e.GetProperty("changes").GetArrayLength(), e.GetProperty("last").GetBoolean()))
+            .Should()
+            .Equal((1, false), (0, true), (1, true));
+    }
+
+    [Fact]
     public async Task Change_feed_from_an_index_is_complete_on_every_node()
     {
         await DoAsync("main", "CREATE DATABASE followed");

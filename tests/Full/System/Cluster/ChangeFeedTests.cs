@@ -11,6 +11,21 @@ public sealed class ChangeFeedTests
     private const int Keys = 40;
 
     [Fact]
+    public async Task A_feed_reports_while_its_node_reaches_no_majority()
+    {
+        await using var cluster = await ProcessCluster.StartAsync(nodeCount: 1);
+        using var stream = await EventStream.OpenAsync(cluster[1].Address, "/changes", null);
+        (await NextAsync()).Should().Be("start");
+
+        cluster.Master.Kill();
+        (await NextAsync()).Should().Be("disconnected");
+        cluster.Master.Start();
+        (await NextAsync()).Should().Be("connected");
+
+        async Task<string?> NextAsync() => (await stream.NextAsync().WaitAsync(TimeSpan.FromMinutes(1)))?.Name;
+    }
+
+    [Fact]
     public async Task Change_feed_is_complete_after_leader_crashes()
     {
         await using var cluster = await ProcessCluster.StartAsync();
