@@ -559,7 +559,8 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
                 return (new(0, 0, rows), null);
             case QueryResult.NotDone { Failure: { Code: not (FailureCode.SqlError or FailureCode.NoSuchDatabase) } failure }:
                 return (null, failure);
-            case QueryResult.NotDone { Failure: var failure } when BatchTransaction.LooksLikeRead(statement.Sql):
+            case QueryResult.NotDone { Failure: var failure }
+                when BatchTransaction.LooksLikeRead(statement.Sql) && !WriteSyntax.IsWrite(statement.Sql):
                 return (null, failure);
         }
 

@@ -133,6 +133,11 @@ internal sealed class QueryEndpoint(
             )
             .ConfigureAwait(false);
 
+        if (read is QueryResult.NotDone { Failure: var refusal } && WriteSyntax.MaySucceedOnLeader(request.Statements[0].Sql, refusal))
+        {
+            read = new QueryResult.NotARead(IsSchema: false, ReturnsRows: new SqlTokens(request.Statements[0].Sql).SkipPast("RETURNING"));
+        }
+
         switch (read)
         {
             case QueryResult.Done { Index: var index, Rows: var all }:

@@ -1,4 +1,5 @@
 using DistDb.Data.Core;
+using DistDb.Node.Commands;
 using DistDb.Node.Database.Statements;
 
 namespace DistDb.Node.Database.Reads;
@@ -18,4 +19,11 @@ internal static class WriteSyntax
                 && PragmaRules.UseOf(pragma.Name) is PragmaUse.Stored or PragmaUse.Transaction,
             _ => false,
         };
+
+    /// <summary>
+    /// Whether a statement that has failed on a reader is a write that only the leader can judge. This node may not have applied a
+    /// <c>CREATE TABLE</c> or <c>CREATE DATABASE</c> yet that was already acknowledged.
+    /// </summary>
+    public static bool MaySucceedOnLeader(string sql, Failure failure) =>
+        failure.Code is FailureCode.SqlError or FailureCode.NoSuchDatabase && IsWrite(sql);
 }

@@ -326,7 +326,7 @@ internal sealed class Transaction : IDisposable
                 return new(null, Lose(lost), IsOver: true);
             case ReadOutcome.Failed { Failure.Code: FailureCode.SqlError }
                 when _options is { Mode: not TransactionMode.ReadOnly, Role: >= TokenRole.Write }
-                    && _reads.Count == 0
+                    && (_reads.Count == 0 || WriteSyntax.IsWrite(statement.Sql))
                     && _writeRefusal is null:
                 // The statement may use a table that this node does not have yet.
                 return await UpgradeAsync(statement, deadline, cancellationToken);
