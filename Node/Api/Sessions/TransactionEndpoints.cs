@@ -75,14 +75,13 @@ internal static class TransactionEndpoints
             store.Keep(native);
 
             // A client may close its connection as soon as it has the response, even before this method continues.
-            var hadClient = false;
             context.Response.OnStarting(() =>
             {
-                hadClient = !context.RequestAborted.IsCancellationRequested;
+                isAnswered = !context.RequestAborted.IsCancellationRequested;
                 return Task.CompletedTask;
             });
             await RunAloneAsync(context, node, schema, native, steps, id, memory).ConfigureAwait(false);
-            isAnswered = hadClient || !context.RequestAborted.IsCancellationRequested;
+            isAnswered |= !context.RequestAborted.IsCancellationRequested;
         }
         finally
         {

@@ -55,6 +55,26 @@ public sealed class EmbeddedNodeTests : IDisposable
     }
 
     [Fact]
+    public async Task No_healthy_transaction_is_lost()
+    {
+        using var app = await StartAsync(0, 0);
+
+        await Task.WhenAll(Enumerable.Range(0, 4).Select(_ => Task.Run(RepeatAsync)));
+
+        async Task RepeatAsync()
+        {
+            await using var connection = await OpenAsync(app);
+            for (var i = 0; i < 500; i++)
+            {
+                await using var transaction = await connection.BeginTransactionAsync();
+                (await ReadAsync(connection, "SELECT 1")).Should().Be(1L);
+                (await ReadAsync(connection, "SELECT 1")).Should().Be(1L);
+                await transaction.CommitAsync();
+            }
+        }
+    }
+
+    [Fact]
     public async Task A_single_node_opens_no_port_until_it_gets_an_address()
     {
         // Two nodes could not listen on the same default port.
