@@ -235,6 +235,9 @@ internal sealed record TransactionStart(string Database, Caller Caller, bool Wit
     /// <summary>Whether its client does not learn the ids of inserted rows unless it selects them.</summary>
     public bool HidesIds { get; init; }
 
+    /// <summary>Whether the same applies at least to rowids that are no INTEGER PRIMARY KEY.</summary>
+    public bool HidesRowids { get; init; }
+
     /// <summary>The reads that the client's node has answered.</summary>
     public IReadOnlyList<SeenResult> Reads { get; init; } = [];
 

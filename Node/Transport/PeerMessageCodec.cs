@@ -253,6 +253,7 @@ internal static class PeerMessageCodec
             writer.WriteBool(start.MayTakeLong);
             writer.WriteBool(start.IsConcurrent);
             writer.WriteBool(start.HidesIds);
+            writer.WriteBool(start.HidesRowids);
             writer.WriteSigned(start.ReadsMs);
             writer.WriteUnsigned((ulong)start.Reads.Count);
             foreach (var (read, digest) in start.Reads)
@@ -285,6 +286,7 @@ internal static class PeerMessageCodec
                     MayTakeLong = reader.ReadBool(),
                     IsConcurrent = reader.ReadBool(),
                     HidesIds = reader.ReadBool(),
+                    HidesRowids = reader.ReadBool(),
                     ReadsMs = reader.ReadInt32(),
                     Reads = ReadSeenResults(ref reader),
                 }

@@ -259,11 +259,81 @@ public sealed class IsolationTests : IScenarioSetting
     public async Task A_generated_id_conflicts_if_the_client_has_learned_it()
     {
         var transaction = Begin(nameof(TransactionMode.Concurrent));
-        await RunAsync(transaction, "INSERT INTO t(value) VALUES (30)");
+        (await StepAsync(transaction, "INSERT INTO t(value) VALUES (30)", SessionCounters.Initial)).Result!.LastInsertId.Should().Be(3);
 
         await WriteAsync("INSERT INTO t(value) VALUES (40)");
 
         await ConflictAsync(transaction, "INSERT INTO t(value) VALUES (30)");
+    }
+
+    [Scenario]
+    public async Task Concurrent_inserts_with_keys_of_their_own_do_not_conflict_over_their_rowids()
+    {
+        await WriteAsync("CREATE TABLE tags(name TEXT PRIMARY KEY, n)");
+        var (first, second) = (Begin(nameof(TransactionMode.Concurrent)), Begin(nameof(TransactionMode.Concurrent)));
+        var inserted = await StepAsync(first, "INSERT INTO tags VALUES ('a', 0)", SessionCounters.Initial);
+        var updated = await StepAsync(first, "UPDATE tags SET n = rowid WHERE rowid = last_insert_rowid()", inserted.Result!.Counters);
+        await StepAsync(second, "INSERT INTO tags VALUES ('b', 0)", SessionCounters.Initial);
+
+        await CommitAsync(second);
+        await CommitAsync(first);
+
+        (inserted.Result.LastInsertId, updated.Result!.LastInsertId).Should().Be((0, 0), "the rowid 1 would have been wrong");
+        (await ReadAsync("SELECT group_concat(name || n) FROM tags")).Should().Be("b0,a2");
+    }
+
+    [ScenarioTheory]
+    [MemberData(nameof(Modes))]
+    public async Task A_transaction_stores_no_earlier_time_than_the_commit_before_it(string mode)
+    {
+        var transaction = Begin(mode);
+        await RunAsync(transaction, "UPDATE t SET value = unixepoch() WHERE id = 1");
+        await _cluster.Loop.DelayAsync(TimeSpan.FromSeconds(3));
+        await WriteAsync("UPDATE t SET value = unixepoch() WHERE id = 2");
+
+        await CommitAsync(transaction);
+
+        (await ReadAsync("SELECT a.value >= b.value FROM t a, t b WHERE a.id = 1 AND b.id = 2")).Should().Be("1");
+        await _cluster.CheckAsync();
+    }
+
+    [ScenarioTheory]
+    [InlineData("Immediate", "SELECT count(*) FROM t WHERE id = 3", true)]
+    [InlineData("Immediate", "SELECT count(*) FROM t WHERE id = 3", false)]
+    [InlineData("Immediate", "INSERT INTO t VALUES (3, 0)", false)]
+    [InlineData("Concurrent", "INSERT OR ROLLBACK INTO t VALUES (3, 0)", false)]
+    public async Task No_statement_tells_of_an_entry_before_it_is_committed(string mode, string sql, bool isCommitted)
+    {
+        var (delay, last) = (_cluster.Network.Hold(letter => letter.From == 0), _cluster[0].LastLogIndex);
+        _ = _cluster[0].WriteAsync("main", [ScenarioCluster.Sql("INSERT INTO t VALUES (3, 30)")], false, null, default);
+        await _cluster.UntilAsync(() => _cluster[0].LastLogIndex > last, "the insert is in flight");
+
+        var step = StepAsync(Begin(mode, node: 0), sql);
+        await _cluster.Loop.DelayAsync(TimeSpan.FromMilliseconds(200));
+
+        step.IsCompleted.Should().BeFalse();
+        if (isCommitted)
+        {
+            delay.Dispose();
+            (await step).Result!.Rows!.Rows[0][0].Integer.Should().Be(1);
+        }
+        else
+        {
+            await _cluster.ElectAsync(1);
+            (await step).Failure!.Code.Should().BeOneOf(FailureCode.NoQuorum, FailureCode.TransactionLost, FailureCode.Timeout);
+        }
+    }
+
+    [Scenario]
+    public async Task A_write_after_reads_is_not_judged_by_the_schema_of_their_snapshot()
+    {
+        var transaction = Begin(nameof(TransactionMode.Deferred));
+        await RunAsync(transaction, All);
+        await WriteAsync("CREATE TABLE later(a)");
+
+        await RunAsync(transaction, "WITH one AS (SELECT 1) INSERT INTO later SELECT * FROM one");
+
+        await CommitAsync(transaction);
     }
 
     [Scenario]

@@ -529,6 +529,15 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
 
         _ = request.Access.BeginChange();
         var result = await _transaction!.CommitAsync(node.RequestTimeout, request.Cancellation).ConfigureAwait(false);
+        if (
+            _transaction.Options.MayRenumberRows
+            && result is WriteResult.Done done
+            && StatementResult.CountersAfter(done.Results) is { } final
+        )
+        {
+            _counters = _counters with { LastInsertRowid = final.LastInsertRowid };
+        }
+
         if (_transaction.IsOver)
         {
             Reset();

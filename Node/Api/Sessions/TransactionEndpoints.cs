@@ -299,7 +299,7 @@ internal static class TransactionEndpoints
                 {
                     case WriteResult.Done { Index: var index, Results: var committed }:
                         native.CommittedIndex = index.Value;
-                        if (transaction.Options.HidesIds && StatementResult.CountersAfter(committed) is { } final)
+                        if (transaction.Options.MayRenumberRows && StatementResult.CountersAfter(committed) is { } final)
                         {
                             // Its rows may have got other ids than at first.
                             native.Counters = native.Counters with { LastInsertRowid = final.LastInsertRowid };

@@ -152,6 +152,9 @@ internal sealed class DatabaseWriter : IDisposable
     /// <summary>Whether the open entry creates the database. No entry creates <c>main</c>.</summary>
     private bool IsCreatedByEntry => _previousIndex == 0 && System.IO.Path.GetFileNameWithoutExtension(Path) != DatabaseName.Main.Value;
 
+    /// <summary>No write in the content has a later time than this, in milliseconds since 1970 UTC.</summary>
+    private long ContentTimeMs => _executed.Count > 0 ? _entry.TimeMs : AppliedTimeMs;
+
     /// <summary>Opens a database file, and creates it if necessary. The file is a normal SQLite database.</summary>
     /// <exception cref="StorageFailedException">The file cannot be opened, or is not a database.</exception>
     /// <param name="path">The file. The query history and the cluster's file are recognized by their names.</param>
@@ -294,7 +297,7 @@ internal sealed class DatabaseWriter : IDisposable
             return null;
         }
 
-        var failure = InSession(rights, () => new(null, _session.Resume(transaction, _version, rights, limit))).Failure;
+        var failure = InSession(rights, () => new(null, _session.Resume(transaction, _version, ContentTimeMs, rights, limit))).Failure;
         try
         {
             Restore(_entry.Index);
@@ -621,7 +624,7 @@ internal sealed class DatabaseWriter : IDisposable
             transaction.Version = _version;
         }
 
-        return _session.Resume(transaction, _version, rights, _begun ? _onEntryMax : limit) switch
+        return _session.Resume(transaction, _version, ContentTimeMs, rights, _begun ? _onEntryMax : limit) switch
         {
             null => null,
             { Code: FailureCode.Timeout } when _begun => new() { IsPostponed = true },

@@ -69,10 +69,11 @@ internal sealed class InteractiveSession(
     /// <summary>Makes a transaction the one that is present: executes its statements again, unless it already is.</summary>
     /// <param name="transaction">The transaction.</param>
     /// <param name="version">The content. If it is new to the transaction, the results are compared with those that the client saw.</param>
+    /// <param name="timeMs">The time of its last entry, in milliseconds since 1970 UTC.</param>
     /// <param name="rights">Has the interruption, and the limit of result bytes for each statement.</param>
     /// <param name="limit">The time limit of that comparison.</param>
     /// <returns>Why that failed, or null. After a failure, no transaction is present.</returns>
-    public Failure? Resume(InteractiveTransaction transaction, long version, WriteRights rights, TimeSpan limit)
+    public Failure? Resume(InteractiveTransaction transaction, long version, long timeMs, WriteRights rights, TimeSpan limit)
     {
         if (_current == transaction)
         {
@@ -85,6 +86,9 @@ internal sealed class InteractiveSession(
             writerTransaction.Begin();
         }
 
+        // It now follows those writes. With its old time, a client that polls for rows after the newest timestamp would miss its rows.
+        var before = transaction.Context;
+        transaction.Context = transaction.Version != version && timeMs > before.TimeMs ? before with { TimeMs = timeMs } : before;
         interactive.ClearSavepoints();
         statements.Begin(transaction.WithoutForeignKeys);
         savepoint.Begin(new(0, transaction.Context.TimeMs, transaction.Context.Seed), 0);
@@ -93,6 +97,7 @@ internal sealed class InteractiveSession(
         statements.RemoveLimits();
         if (failure is not null)
         {
+            transaction.Context = before;
             Suspend();
         }
 
@@ -212,7 +217,11 @@ internal sealed class InteractiveSession(
         connection.Counters.Values = statement.Counters;
         try
         {
-            return interactive.Run(_current!.Context, statement, ordinals, rights, isLogged: false, out result, out kind);
+            // Only the counters show which row a statement has inserted.
+            rights = rights with { FindsKeys = _current!.HidesRowids && statement.Counters is not null };
+            var failure = interactive.Run(_current.Context, statement, ordinals, rights, isLogged: false, out result, out kind);
+            result = failure is null && rights.FindsKeys ? result! with { LastInsertId = result.Keys?.Rowid ?? 0, Keys = null } : result;
+            return failure;
         }
         catch (StorageFailedException e) when (WriterTransaction.IsOfWriteAlone(e, rights))
         {

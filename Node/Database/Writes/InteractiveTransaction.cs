@@ -6,7 +6,7 @@ namespace DistDb.Node.Database.Writes;
 /// <summary>
 /// A client's open transaction, on the leader: its statements, and digests of their results (docs/adr/0018). Their effects are present in
 /// the writer's SQLite transaction only until the writer is needed for something else. When the transaction continues, they are executed
-/// again, with the same time and random numbers. If others have written in the meantime, each result must be the one that the client saw.
+/// again, with the same random numbers. If others have written in the meantime, each result must be the one that the client saw.
 /// </summary>
 /// <param name="context">Its time and random seed.</param>
 /// <param name="withoutForeignKeys">Whether foreign keys are not enforced.</param>
@@ -27,7 +27,8 @@ internal sealed class InteractiveTransaction(TransactionContext context, bool wi
             "The transaction's statements had a different result when they were repeated. It was rolled back; run it again."
         );
 
-    public TransactionContext Context { get; } = context;
+    /// <summary>Its time and random seed. The time moves on when its statements are repeated after other writes.</summary>
+    public TransactionContext Context { get; set; } = context;
 
     public bool WithoutForeignKeys { get; } = withoutForeignKeys;
 
@@ -36,6 +37,9 @@ internal sealed class InteractiveTransaction(TransactionContext context, bool wi
 
     /// <summary>Whether its client does not learn the ids of inserted rows unless it selects them. Then they may change.</summary>
     public bool HidesIds { get; init; }
+
+    /// <summary>Whether the same applies at least to rowids that are no INTEGER PRIMARY KEY.</summary>
+    public bool HidesRowids { get; init; }
 
     /// <summary>The entry whose content its first reads have seen; null if it has made none before it came to the leader.</summary>
     public long? BasisIndex { get; init; }

@@ -2,6 +2,7 @@ using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Raft;
+using DistDb.Node.Replication.Writes;
 using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Transactions;
@@ -40,6 +41,12 @@ internal sealed class LeaderTransaction(Guid id, NodeId origin, TransactionStart
 
     /// <summary>Whether its request waits until its database has no open entry.</summary>
     public bool IsPostponed { get; set; }
+
+    /// <summary>
+    /// The outcome of its request, while that waits for the entry on top of which it was executed; otherwise null. A leader that is cut off
+    /// never commits that entry, and the client would have read a row that never existed.
+    /// </summary>
+    public (StepOutcome Outcome, OpenEntry Entry)? Withheld { get; set; }
 
     /// <summary>Its place in the <see cref="ConflictQueues"/>, or null.</summary>
     public int? Queue { get; set; }

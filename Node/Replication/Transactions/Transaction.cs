@@ -633,6 +633,7 @@ internal sealed class Transaction : IDisposable
                         MayTakeLong = _options.MayTakeLong,
                         IsConcurrent = _options.Mode != TransactionMode.Immediate,
                         HidesIds = _options.HidesIds,
+                        HidesRowids = _options.HidesRowids,
                         Reads = _reads,
                         ReadsMs = (int)Math.Min(_readTime.TotalMilliseconds, int.MaxValue),
                     };

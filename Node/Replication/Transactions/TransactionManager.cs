@@ -131,6 +131,8 @@ internal sealed class TransactionManager(
                 }
             }
 
+            // A lane may also give up its entry without a step for that, for example before a repair.
+            _all.Values.Where(t => t.Withheld is not null).ToList().ForEach(AnswerIfDecided);
             _all.Values.Where(IsDue).ToList().ForEach(Expire);
             foreach (
                 var transaction in _all.Values.Where(t => t is { Request: not null, QueuedUntil: not null } && !_conflicts.MustWait(t))
@@ -142,9 +144,9 @@ internal sealed class TransactionManager(
 
     /// <summary>Executes the waiting requests of a database's transactions, and undoes one that has ended. Needs its lane.</summary>
     /// <param name="database">The database.</param>
-    /// <param name="isOnEntry">Whether it has an open entry.</param>
+    /// <param name="entry">Its open entry, or null.</param>
     /// <param name="interruption">Stops the running statement, and ends its transaction.</param>
-    public void Run(string database, bool isOnEntry, CancellationToken interruption)
+    public void Run(string database, OpenEntry? entry, CancellationToken interruption)
     {
         LeaderTransaction[] waiting = [];
         var hasEnded = false;
@@ -170,9 +172,13 @@ internal sealed class TransactionManager(
 
         foreach (var transaction in waiting)
         {
-            Run(transaction, isOnEntry, interruption);
+            Run(transaction, entry, interruption);
         }
     }
+
+    /// <summary>A database's open entry was committed or rolled back. Answers the statements that have run on top of it.</summary>
+    public void EntryDecided(string database) =>
+        Change(() => _byDatabase.GetValueOrDefault(database)?.Open.FindAll(t => t.Withheld is not null).ForEach(AnswerIfDecided));
 
     /// <summary>A transaction's commit has arrived. While it waits in the queue, its client is not idle.</summary>
     public void CommitArrived(Guid id, TimeSpan remaining)
@@ -274,6 +280,13 @@ internal sealed class TransactionManager(
                 + "transaction was rolled back; run it again from the beginning."
         );
 
+    private static Failure EntryLost { get; } =
+        new(
+            FailureCode.TransactionLost,
+            "The statement has seen writes of other clients that the leader could not commit. The transaction was rolled back; run it "
+                + "again from the beginning."
+        );
+
     private static Failure Unknown { get; } =
         new(
             FailureCode.TransactionLost,
@@ -347,7 +360,7 @@ internal sealed class TransactionManager(
     }
 
     /// <summary>Executes a transaction's request, unless it must wait.</summary>
-    private void Run(LeaderTransaction transaction, bool isOnEntry, CancellationToken interruption)
+    private void Run(LeaderTransaction transaction, OpenEntry? entry, CancellationToken interruption)
     {
         using var execution = CancellationTokenSource.CreateLinkedTokenSource(interruption);
         TransactionRequest? request = null;
@@ -358,7 +371,7 @@ internal sealed class TransactionManager(
             {
                 Signal(transaction, hasWork: true);
             }
-            else if (MayRun(transaction, isOnEntry))
+            else if (MayRun(transaction, isOnEntry: entry is not null))
             {
                 var state = _byDatabase[transaction.Start.Database];
                 (request, hasTurn, state.Present) = (transaction.Request, state.Turn == transaction, transaction);
@@ -384,14 +397,46 @@ internal sealed class TransactionManager(
                 NoteFailure(transaction, outcome.Failure);
                 if (!transaction.IsOver && transaction.Request == request && !outcome.IsPostponed)
                 {
-                    Answer(transaction, outcome.Result, outcome.Failure, outcome.IsOver);
+                    AnswerExecuted(transaction, outcome, request.Statement is null ? null : entry);
                 }
             });
         }
     }
 
+    /// <param name="entry">The uncommitted entry that the outcome may depend on, or null.</param>
+    private void AnswerExecuted(LeaderTransaction transaction, StepOutcome outcome, OpenEntry? entry)
+    {
+        if (!outcome.IsOver && !transaction.TryReserve(RowCollector.BytesOf(outcome.Result?.Rows)))
+        {
+            // The statement cannot be undone alone. And transactions that kept their memory could all wait for each other's.
+            Answer(transaction, null, MemoryBudget.ExhaustedInTransaction, isOver: true);
+        }
+        else if (entry is null)
+        {
+            Answer(transaction, outcome.Result, outcome.Failure, outcome.IsOver);
+        }
+        else
+        {
+            transaction.Withheld = (outcome, entry);
+            AnswerIfDecided(transaction);
+        }
+    }
+
+    private void AnswerIfDecided(LeaderTransaction transaction)
+    {
+        switch (transaction.Withheld)
+        {
+            case (_, { Stage: EntryStage.RolledBack }):
+                Answer(transaction, null, EntryLost, isOver: true);
+                break;
+            case (var outcome, { Stage: not EntryStage.Executed }):
+                Answer(transaction, outcome.Result, outcome.Failure, outcome.IsOver);
+                break;
+        }
+    }
+
     private bool MayRun(LeaderTransaction transaction, bool isOnEntry) =>
-        transaction is { Request: not null, IsOver: false, IsCommitting: false }
+        transaction is { Request: not null, Withheld: null, IsOver: false, IsCommitting: false }
         && !(isOnEntry && (transaction.IsPostponed || transaction.IsLong))
         && _byDatabase[transaction.Start.Database].Turn is var turn
         && (turn == transaction || !(transaction.NeedsTurn || turn is { IsLong: true } || _conflicts.MustWait(transaction)));
@@ -549,6 +594,7 @@ internal sealed class TransactionManager(
         {
             IsConcurrent = start.IsConcurrent,
             HidesIds = start.HidesIds,
+            HidesRowids = start.HidesRowids,
             BasisIndex = start.BasisIndex,
         };
         foreach (var read in start.Reads)
@@ -562,15 +608,8 @@ internal sealed class TransactionManager(
 
     private void Answer(LeaderTransaction transaction, StatementResult? result, Failure? failure, bool isOver)
     {
-        if (!isOver && !transaction.TryReserve(RowCollector.BytesOf(result?.Rows)))
-        {
-            // The statement cannot be undone alone. And transactions that kept their memory could all wait for each other's.
-            (result, failure, isOver) = (null, MemoryBudget.ExhaustedInTransaction, true);
-        }
-
         var reply = new TransactionReply(_term!.Value, transaction.Id, transaction.Number, isOver, result, failure);
-        transaction.Request = null;
-        transaction.Reply = reply;
+        (transaction.Request, transaction.Withheld, transaction.Reply) = (null, null, reply);
         (transaction.Idle, transaction.Pause) = (
             runtime.Time.DeadlineAfter(limits.Idle),
             runtime.Time.DeadlineAfter(ConflictQueues.PauseMax)

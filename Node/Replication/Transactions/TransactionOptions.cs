@@ -41,6 +41,15 @@ internal sealed record TransactionOptions
     /// <summary>Whether the client does not learn the ids of inserted rows unless it selects them. Then they cause no conflicts.</summary>
     public bool HidesIds { get; init; }
 
+    /// <summary>
+    /// Whether results lack the rowids that are no INTEGER PRIMARY KEY, so that inserts with different keys of their own do not conflict.
+    /// Not in a deferred transaction: that is SQLite's <c>BEGIN</c>, and applications for SQLite may use any rowid.
+    /// </summary>
+    public bool HidesRowids => Mode == TransactionMode.Concurrent && !HidesIds;
+
+    /// <summary>Whether inserted rows may get other rowids at the commit than at first.</summary>
+    public bool MayRenumberRows => HidesIds || HidesRowids;
+
     /// <summary>Whether foreign keys are not enforced.</summary>
     public bool WithoutForeignKeys { get; init; }
 }

@@ -312,8 +312,8 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
             case WriteStep.Execute execute:
                 _batches.Execute(worker, execute);
                 break;
-            case WriteStep.Transact(var scope, var isOnEntry):
-                _transactions.Run(scope!.Lane, isOnEntry, worker.Interruption);
+            case WriteStep.Transact(var scope, var open):
+                _transactions.Run(scope!.Lane, open, worker.Interruption);
                 break;
             case WriteStep.Form(var term):
                 _batches.Form(worker, term);
@@ -328,6 +328,7 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
                 _entries.Prepare(worker, entry);
                 break;
             case WriteStep.Commit({ Batch: not null } entry):
+                _transactions.EntryDecided(entry.Scope.Lane);
                 _batches.Commit(worker, entry);
                 break;
             case WriteStep.Commit(var entry):
@@ -336,6 +337,7 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
             case WriteStep.RollBack(var entry):
                 Scheduler.PutBack(entry);
                 entry.Transaction?.Rollback();
+                _transactions.EntryDecided(entry.Scope.Lane);
                 break;
             case WriteStep.Overrule(_, var entry):
                 _entries.Overrule(worker, entry);

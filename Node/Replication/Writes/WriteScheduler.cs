@@ -755,8 +755,7 @@ internal sealed class WriteScheduler
         if (lane.Open is { } open)
         {
             isWaiting = open.AllowsStatements && (lane.HasTransactionWork || _queue.LoadOf(lane.Name).IsTurnNext);
-            return Close(lane, open)
-                ?? (isWaiting && mayExecute && !IsClosing ? new WriteStep.Transact(lane.Scope, IsOnEntry: true) : null);
+            return Close(lane, open) ?? (isWaiting && mayExecute && !IsClosing ? new WriteStep.Transact(lane.Scope, open) : null);
         }
 
         isWaiting = true;
@@ -844,7 +843,7 @@ internal sealed class WriteScheduler
                             or WriteStep.RollBack
                             or WriteStep.Repair
                             or WriteStep.SetAside
-                            or WriteStep.Transact { IsOnEntry: true },
+                            or WriteStep.Transact { Entry: not null },
                 "an open entry has its file to itself"
             );
             held.Worker = worker;
@@ -862,8 +861,8 @@ internal sealed class WriteScheduler
             case WriteStep.Execute:
                 lane!.HasTransacted = false;
                 break;
-            case WriteStep.Transact(_, var isOnEntry):
-                (lane!.HasTransactionWork, lane.HasPostponedWork, lane.HasTransacted) = (false, isOnEntry, !isOnEntry);
+            case WriteStep.Transact(_, var open):
+                (lane!.HasTransactionWork, lane.HasPostponedWork, lane.HasTransacted) = (false, open is not null, open is null);
                 lane.CompactAt ??= _time.DeadlineAfter(CompactionDelay);
                 break;
             case WriteStep.Prepare or WriteStep.Replay:

@@ -18,8 +18,8 @@ internal abstract record WriteStep(EntryScope? Scope)
     /// <summary>
     /// Execute the waiting statements of a database's interactive transactions, begin a turn, or undo one that has ended.
     /// </summary>
-    /// <param name="IsOnEntry">Whether the lane has an open entry, which <see cref="OpenEntry.AllowsStatements"/>.</param>
-    public sealed record Transact(EntryScope Scope, bool IsOnEntry = false) : WriteStep(Scope);
+    /// <param name="Entry">The lane's open entry, which <see cref="OpenEntry.AllowsStatements"/>; null if it has none.</param>
+    public sealed record Transact(EntryScope Scope, OpenEntry? Entry = null) : WriteStep(Scope);
 
     /// <summary>As the leader, open and propose one of the first entries of a new cluster.</summary>
     public sealed record Form(Term Term) : WriteStep(EntryScope.All);

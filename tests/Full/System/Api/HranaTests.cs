@@ -12,6 +12,49 @@ public sealed class HranaTests(ApiCluster api) : IClassFixture<ApiCluster>
 
     private static readonly HttpClient _http = new();
 
+    [Theory]
+    [InlineData("/query", """{"command":"run","query":"INSERT INTO late1 VALUES (1)"}""", "late1")]
+    [InlineData("/query", """{"command":"query","query":"INSERT INTO late2 VALUES (1) RETURNING a"}""", "late2")]
+    [InlineData("/", """{"statements":["WITH one AS (SELECT 1) INSERT INTO late3 SELECT * FROM one"]}""", "late3")]
+    public async Task Write_through_a_node_that_does_not_know_the_table_yet_succeeds(string path, string body, string table)
+    {
+        var (master, leader) = (api.Cluster.Master, await api.Cluster.FindLeaderAsync());
+
+        // The follower must execute the slow statement before it has the table.
+        var follower = api.Cluster.Nodes.Last(node => node != leader);
+        follower.Pause();
+        var created = await master.ExecAsync($"CREATE TABLE {table} AS SELECT ({Slow}) AS a");
+        follower.Resume();
+        var answer = await follower.PostAsync(path, body);
+
+        created.IsOk.Should().BeTrue(created.Text);
+        answer.Text.Should().NotContain("no such table");
+        (await master.StrongQueryAsync($"SELECT count(*) FROM {table}")).Scalar.GetInt32().Should().Be(2);
+    }
+
+    [Fact]
+    public async Task Concurrent_transactions_can_insert_different_text_keys()
+    {
+        (await api.Cluster.Master.ExecAsync("CREATE TABLE tags(name TEXT PRIMARY KEY)")).IsOk.Should().BeTrue();
+        List<string> batons = [];
+        foreach (var name in (string[])["a", "b"])
+        {
+            var begun = await PipelineAsync(1, Pipeline(null, "BEGIN CONCURRENT", $"INSERT INTO tags VALUES ('{name}')"));
+            batons.Add(begun.GetProperty("baton").GetString()!);
+        }
+
+        foreach (var (i, baton) in batons.Index())
+        {
+            var results = (await PipelineAsync(1, Pipeline(baton, "COMMIT", "SELECT last_insert_rowid()"))).GetProperty("results");
+            Codes(results).Should().Equal(null, null);
+            var rowid = results[1].GetProperty("response").GetProperty("result").GetProperty("rows")[0][0];
+            rowid.GetProperty("value").GetString().Should().Be($"{i + 1}");
+        }
+
+        static string Pipeline(string? baton, params string[] statements) =>
+            JsonSerializer.Serialize(new { baton, requests = statements.Select(sql => new { type = "execute", stmt = new { sql } }) });
+    }
+
     [Fact]
     public async Task Write_through_a_node_that_does_not_know_the_database_yet_succeeds()
     {
