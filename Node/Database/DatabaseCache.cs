@@ -475,12 +475,15 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         }
     }
 
-    /// <summary>The caller holds the lock.</summary>
+    /// <summary>
+    /// An entry stays open without a lease if its rollback has failed, for example because the node stops while it waits for room. Closing
+    /// that database would turn an orderly stop into an internal error. The caller holds the lock.
+    /// </summary>
     private bool MayClose(ReplicaDatabase database, bool mayBeWritten) =>
         _reopened is null
         && IsOpen
         && database.LeaseCount == 0
-        && (!database.IsUsedByWriter || (mayBeWritten && !database.Writer.HasInteractiveTransaction));
+        && (!database.IsUsedByWriter || (mayBeWritten && database.Writer is { HasInteractiveTransaction: false, HasEntry: false }));
 
     /// <summary>The next database that the caller must <see cref="Close(ReplicaDatabase)"/>, or null.</summary>
     private ReplicaDatabase? TakeExcess(bool mayBeWritten)

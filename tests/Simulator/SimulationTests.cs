@@ -24,6 +24,7 @@ public sealed class SimulationTests
     [InlineData(380)] // a power failure during a snapshot
     [InlineData(1416)] // copies of a damaged file made their receiver give up
     [InlineData(1597)] // the leader wrote once more after an operator had chosen another node
+    [InlineData(20566)] // an orderly stop on a full disk closed a database with an open entry
     public async Task Seeds_that_have_failed_pass(int seed) => await RunAsync(new(seed));
 
     [Fact]

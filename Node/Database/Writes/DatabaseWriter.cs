@@ -116,6 +116,9 @@ internal sealed class DatabaseWriter : IDisposable
     /// </summary>
     public bool TransactionLost => _begun && !_connection.InTransaction;
 
+    /// <summary>Whether an entry is open.</summary>
+    public bool HasEntry => _begun;
+
     /// <summary>Whether the database has virtual tables, as part of the open entry.</summary>
     internal bool HasVirtualTables => _schema.HasVirtualTables;
 
