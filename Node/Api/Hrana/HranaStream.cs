@@ -385,6 +385,9 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
                 break;
             case not null when _transaction is null:
                 return (null, SqliteErrors.Rejected($"no such savepoint: {control.Name}"));
+            case { Verb: TransactionVerb.Release } when _isSavepointOutermost && _transaction!.DepthOfSavepoint(control.Name) == 0:
+                // It is not released first, because all savepoints must stay if a deferred foreign key makes the commit fail.
+                return await CommitAsync(request).ConfigureAwait(false);
             case null when Pragma.Parse(statement.Sql) is { } pragma && PragmaRules.UseOf(pragma.Name) == PragmaUse.Transaction:
                 if (_transaction is null || pragma.Argument is null || pragma is { Name: Pragma.ForeignKeys, IsOn: true })
                 {
@@ -415,21 +418,6 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
             // If SQLite itself rolled back the transaction (ON CONFLICT ROLLBACK), the client is in autocommit mode, as with SQLite.
             _aborted = outcome.Failure!.Code == FailureCode.Constraint ? null : outcome.Failure;
             _isLossReported = true;
-        }
-        else if (
-            control is not null
-            && _isSavepointOutermost
-            && outcome.Failure is null
-            && _transaction is { SavepointCount: 0, IsOver: false }
-        )
-        {
-            return await CommitAsync(request).ConfigureAwait(false);
-        }
-        else if (_isSavepointOutermost && _transaction.IsOver)
-        {
-            // It was lost just now. A RELEASE must not look like a commit.
-            NoticeLoss();
-            return (null, ReportLoss());
         }
 
         return (outcome.Result, outcome.Failure);

@@ -85,9 +85,6 @@ internal sealed class Transaction : IDisposable
     /// <summary>Whether the transaction has ended.</summary>
     public bool IsOver => Volatile.Read(ref _isEnded) != 0;
 
-    /// <summary>The number of open savepoints.</summary>
-    public int SavepointCount => _savepoints.Count;
-
     /// <summary>
     /// While the transaction only reads: when it is rolled back if its client sends nothing. The leader has its own deadlines.
     /// </summary>
@@ -179,6 +176,9 @@ internal sealed class Transaction : IDisposable
 
         return outcome;
     }
+
+    /// <inheritdoc cref="SavepointStack.DepthOf"/>
+    public int DepthOfSavepoint(string name) => _savepoints.DepthOf(name);
 
     /// <summary>Its id in the list of activities.</summary>
     public string ActivityIdOn(NodeId self) => ActivityId.OfTransaction(self.Value, _id);

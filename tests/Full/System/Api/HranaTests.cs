@@ -33,6 +33,27 @@ public sealed class HranaTests(ApiCluster api) : IClassFixture<ApiCluster>
     }
 
     [Fact]
+    public async Task A_release_that_cannot_commit_leaves_all_savepoints_open()
+    {
+        const string Create = "CREATE TABLE tree(id INTEGER PRIMARY KEY, parent REFERENCES tree DEFERRABLE INITIALLY DEFERRED)";
+        (await api.Cluster.Master.ExecAsync(Create)).IsOk.Should().BeTrue();
+        string[] failing =
+        [
+            "SAVEPOINT a",
+            "INSERT INTO tree VALUES (1, NULL)",
+            "SAVEPOINT b",
+            "INSERT INTO tree VALUES (2, 9)",
+            "RELEASE a",
+        ];
+        string[] mending = ["ROLLBACK TO b", "INSERT INTO tree VALUES (3, 1)", "RELEASE a"];
+
+        var results = (await PipelineAsync(1, Pipeline(null, [.. failing, .. mending]))).GetProperty("results");
+
+        Codes(results).Select(code => code is null).Should().Equal(true, true, true, true, false, true, true, true);
+        (await api.Cluster.Master.StrongQueryAsync("SELECT group_concat(id) FROM tree")).Scalar.GetString().Should().Be("1,3");
+    }
+
+    [Fact]
     public async Task Concurrent_transactions_can_insert_different_text_keys()
     {
         (await api.Cluster.Master.ExecAsync("CREATE TABLE tags(name TEXT PRIMARY KEY)")).IsOk.Should().BeTrue();
@@ -50,9 +71,6 @@ public sealed class HranaTests(ApiCluster api) : IClassFixture<ApiCluster>
             var rowid = results[1].GetProperty("response").GetProperty("result").GetProperty("rows")[0][0];
             rowid.GetProperty("value").GetString().Should().Be($"{i + 1}");
         }
-
-        static string Pipeline(string? baton, params string[] statements) =>
-            JsonSerializer.Serialize(new { baton, requests = statements.Select(sql => new { type = "execute", stmt = new { sql } }) });
     }
 
     [Fact]
@@ -416,6 +434,9 @@ public sealed class HranaTests(ApiCluster api) : IClassFixture<ApiCluster>
             .Be(api.Cluster.Master.Address.GetLeftPart(UriPartial.Authority));
         (await SendAsync(1, path, """{"commit":true,"also":1}""")).Status.Should().Be(400);
     }
+
+    private static string Pipeline(string? baton, params string[] statements) =>
+        JsonSerializer.Serialize(new { baton, requests = statements.Select(sql => new { type = "execute", stmt = new { sql } }) });
 
     private static IEnumerable<string?> Codes(JsonElement results) =>
         results.EnumerateArray().Select(r => r.TryGetProperty("error", out var error) ? error.GetProperty("code").GetString() : null);
