@@ -35,6 +35,9 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
     /// </summary>
     public bool IsDescribing { get; set; }
 
+    /// <summary>Whether the current statement belongs to a write, so that its result must be the same on every replica.</summary>
+    public bool IsInWrite => forWrites && !IsDescribing;
+
     /// <summary>Set while internal statements run. They may do anything.</summary>
     public bool Bypass { get; set; }
 
@@ -97,7 +100,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
         // Every read reports at least SELECT or PRAGMA.
         if (readOnly && _asked)
         {
-            if (forWrites && !IsDescribing && !_selects && _pragma is not null)
+            if (IsInWrite && !_selects && _pragma is not null)
             {
                 // No full-text search or R-Tree caused it.
                 RefusePragma(_pragma);
@@ -154,7 +157,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
                 // The pages of temporary tables depend on the connection's earlier ones.
                 return IsInternal(first) ? RefuseInternal()
                     : Is(schema, "temp"u8) && IsSchemaTable(first) && Is(second, "rootpage"u8) ? Ignore
-                    : forWrites && !IsDescribing && StartsWith(first, "pragma_"u8) && !IsAlterTableCheck(first) ? RefuseOwnState(first)
+                    : IsInWrite && StartsWith(first, "pragma_"u8) && !IsAlterTableCheck(first) ? RefuseOwnState(first)
                     : Allow;
 
             case AuthorizerAction.Insert:
@@ -348,7 +351,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
             return RefusePragma(name);
         }
 
-        var isSetting = use is PragmaUse.Read or PragmaUse.Report or PragmaUse.Transaction;
+        var isSetting = use is PragmaUse.Read or PragmaUse.Tune or PragmaUse.Report or PragmaUse.Transaction;
         if (use == PragmaUse.None || (isSetting && !argument.IsEmpty && !_context.MaySetPragma))
         {
             return Refuse(

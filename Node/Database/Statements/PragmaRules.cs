@@ -13,6 +13,9 @@ internal enum PragmaUse
     /// <summary>Read the value in effect. Setting that same value is accepted; any other is rejected.</summary>
     Read,
 
+    /// <summary>Like <see cref="Read"/>, but any value is accepted without effect, because it would only change speed or storage.</summary>
+    Tune,
+
     /// <summary>Like <see cref="Read"/>, but setting another value returns the one in effect, as in SQLite.</summary>
     Report,
 
@@ -38,37 +41,68 @@ internal static class PragmaRules
     public const string DatabaseList = "database_list";
 
     private const string TableList = "table_list";
-    private const string Synchronous = "synchronous";
+    private const string Encoding = "encoding";
     private const string BusyTimeout = "busy_timeout";
     private const string WalCheckpoint = "wal_checkpoint";
 
+    /// <summary>Returns no columns and changes nothing, because the encoding of an existing database is fixed.</summary>
+    private const string NoEffect = $"PRAGMA {Encoding} = 'UTF-8'";
+
+    /// <summary>Boolean settings that change the results of statements.</summary>
+    private static readonly string[] _switches =
+    [
+        "case_sensitive_like",
+        "count_changes",
+        "empty_result_callbacks",
+        "full_column_names",
+        "ignore_check_constraints",
+        "recursive_triggers",
+        "reverse_unordered_selects",
+        "short_column_names",
+        "trusted_schema",
+        "writable_schema",
+    ];
+
+    /// <summary>Lists, counters and limits.</summary>
+    private static readonly string[] _facts =
+    [
+        "collation_list",
+        "compile_options",
+        "data_version",
+        DatabaseList,
+        "freelist_count",
+        "function_list",
+        "hard_heap_limit",
+        "max_page_count",
+        "module_list",
+        "page_count",
+        "pragma_list",
+        "schema_version",
+    ];
+
+    /// <summary>The settings for which SQLite returns a row even if they are set.</summary>
+    private static readonly string[] _answering = ["hard_heap_limit", "max_page_count", "secure_delete", "soft_heap_limit", "threads"];
+
     private static readonly FrozenDictionary<string, PragmaUse> _uses = new Dictionary<PragmaUse, string[]>
     {
-        [PragmaUse.Read] =
+        [PragmaUse.Read] = [.. _switches, .. _facts, Encoding],
+        [PragmaUse.Tune] =
         [
             "auto_vacuum",
             "automatic_index",
+            "cache_spill",
             "cell_size_check",
-            "collation_list",
-            "compile_options",
-            "data_version",
-            DatabaseList,
-            "encoding",
-            "freelist_count",
-            "function_list",
-            "ignore_check_constraints",
-            "max_page_count",
-            "module_list",
-            "page_count",
+            "checkpoint_fullfsync",
+            "default_cache_size",
+            "fullfsync",
             "page_size",
-            "pragma_list",
+            // It applies only to a shared cache.
             "read_uncommitted",
-            "recursive_triggers",
-            "reverse_unordered_selects",
-            "schema_version",
             "secure_delete",
-            Synchronous,
-            "trusted_schema",
+            "soft_heap_limit",
+            // Acknowledged writes are on the disks of a majority, which is more durable than any value of this setting.
+            "synchronous",
+            "threads",
         ],
         [PragmaUse.Report] =
         [
@@ -162,10 +196,16 @@ internal static class PragmaRules
             case PragmaUse.Maintain:
                 sql = $"SELECT NULL AS {pragma.Name} WHERE 0";
                 return null;
-            case (PragmaUse.Read or PragmaUse.Transaction) and var use when pragma.Argument is not null:
-                var value = Read(connection, pragma.Name);
-                setsSameValue = IsInEffect(pragma, value);
-                sql = $"PRAGMA {pragma.Name} = {SqlName.Quote(value)}";
+            case (PragmaUse.Read or PragmaUse.Tune or PragmaUse.Transaction) and var use when pragma.Argument is not null:
+                // SQLite cannot report case_sensitive_like, which is off.
+                var value = Read(connection, pragma.Name) is { Length: > 0 } reported ? reported : "0";
+                setsSameValue = use == PragmaUse.Tune || IsInEffect(pragma, value);
+
+                // Some settings write to the file even if their value stays the same. In a write, the authorizer rejects them by name.
+                sql =
+                    connection.Authorizer.IsInWrite ? sql
+                    : _answering.Contains(pragma.Name) ? $"SELECT {value} AS {pragma.Name}"
+                    : NoEffect;
                 return setsSameValue ? null
                     : pragma is { Name: Pragma.ForeignKeys, IsOn: true } ? WithoutForeignKeys
                     : use == PragmaUse.Transaction ? SettingOutsideTransaction(pragma)
@@ -186,18 +226,11 @@ internal static class PragmaRules
         return read.Step() ? read.Text(0) : "";
     }
 
-    /// <summary>Whether a requested value is in effect, or asks for less than that.</summary>
-    private static bool IsInEffect(Pragma pragma, string value)
-    {
-        // Acknowledged writes are on the disks of a majority, which is more durable than any value of this setting.
-        if (pragma.Name == Synchronous || pragma.Argument!.Equals(value, StringComparison.OrdinalIgnoreCase))
-        {
-            return true;
-        }
-
-        var isBoolean =
-            UseOf(pragma.Name) == PragmaUse.Transaction
-            || pragma.Argument.ToUpperInvariant() is "ON" or "OFF" or "TRUE" or "FALSE" or "YES" or "NO" or "NONE" or "DEFAULT";
-        return isBoolean && value is "0" or "1" && pragma.IsOn == (value == "1");
-    }
+    /// <summary>Whether a requested value is in effect, in any of SQLite's spellings.</summary>
+    private static bool IsInEffect(Pragma pragma, string value) =>
+        pragma.Name == Encoding ? pragma.Argument!.ToUpperInvariant() is "UTF8" or "UTF-8"
+        : _facts.Contains(pragma.Name) ? pragma.Argument == value
+        : value == "1" ? pragma.IsOn
+        : pragma.Argument!.ToUpperInvariant() is "OFF" or "FALSE" or "NO" or "NONE" or "DEFAULT" or "RESET"
+            || pragma.Argument.All(digit => digit == '0');
 }

@@ -27,8 +27,8 @@ internal static class SqlRefusals
         new(
             "`PRAGMA`, except [these](#pragma)",
             "PRAGMA writable_schema(1)",
-            "PRAGMA threads = 4",
-            "PRAGMA page_size = 512",
+            "PRAGMA temp_store_directory",
+            "PRAGMA max_page_count = 512",
             "PRAGMA query_only = ON",
             "PRAGMA encoding = 'UTF-16'",
             "PRAGMA case_sensitive_like = ON"

@@ -27,24 +27,7 @@ public sealed class PragmaTests : IDisposable
     [Fact]
     public void All_SQLite_pragmas_are_classified()
     {
-        string[] unavailable =
-        [
-            "cache_spill",
-            "case_sensitive_like",
-            "checkpoint_fullfsync",
-            "count_changes",
-            "default_cache_size",
-            "empty_result_callbacks",
-            "full_column_names",
-            "fullfsync",
-            "hard_heap_limit",
-            "query_only",
-            "short_column_names",
-            "soft_heap_limit",
-            "temp_store_directory",
-            "threads",
-            "writable_schema",
-        ];
+        string[] unavailable = ["query_only", "temp_store_directory"];
         var pragmas = _db.Rows("PRAGMA pragma_list").Rows.Select(row => row[0].Text).ToList();
         pragmas.Where(name => PragmaRules.UseOf(name) == PragmaUse.None).Should().BeSubsetOf(unavailable);
         pragmas.Should().Contain(unavailable);
@@ -66,6 +49,8 @@ public sealed class PragmaTests : IDisposable
     [InlineData("PRAGMA analysis_limit = 400", "0")]
     [InlineData("PRAGMA mmap_size = 134217728", "0")]
     [InlineData("PRAGMA temp_store = MEMORY", "0")]
+    [InlineData("PRAGMA secure_delete = off", "1")]
+    [InlineData("PRAGMA threads = 4", "0")]
     public void Pragmas_return_the_effective_value(string sql, string expected)
     {
         var value = _db.Value(sql);
@@ -80,13 +65,39 @@ public sealed class PragmaTests : IDisposable
     [InlineData("PRAGMA synchronous = NORMAL")]
     [InlineData("PRAGMA encoding = 'UTF-8'")]
     [InlineData("PRAGMA legacy_alter_table(false)")]
+    [InlineData("PRAGMA encoding = 'utf8'")]
+    [InlineData("PRAGMA case_sensitive_like = off")]
+    [InlineData("PRAGMA short_column_names = yes")]
+    [InlineData("PRAGMA count_changes = 0")]
+    [InlineData("PRAGMA writable_schema = RESET")]
+    [InlineData("PRAGMA auto_vacuum = incremental")]
+    [InlineData("PRAGMA auto_vacuum = 2")]
+    [InlineData("PRAGMA main.auto_vacuum = FULL")]
+    [InlineData("PRAGMA page_size = 8192")]
+    [InlineData("PRAGMA cache_spill = false")]
+    [InlineData("PRAGMA default_cache_size = 10")]
+    [InlineData("PRAGMA read_uncommitted = 1")]
+    [InlineData("PRAGMA fullfsync = ON")]
     public void Compatible_pragma_settings_are_accepted_without_effect(string sql)
     {
+        var read = $"PRAGMA {Pragma.Parse(sql)!.Name}";
+        var before = _db.Rows(read).Rows;
+
         _db.Rows(sql).Columns.Should().BeEmpty();
 
+        _db.Rows(read).Rows.SelectMany(row => row).Should().Equal(before.SelectMany(row => row));
         _db.Value("PRAGMA synchronous").Should().Be(SqlValue.From(2));
         _db.Value("PRAGMA foreign_keys").Should().Be(SqlValue.From(1));
     }
+
+    [Theory]
+    [InlineData("PRAGMA case_sensitive_like = on")]
+    [InlineData("PRAGMA short_column_names = 0")]
+    [InlineData("PRAGMA writable_schema = 0x1")]
+    [InlineData("PRAGMA encoding = 'utf16'")]
+    [InlineData("PRAGMA max_page_count = 100")]
+    public void Settings_that_would_change_results_are_rejected(string sql) =>
+        _db.Query(sql).Should().BeOfType<ReadOutcome.Failed>().Which.Failure.Detail.Should().Contain("cannot be set");
 
     /// <summary>Many programs send these before they close a connection.</summary>
     [Theory]
@@ -213,10 +224,10 @@ public sealed class PragmaTests : IDisposable
     [Fact]
     public void Unsupported_pragma_is_rejected_without_suggesting_another_command()
     {
-        var reason = _db.Fail("PRAGMA writable_schema = ON").Detail;
+        var reason = _db.Fail("PRAGMA temp_store_directory").Detail;
 
         reason.Should().Contain("is not available. Available:");
-        _db.Query("PRAGMA writable_schema = ON").Should().BeOfType<ReadOutcome.Failed>().Which.Failure.Detail.Should().Be(reason);
+        _db.Query("PRAGMA temp_store_directory").Should().BeOfType<ReadOutcome.Failed>().Which.Failure.Detail.Should().Be(reason);
     }
 
     [Fact]

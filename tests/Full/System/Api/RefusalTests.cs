@@ -132,10 +132,10 @@ public sealed class RefusalTests(ApiCluster api)
                 data.Add(command, "VACUUM INTO 'vacuumed.db'", 403, "forbidden", "VACUUM");
                 data.Add(command, "ATTACH 'attached.db' AS other", 403, "forbidden", "ATTACH");
                 data.Add(command, "DETACH main", 403, "forbidden", "DETACH");
-                data.Add(command, "PRAGMA page_size = 7", 403, "forbidden", "page_size");
+                data.Add(command, "PRAGMA max_page_count = 7", 403, "forbidden", "max_page_count");
                 data.Add(command, "PRAGMA foreign_keys = OFF", 403, "forbidden", "none follow");
                 data.Add(command, "PRAGMA writable_schema = ON", 403, "forbidden", "writable_schema");
-                data.Add(command, "PRAGMA threads", 403, "forbidden", "threads");
+                data.Add(command, "PRAGMA temp_store_directory", 403, "forbidden", "temp_store_directory");
                 data.Add(command, "DELETE FROM sqlite_master", 400, "sql_error", "sqlite_master");
                 data.Add(command, "CREATE VIRTUAL TABLE temp.x USING fts5(a)", 403, "forbidden", "emporary");
                 data.Add(command, "SELECT load_extension('x')", 403, "forbidden", "load_extension");
