@@ -13,6 +13,8 @@ internal sealed record AlterTable(string Table)
 
     public string? AddedColumn { get; private init; }
 
+    public bool DropsColumn { get; private init; }
+
     /// <summary>Parses a statement that SQLite has compiled.</summary>
     public static AlterTable Parse(string sql)
     {
@@ -28,7 +30,7 @@ internal sealed record AlterTable(string Table)
 
         if (!tokens.TakeKeyword("RENAME"))
         {
-            return statement;
+            return statement with { DropsColumn = tokens.TakeKeyword("DROP") && !tokens.IsKeyword("CONSTRAINT") };
         }
 
         if (tokens.TakeKeyword("TO"))

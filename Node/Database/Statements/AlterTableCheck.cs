@@ -24,6 +24,7 @@ internal sealed class AlterTableCheck
     private readonly string _table;
     private readonly (string From, string To)? _renamedColumn;
     private readonly string? _addedColumn;
+    private readonly bool _convertsTexts;
     private readonly List<SchemaObject> _before;
     private readonly HashSet<long> _brokenBefore;
     private readonly HashSet<long> _withTextsBefore;
@@ -37,6 +38,7 @@ internal sealed class AlterTableCheck
         _compiler = new(connection);
         var statement = AlterTable.Parse(sql);
         (_table, _renamedColumn, _addedColumn) = (statement.Table, statement.RenamedColumn, statement.AddedColumn);
+        _convertsTexts = statement.RenamedColumn is not null || statement.DropsColumn;
         _before = SchemaObject.ReadAll(_connection);
         _brokenBefore = [.. _compiler.FindBroken(_before, HasTime).Select(b => b.Object.Rowid)];
         _withTextsBefore = FindQuotedTexts(_before, _brokenBefore);
@@ -237,9 +239,9 @@ internal sealed class AlterTableCheck
             }
         }
 
-        // It has no converted text of its own. If its texts are gone, they were in a view or another trigger that it uses, or a column has
-        // taken their place. Only a new column can do that, because SQLite converts the texts before it renames one.
-        return !hasTexts && _addedColumn is not null;
+        // It has no converted text of its own. If all others were converted too, a text that it has now was a column before. Otherwise,
+        // only a new column can have taken the place of its texts.
+        return _convertsTexts ? hasTexts : !hasTexts;
     }
 
     private static Failure Broken(SchemaObject broken, string reason) =>

@@ -206,6 +206,14 @@ public sealed class AlterTableTests : IDisposable
     }
 
     [Fact]
+    public void ALTER_TABLE_cannot_turn_a_column_of_a_view_with_a_quoted_text_into_a_text()
+    {
+        _db.Do("CREATE TABLE t(a, b)", "CREATE VIEW v1 AS SELECT *, a || \"-\" AS x FROM t", "CREATE VIEW v2 AS SELECT \"b\" FROM v1");
+
+        _db.Fail("ALTER TABLE t RENAME b TO c").Detail.Should().Contain("view \"v2\"").And.Contain("double quotes");
+    }
+
+    [Fact]
     public void Table_cannot_be_renamed_to_excluded()
     {
         _db.Do("CREATE TABLE inv(a)");
