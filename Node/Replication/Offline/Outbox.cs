@@ -83,10 +83,9 @@ internal sealed class Outbox : IDisposable
     {
         lock (_lock)
         {
-            // The new file may be deleted too, by a program that is still at work.
-            while (_store.IsDeleted)
+            if (_store.IsDeleted)
             {
-                Guard(() => _store.Restore(_queues.Values.SelectMany(queue => queue.Writes.Values)));
+                Guard(() => _store.Restore([.. _queues.Values.SelectMany(queue => queue.Writes.Values)]));
             }
         }
     }

@@ -26,6 +26,9 @@ internal sealed class OutboxFile(string path, Action createFolder) : IDisposable
     /// <summary>Enough for years at the highest rate of writes, and for millions of starts.</summary>
     private const long ReservedCount = 1L << 40;
 
+    /// <summary>The program that has deleted the file may still be at work, and delete the new one too.</summary>
+    private const int RestoreAttemptsMax = 50;
+
     private const string Create = """
         CREATE TABLE outbox(id BLOB NOT NULL, first_number INTEGER NOT NULL);
         CREATE TABLE writes(
@@ -34,14 +37,17 @@ internal sealed class OutboxFile(string path, Action createFolder) : IDisposable
             conflict_ms INTEGER, code INTEGER, detail TEXT, sqlite_code INTEGER, statement INTEGER);
         """;
 
-    private volatile SqliteConnection? _connection;
+    private SqliteConnection? _connection;
+
+    // The open file. If the path is a symbolic link, this is its target, beside which SQLite keeps the write-ahead log.
+    private volatile string? _openPath;
     private bool _isDisposed;
 
     // The row of the table "outbox"; null until the file is opened.
     private (Guid Id, long First)? _reserved;
 
     /// <summary>Whether the open file, or its write-ahead log, was deleted. Changes then succeed, but are lost. Thread safe.</summary>
-    public bool IsDeleted => _connection is not null && !(File.Exists(path) && File.Exists(path + "-wal"));
+    public bool IsDeleted => _openPath is { } open && !(File.Exists(open) && File.Exists(open + "-wal"));
 
     /// <summary>Reads all writes, by position.</summary>
     public IReadOnlyList<OfflineWrite> Load() =>
@@ -62,32 +68,66 @@ internal sealed class OutboxFile(string path, Action createFolder) : IDisposable
         });
 
     /// <summary>Adds or replaces some writes, and deletes others.</summary>
-    public void Save(IReadOnlyList<OfflineWrite> saved, IReadOnlyList<OfflineWrite> deleted) => Change(saved, connection =>
+    public void Save(IReadOnlyList<OfflineWrite> saved, IReadOnlyList<OfflineWrite> deleted) =>
+        Use(connection =>
         {
+            Run(connection, "BEGIN IMMEDIATE");
             foreach (var write in deleted)
             {
                 Run(connection, "DELETE FROM writes WHERE position = $0", write.Position);
             }
+
+            SaveAndCommit(connection, saved);
+            return true;
         });
 
     /// <summary>Writes the file again after <see cref="IsDeleted"/>, with the same id and numbers.</summary>
     /// <param name="writes">All writes.</param>
-    public void Restore(IEnumerable<OfflineWrite> writes)
-    {
-        var (id, first) = _reserved!.Value;
-        _connection!.Dispose();
-        _connection = null;
-        Change(writes, connection =>
-            Run(connection, "DELETE FROM writes; UPDATE outbox SET id = $0, first_number = $1", id.ToByteArray(), first)
-        );
-        _reserved = (id, first);
-    }
+    public void Restore(IReadOnlyList<OfflineWrite> writes) =>
+        Use(_ =>
+        {
+            var (id, first) = _reserved!.Value;
+            for (var attempt = 1; attempt <= RestoreAttemptsMax; attempt++)
+            {
+                try
+                {
+                    Close();
+                    var connection = Open();
+                    Run(
+                        connection,
+                        "BEGIN IMMEDIATE; DELETE FROM writes; UPDATE outbox SET id = $0, first_number = $1",
+                        id.ToByteArray(),
+                        first
+                    );
+                    SaveAndCommit(connection, writes);
+                    if (!IsDeleted)
+                    {
+                        return _reserved = (id, first);
+                    }
+                }
+                catch (Exception e) when (e is SqliteException or IOException && attempt < RestoreAttemptsMax)
+                {
+                    // The writes exist only in memory now, so stopping would lose them. The next attempt writes all of them again.
+                }
+            }
+
+            throw new IOException("It is deleted again and again.");
+        });
 
     public void Dispose()
     {
         _isDisposed = true;
-        _connection?.Dispose();
-        _connection = null;
+        Close();
+    }
+
+    private static void SaveAndCommit(SqliteConnection connection, IReadOnlyList<OfflineWrite> writes)
+    {
+        foreach (var write in writes)
+        {
+            Run(connection, "REPLACE INTO writes VALUES ($0, $1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12)", ToRow(write));
+        }
+
+        Run(connection, "COMMIT");
     }
 
     private static (Guid Id, long First) ReadReserved(SqliteConnection connection) =>
@@ -155,20 +195,20 @@ internal sealed class OutboxFile(string path, Action createFolder) : IDisposable
         command.ExecuteNonQuery();
     }
 
-    /// <summary>Runs some statements, and then saves writes, in one transaction.</summary>
-    private void Change(IEnumerable<OfflineWrite> saved, Action<SqliteConnection> first) =>
-        Use(connection =>
-        {
-            Run(connection, "BEGIN IMMEDIATE");
-            first(connection);
-            foreach (var write in saved)
-            {
-                Run(connection, "REPLACE INTO writes VALUES ($0, $1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12)", ToRow(write));
-            }
+    private SqliteConnection Open()
+    {
+        createFolder();
+        Initialize(_connection = PlainSqlite.Open(path));
+        (_reserved, _openPath) = (ReadReserved(_connection), _connection.DataSource);
+        return _connection;
+    }
 
-            Run(connection, "COMMIT");
-            return true;
-        });
+    private void Close()
+    {
+        _openPath = null;
+        _connection?.Dispose();
+        _connection = null;
+    }
 
     private T Use<T>(Func<SqliteConnection, T> action)
     {
@@ -178,14 +218,7 @@ internal sealed class OutboxFile(string path, Action createFolder) : IDisposable
         using var scope = new DiskScope(DiskUse.Essential) { Waits = true };
         try
         {
-            if (_connection is null)
-            {
-                createFolder();
-                Initialize(_connection = PlainSqlite.Open(path));
-                _reserved = ReadReserved(_connection);
-            }
-
-            return action(_connection);
+            return action(_connection ?? Open());
         }
         catch (Exception e)
             when (e is SqliteException or IOException or UnauthorizedAccessException or InvalidDataException or InvalidCastException)

@@ -57,6 +57,37 @@ public sealed class OutboxFileTests : IDisposable
     }
 
     [Fact]
+    public void A_file_that_is_deleted_again_while_it_is_restored_keeps_its_writes()
+    {
+        Assert.SkipWhen(OperatingSystem.IsWindows(), "Windows cannot delete an open file.");
+        var failureCount = 0;
+        void CreateFolder() => (failureCount-- > 0 ? (Action)(() => _folder.Delete(recursive: true)) : _folder.Create)();
+        using (var before = new Outbox(new OutboxFile(FilePath, CreateFolder), new()))
+        {
+            before.TryAdd(Begin(before, "kept"), isInDoubt: false).Should().BeTrue();
+            File.Delete(FilePath);
+            failureCount = 1;
+
+            before.RestoreFile();
+        }
+
+        using var outbox = Open();
+        outbox.Find("main", "kept").Should().NotBeNull();
+    }
+
+    [Fact]
+    public void A_symbolic_link_is_not_taken_for_a_deleted_file()
+    {
+        Assert.SkipWhen(OperatingSystem.IsWindows(), "Symbolic links need a privilege on Windows.");
+        File.CreateSymbolicLink(FilePath, Path.Combine(_folder.CreateSubdirectory("elsewhere").FullName, "target.db"));
+        using var outbox = Open();
+
+        outbox.TryAdd(Begin(outbox, "kept"), isInDoubt: false).Should().BeTrue();
+
+        outbox.IsFileDeleted.Should().BeFalse();
+    }
+
+    [Fact]
     public void A_damaged_file_is_reported_and_kept()
     {
         File.WriteAllText(FilePath, new string('x', 8192));
