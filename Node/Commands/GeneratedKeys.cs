@@ -32,7 +32,7 @@ internal sealed record GeneratedKeys(long? Rowid, IReadOnlyList<SqlValue> Return
         statement with
         {
             ExpectedKeys = told.Keys?.Rowid is null && told.Rows is null ? null : new(told.Keys?.Rowid, ValuesOf(told)),
-            ChangedRowsMin = MaySkipRows(statement.Sql) ? 0 : told.RowsAffected,
+            ChangedRowsMin = new ScriptStatement(statement.Sql, 1).Verb is "UPDATE" or "DELETE" ? told.RowsAffected : 0,
         };
 
     /// <summary>Compares the results of a write with what <see cref="Expect"/> has recorded.</summary>
@@ -40,7 +40,8 @@ internal sealed record GeneratedKeys(long? Rowid, IReadOnlyList<SqlValue> Return
     /// <returns>The first difference, or null.</returns>
     public static Failure? Compare(WriteCommand write, IReadOnlyList<StatementResult> results, string outcome)
     {
-        foreach (var (i, statement) in write.Statements.Index())
+        // The idempotency key of an interactive transaction keeps no results.
+        foreach (var (i, statement) in write.Statements.Take(results.Count).Index())
         {
             var (position, changed) = (write.IsTransaction ? i : (int?)null, results[i].RowsAffected);
             if (statement.ExpectedKeys?.FindDifference(results[i]) is { } difference)
@@ -60,20 +61,6 @@ internal sealed record GeneratedKeys(long? Rowid, IReadOnlyList<SqlValue> Return
         }
 
         return null;
-    }
-
-    /// <summary>Whether a statement says itself what happens if a row already exists.</summary>
-    private static bool MaySkipRows(string sql)
-    {
-        for (var tokens = new SqlTokens(sql); !tokens.AtEnd; _ = tokens.Take())
-        {
-            if ((tokens.TakeKeyword("OR") && tokens.IsKeyword("IGNORE")) || (tokens.TakeKeyword("ON") && tokens.IsKeyword("CONFLICT")))
-            {
-                return true;
-            }
-        }
-
-        return false;
     }
 
     /// <summary>How a result differs from these values, as the end of a sentence; or null.</summary>

@@ -21,7 +21,7 @@ internal sealed record Statement(string Sql, StatementParameters Parameters)
     /// <summary>For a write from an outbox, the values that its client was told; null for any. Otherwise the leader rejects it.</summary>
     public GeneratedKeys? ExpectedKeys { get; init; }
 
-    /// <summary>For a write from an outbox, the number of rows that its client was told. With fewer, the leader rejects it.</summary>
+    /// <summary>For an UPDATE or DELETE from an outbox, the rows that its client was told. With fewer, the leader rejects it.</summary>
     public long ChangedRowsMin { get; init; }
 
     /// <summary>The parameters whose values come from earlier results. In <see cref="Parameters"/>, they are NULL.</summary>

@@ -337,6 +337,20 @@ public sealed class IsolationTests : IScenarioSetting
     }
 
     [Scenario]
+    public async Task A_second_transaction_with_the_same_statements_and_id_is_rejected()
+    {
+        var (first, second) = (Begin(nameof(TransactionMode.Immediate)), Begin(nameof(TransactionMode.Immediate)));
+        await RunAsync(first, "UPDATE t SET value = value + 1");
+        (await first.CommitAsync("same", _limit, default)).Should().BeOfType<WriteResult.Done>();
+        await RunAsync(second, "UPDATE t SET value = value + 1");
+
+        var result = await second.CommitAsync("same", _limit, default);
+
+        result.Should().BeOfType<WriteResult.NotDone>().Which.Failure.Code.Should().Be(FailureCode.IdReused);
+        (await ReadAsync(All)).Should().Be("11,21");
+    }
+
+    [Scenario]
     public async Task A_hidden_id_may_change_and_later_statements_get_the_final_one()
     {
         var transaction = Begin(nameof(TransactionMode.Concurrent), hidesIds: true);

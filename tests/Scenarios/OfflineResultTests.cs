@@ -11,6 +11,7 @@ public sealed class OfflineResultTests
     private const string Schema = """
         CREATE TABLE t(id INTEGER PRIMARY KEY, state TEXT, note TEXT, n INTEGER)
         CREATE TABLE u(id INTEGER PRIMARY KEY, state TEXT, t_id)
+        CREATE TABLE v AS SELECT 'open' AS "état"
         CREATE VIEW done AS SELECT id FROM t WHERE state = 'done'
         INSERT INTO t VALUES (1, 'open', 'a', 10), (2, 'open', 'b', 20), (3, 'done', 'c', 30)
         INSERT INTO u VALUES (1, 'done', 3)
@@ -37,6 +38,7 @@ public sealed class OfflineResultTests
     [InlineData("""DELETE FROM "t" WHERE "note" <> 'a'""", "ALTER TABLE t DROP note")]
     [InlineData("""DELETE FROM t WHERE state IS NOT "open" """, "ALTER TABLE t ADD open")]
     [InlineData("UPDATE t SET n = 0 WHERE state <> 'open' OR false", "ALTER TABLE t ADD \"false\" DEFAULT 1")]
+    [InlineData("""DELETE FROM v WHERE "état" <> 'open'""", "ALTER TABLE v RENAME état TO État")]
     [InlineData("DELETE FROM t WHERE state <> 'open'", SwapColumns)]
     [InlineData("INSERT INTO t VALUES (9, 'open', 'x', 0)", SwapColumns)]
     [InlineData("DELETE FROM t WHERE state = 'done'", IgnoreCase)]
@@ -94,7 +96,8 @@ public sealed class OfflineResultTests
     [InlineData("UPDATE t SET n = 5 WHERE id = 1", "DELETE FROM t WHERE id = 1", "UnexpectedRows")]
     [InlineData("UPDATE t SET n = 5 WHERE id IN (1, 2)", "DELETE FROM t WHERE id = 1", "UnexpectedRows")]
     [InlineData("DELETE FROM t WHERE id = 1", "DELETE FROM t WHERE id = 1", "UnexpectedRows")]
-    [InlineData("INSERT INTO w(token) SELECT note FROM t WHERE id = 1", "DELETE FROM t WHERE id = 1", "UnexpectedRows")]
+    [InlineData("WITH x AS (SELECT 1) DELETE FROM t WHERE id IN x", "DELETE FROM t WHERE id = 1", "UnexpectedRows")]
+    [InlineData("INSERT INTO w SELECT 'a', 1 WHERE NOT EXISTS (SELECT 1 FROM w)", "INSERT INTO w VALUES ('b', 1)", null)]
     [InlineData("UPDATE t SET n = n + 1 WHERE id = 1", "UPDATE t SET n = 11 WHERE id = 1", null)]
     [InlineData("UPDATE t SET n = 0 WHERE state = 'open'", "UPDATE t SET state = 'open'", null)]
     [InlineData("INSERT OR IGNORE INTO w VALUES ('a', 1)", "INSERT INTO w VALUES ('b', 1)", null)]
@@ -140,6 +143,7 @@ public sealed class OfflineResultTests
     [InlineData("outbox.db-wal", true)]
     public async Task Offline_writes_survive_the_deletion_of_a_running_nodes_files(string pattern, bool writesAgain)
     {
+        Assert.SkipWhen(OperatingSystem.IsWindows(), "Windows cannot delete an open file.");
         await using var cluster = await StartAsync();
         await AcceptAsync(cluster, "INSERT INTO w(token) VALUES ('before')");
 
@@ -178,7 +182,11 @@ public sealed class OfflineResultTests
         }
 
         copiedAt.Should().HaveCountLessThan(5);
-        await Wait.UntilAsync("the copy is renewed", async () => await ReadAsync(cluster, 2, "SELECT n FROM t WHERE id = 1") == "60");
+        await RunAsync(cluster, "CREATE TABLE fresh(a)");
+        await cluster.TokensAsync(2, isStrong: true);
+        await AcceptAsync(cluster, "INSERT INTO fresh VALUES (1)");
+        await RunAsync(cluster, "UPDATE t SET n = n + 1 WHERE id = 1");
+        await Wait.UntilAsync("the copy is renewed", async () => await ReadAsync(cluster, 2, "SELECT n FROM t WHERE id = 1") == "61");
     }
 
     private static async Task<ScenarioCluster> StartAsync(bool isCutOff = true, string? more = null)

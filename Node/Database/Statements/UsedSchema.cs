@@ -19,11 +19,17 @@ internal sealed class UsedSchema
     private static readonly string[] _rowidNames = ["rowid", "oid", "_rowid_"];
     private static readonly string[] _beforeStar = ["SELECT", "DISTINCT", "ALL", "RETURNING", ",", "."];
 
+    /// <summary>SQLite ignores only the case of ASCII letters, so "état" and "État" are two names.</summary>
+    private static readonly EqualityComparer<string> _names = EqualityComparer<string>.Create(
+        (one, other) => Fold(one!) == Fold(other!),
+        name => name.GetHashCode(StringComparison.OrdinalIgnoreCase)
+    );
+
     private readonly Connection _connection;
 
     // The definition of each table and view. That of a view includes its triggers, which say what a write to it means.
-    private readonly Dictionary<string, (bool IsView, string Sql)> _definitions = new(StringComparer.OrdinalIgnoreCase);
-    private readonly SortedSet<string> _named = new(StringComparer.OrdinalIgnoreCase);
+    private readonly Dictionary<string, (bool IsView, string Sql)> _definitions = new(_names);
+    private readonly HashSet<string> _named = new(_names);
     private readonly List<string> _texts;
 
     private UsedSchema(Connection connection, IEnumerable<Statement> statements)
@@ -71,7 +77,7 @@ internal sealed class UsedSchema
             return null;
         }
 
-        var now = Of(connection, write.Statements).ToDictionary(table => table.Name, StringComparer.OrdinalIgnoreCase);
+        var now = Of(connection, write.Statements).ToDictionary(table => table.Name, _names);
         return before.FirstOrDefault(table => now.TryGetValue(table.Name, out var current) && current.Hash != table.Hash) is { } changed
             ? new(
                 FailureCode.SchemaChanged,
@@ -80,6 +86,8 @@ internal sealed class UsedSchema
             )
             : null;
     }
+
+    private static string Fold(string text) => string.Concat(text.Select(c => char.IsAscii(c) ? char.ToUpperInvariant(c) : c));
 
     /// <summary>SQLite also accepts a string where it expects a name.</summary>
     private static IEnumerable<string> WordsOf(string sql)
@@ -133,10 +141,10 @@ internal sealed class UsedSchema
     {
         var columns = _named.ToDictionary(name => name, ReadColumns);
         var candidates = columns.Values.SelectMany(all => all).Select(column => column.Name).Concat(_rowidNames);
-        var words = candidates.Intersect(_texts.SelectMany(WordsOf), StringComparer.OrdinalIgnoreCase);
-        var (used, usesAll) = (words.ToHashSet(StringComparer.OrdinalIgnoreCase), _texts.Exists(UsesAllColumns));
-        var filled = _texts.SelectMany(FindFilledByPosition).ToHashSet(StringComparer.OrdinalIgnoreCase);
-        return [.. _named.Select(name => new UsedTable(name, Hash(DescribeTable(name))))];
+        var words = candidates.Intersect(_texts.SelectMany(WordsOf), _names);
+        var (used, usesAll) = (words.ToHashSet(_names), _texts.Exists(UsesAllColumns));
+        var filled = _texts.SelectMany(FindFilledByPosition).ToHashSet(_names);
+        return [.. _named.Order(StringComparer.Ordinal).Select(name => new UsedTable(name, Hash(DescribeTable(name))))];
 
         string DescribeTable(string name)
         {
@@ -154,9 +162,10 @@ internal sealed class UsedSchema
 
     /// <summary>The position shows if two columns have exchanged their names.</summary>
     private string DescribeColumn(string table, Column column) =>
-        FormattableString
-            .Invariant($"{column.Position} {SqlName.Quote(column.Name)} {column.Type} {column.IsKey} {ReadCollation(table, column.Name)}")
-            .ToUpperInvariant();
+        Fold(
+            FormattableString.Invariant($"{column.Position} {SqlName.Quote(column.Name)} {column.Type} {column.IsKey} ")
+                + ReadCollation(table, column.Name)
+        );
 
     /// <summary>Empty for a view or a virtual table. To list its columns, the leader would connect it, which the followers do not.</summary>
     private List<Column> ReadColumns(string table)

@@ -35,8 +35,8 @@ internal sealed class StatementExecutor(
 
     /// <summary>Returns a row if a table's rowid is its primary key. Any other key has an index.</summary>
     private const string FindRowidKey = """
-        SELECT name FROM temp.pragma_table_info(?1, 'main')
-        WHERE pk = 1 AND NOT EXISTS (SELECT 1 FROM temp.pragma_index_list(?1, 'main') WHERE origin = 'pk')
+        SELECT name FROM temp.pragma_table_info(?1)
+        WHERE pk = 1 AND NOT EXISTS (SELECT 1 FROM temp.pragma_index_list(?1) WHERE origin = 'pk')
         """;
 
     private readonly StatementRunner _runner = new(connection);

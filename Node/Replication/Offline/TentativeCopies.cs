@@ -82,31 +82,12 @@ internal sealed class TentativeCopies(
     /// <inheritdoc cref="IOfflineHost.ExecuteTentativelyAsync"/>
     public async Task<WriteResult> ExecuteAsync(WriteCommand write, Deadline deadline, Func<WriteResult.Tentative, WriteResult> keep)
     {
-        using var turn = await EnterAsync(write.Database, LogIndex.Zero, deadline, CancellationToken.None);
-        if (turn.Copy is not { } copy)
-        {
-            return new WriteResult.NotDone(turn.Failure!);
-        }
-
-        WriteResult? answer = null;
-        try
-        {
-            var outcome = copy.Execute(write, deadline.Remaining, Keep, stopping);
-            return answer ?? Explain(write.Database, outcome, copy);
-        }
-        catch (Exception e) when (e is StorageFailedException or DatabaseTamperedException)
-        {
-            // The next copy gets the write if it is in the outbox.
-            var failure = OnFailed(write.Database, e);
-            return answer ?? new WriteResult.NotDone(failure);
-        }
-
-        bool Keep(WriteOutcome.Succeeded succeeded)
-        {
-            var tentative = new WriteResult.Tentative(Id: null, turn.Index, succeeded.Results) { Tables = succeeded.Tables };
-            answer = succeeded.OnlyReads ? tentative : keep(tentative);
-            return answer is WriteResult.Tentative { Id: not null };
-        }
+        // An outdated copy may lack a table or a parent row that the client already knows of. A current one is used again.
+        var applied = position.AppliedOf(write.Database);
+        var result = await ExecuteAsync(write, LogIndex.Zero, deadline, keep);
+        return result is WriteResult.NotDone { Failure.Code: FailureCode.SqlError or FailureCode.Constraint or FailureCode.UnexpectedRows }
+            ? await ExecuteAsync(write, applied, deadline, keep)
+            : result;
     }
 
     /// <summary>Handles damage that a read has found. Returns the error for the client; null if the file is not a copy.</summary>
@@ -152,6 +133,41 @@ internal sealed class TentativeCopies(
             {
                 slot.DeleteCopy();
             }
+        }
+    }
+
+    /// <param name="minIndex">An entry that this node has applied, and that the copy must include.</param>
+    private async Task<WriteResult> ExecuteAsync(
+        WriteCommand write,
+        LogIndex minIndex,
+        Deadline deadline,
+        Func<WriteResult.Tentative, WriteResult> keep
+    )
+    {
+        using var turn = await EnterAsync(write.Database, minIndex, deadline, CancellationToken.None);
+        if (turn.Copy is not { } copy)
+        {
+            return new WriteResult.NotDone(turn.Failure!);
+        }
+
+        WriteResult? answer = null;
+        try
+        {
+            var outcome = copy.Execute(write, deadline.Remaining, Keep, stopping);
+            return answer ?? Explain(write.Database, outcome, copy);
+        }
+        catch (Exception e) when (e is StorageFailedException or DatabaseTamperedException)
+        {
+            // The next copy gets the write if it is in the outbox.
+            var failure = OnFailed(write.Database, e);
+            return answer ?? new WriteResult.NotDone(failure);
+        }
+
+        bool Keep(WriteOutcome.Succeeded succeeded)
+        {
+            var tentative = new WriteResult.Tentative(Id: null, turn.Index, succeeded.Results) { Tables = succeeded.Tables };
+            answer = succeeded.OnlyReads ? tentative : keep(tentative);
+            return answer is WriteResult.Tentative { Id: not null };
         }
     }
 
