@@ -46,7 +46,7 @@ internal static class BackupFile
                 }
 
                 PlainSqlite.Run(connection, "COMMIT");
-                PlainSqlite.Rewrite(connection, path);
+                CompactCopy.Write(connection, path);
             }
 
             DatabaseFile.Delete(copy);

@@ -200,7 +200,7 @@ internal sealed class ImportedFile
         File.WriteAllBytes(path, []);
         using var copy = HostSystem.Current.OpenForSync(path);
         var runtime = DiskAccount.RuntimeOf(path);
-        var rewriting = runtime.Run(() => PlainSqlite.Rewrite(connection, path));
+        var rewriting = runtime.Run(() => CompactCopy.Write(connection, path));
         try
         {
             while (!runtime.TryWait(rewriting, TimeSpan.FromMilliseconds(SyncIntervalMs)))

@@ -93,13 +93,6 @@ internal static class PlainSqlite
         }
     }
 
-    /// <summary>Writes a copy without free pages. Unlike a plain VACUUM, this keeps the rowids of tables without a primary key.</summary>
-    public static void Rewrite(SqliteConnection connection, string path)
-    {
-        DeclareMissingFunctions(connection);
-        Run(connection, "VACUUM INTO $file", path);
-    }
-
     /// <summary>
     /// Adds a function that always fails for each unknown one in a table or index. Otherwise, SQLite neither checks nor copies the file.
     /// The function may belong to an extension, and <c>ALTER TABLE</c> accepts any name in a generated column.
@@ -137,7 +130,8 @@ internal static class PlainSqlite
         Run(connection, $"ATTACH $file AS {schema}", path);
     }
 
-    private static void Configure(SqliteConnection connection, int option, int value)
+    /// <summary>Sets one of <see cref="SqliteConfig"/>.</summary>
+    public static void Configure(SqliteConnection connection, int option, int value)
     {
         if (raw.sqlite3_db_config(connection.Handle, option, value, out var now) != raw.SQLITE_OK || now != value)
         {

@@ -385,6 +385,8 @@ internal sealed unsafe class Sqlite3(nint library)
         public VirtualTable* Table;
         public nint Statement;
         public int IsAtEnd;
+        public long Rowid;
+        public long LastRootPage;
     }
 
     /// <summary>struct sqlite3_index_info.</summary>

@@ -17,4 +17,7 @@ internal static class SqliteConfig
 
     /// <summary>The same in CREATE statements.</summary>
     public const int QuotedTextsInSchema = 1014;
+
+    /// <summary>Whether new files get the schema format 1, in which indexes ignore DESC.</summary>
+    public const int LegacyFileFormat = 1016;
 }

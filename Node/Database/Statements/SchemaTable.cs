@@ -6,20 +6,24 @@ namespace DistDb.Node.Database.Statements;
 /// <summary>
 /// A virtual table with the rows of <c>sqlite_master</c>, without the internal tables. Unlike a view or a subquery it has rowids, which
 /// some tools sort by. See <see cref="SchemaListing"/>.
+/// <para>
+/// Rowids and root pages are numbered without gaps. The stored ones depend on the internal tables, which backups lack, so a write that
+/// reads them would have another result in a restore.
+/// </para>
 /// </summary>
 internal static unsafe class SchemaTable
 {
     /// <summary>The module's name. Every connection can query it like a table without creating one.</summary>
     public const string Name = "distdb_schema";
 
-    private const int RowidColumn = 5;
+    private const int RootPageColumn = 3;
 
     private static readonly byte* _name = (byte*)Marshal.StringToCoTaskMemUTF8(Name);
     private static readonly byte* _declaration = (byte*)
         Marshal.StringToCoTaskMemUTF8("CREATE TABLE x(type TEXT, name TEXT, tbl_name TEXT, rootpage INT, sql TEXT)");
     private static readonly byte* _query = (byte*)
         Marshal.StringToCoTaskMemUTF8(
-            "SELECT type, name, tbl_name, rootpage, sql, rowid FROM main.sqlite_master "
+            "SELECT type, name, tbl_name, rootpage, sql FROM main.sqlite_master "
                 + $"WHERE {SchemaListing.IsOfUser("name")} AND {SchemaListing.IsOfUser("tbl_name")}"
         );
 
@@ -128,6 +132,10 @@ internal static unsafe class SchemaTable
         var sqlite = Target(cursor->Table->Library);
         _ = sqlite.sqlite3_finalize(cursor->Statement);
         cursor->Statement = 0;
+        cursor->Rowid = 0;
+
+        // In SQLite, the first page is that of the schema.
+        cursor->LastRootPage = 1;
         var code = sqlite.Prepare(cursor->Table->Database, _query, -1, 0, out cursor->Statement, out _);
         return code == Sqlite3.Ok ? Step(cursor) : code;
     }
@@ -139,8 +147,13 @@ internal static unsafe class SchemaTable
     {
         var code = Target(cursor->Table->Library).Step(cursor->Statement);
         cursor->IsAtEnd = code == Sqlite3.Row ? 0 : 1;
+        cursor->Rowid++;
+        cursor->LastRootPage += code == Sqlite3.Row && HasRootPage(cursor) ? 1 : 0;
         return code is Sqlite3.Row or Sqlite3.Done ? Sqlite3.Ok : code;
     }
+
+    private static bool HasRootPage(Sqlite3.Cursor* cursor) =>
+        Target(cursor->Table->Library).sqlite3_column_int64(cursor->Statement, RootPageColumn) != 0;
 
     [UnmanagedCallersOnly]
     private static int Eof(Sqlite3.Cursor* cursor) => cursor->IsAtEnd;
@@ -149,14 +162,22 @@ internal static unsafe class SchemaTable
     private static int Column(Sqlite3.Cursor* cursor, nint context, int column)
     {
         var sqlite = Target(cursor->Table->Library);
-        sqlite.sqlite3_result_value(context, sqlite.sqlite3_column_value(cursor->Statement, column));
+        if (column == RootPageColumn && HasRootPage(cursor))
+        {
+            sqlite.sqlite3_result_int64(context, cursor->LastRootPage);
+        }
+        else
+        {
+            sqlite.sqlite3_result_value(context, sqlite.sqlite3_column_value(cursor->Statement, column));
+        }
+
         return Sqlite3.Ok;
     }
 
     [UnmanagedCallersOnly]
     private static int Rowid(Sqlite3.Cursor* cursor, long* rowid)
     {
-        *rowid = Target(cursor->Table->Library).sqlite3_column_int64(cursor->Statement, RowidColumn);
+        *rowid = cursor->Rowid;
         return Sqlite3.Ok;
     }
 }

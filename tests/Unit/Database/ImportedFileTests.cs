@@ -1,6 +1,7 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Database.Native;
 using DistDb.Node.Database.Writes;
 using DistDb.Tests.Support.Sql;
 using Microsoft.Data.Sqlite;
@@ -45,6 +46,8 @@ public sealed class ImportedFileTests : IDisposable
     )]
     [InlineData("CREATE TABLE \"a \"\"b\"(\"select\"); CREATE TABLE \"ü\"(a); CREATE INDEX \"i j\" ON \"a \"\"b\"(\"select\")")]
     [InlineData("CREATE TABLE t(a INTEGER PRIMARY KEY) WITHOUT ROWID; INSERT INTO t VALUES (9223372036854775807)")]
+    [InlineData("CREATE TABLE t(a INTEGER PRIMARY KEY AUTOINCREMENT); DROP TABLE t; INSERT INTO sqlite_sequence VALUES ('next', 1000)")]
+    [InlineData("CREATE VIEW v AS SELECT * FROM main.z; CREATE TABLE z(a UNIQUE); CREATE INDEX i ON z(a); CREATE TABLE a(a UNIQUE)")]
     [InlineData("")]
     public void Supported_files_are_accepted_without_changes(string sql)
     {
@@ -55,6 +58,24 @@ public sealed class ImportedFileTests : IDisposable
         Scalar("PRAGMA page_size").Should().Be(4096L);
         Scalar("PRAGMA auto_vacuum").Should().Be(2L);
         Scalar("PRAGMA journal_mode").Should().Be("delete");
+    }
+
+    [Theory]
+    [InlineData("CREATE TABLE t(a, b); CREATE INDEX i ON t(a DESC)")]
+    [InlineData("CREATE TABLE t(a, b, UNIQUE (b DESC, a))")]
+    [InlineData("CREATE TABLE t(a, b, c AS (a || b)); CREATE INDEX i ON t(a DESC)")]
+    public void File_in_the_legacy_format_keeps_its_rowids(string schema)
+    {
+        using (var connection = Open())
+        {
+            PlainSqlite.Configure(connection, SqliteConfig.LegacyFileFormat, 1);
+            PlainSqlite.Run(connection, $"{schema}; INSERT INTO t(rowid, a, b) VALUES (10, 'b', 1), (20, 'c', 2), (30, 'a', 3)");
+        }
+
+        Prepare().Should().BeNull();
+
+        Scalar("SELECT group_concat(rowid || a, ' ' ORDER BY rowid) FROM t").Should().Be("10b 20c 30a");
+        Scalar("PRAGMA integrity_check").Should().Be("ok");
     }
 
     [Theory]
@@ -282,7 +303,7 @@ public sealed class ImportedFileTests : IDisposable
         using var connection = Open();
         List<string> lines =
         [
-            .. Rows(connection, "SELECT type || name || ifnull(sql, '') FROM sqlite_master ORDER BY name"),
+            .. Rows(connection, "SELECT type || name || ifnull(sql, '') FROM sqlite_master ORDER BY rowid"),
             .. Rows(connection, "PRAGMA user_version"),
         ];
         foreach (

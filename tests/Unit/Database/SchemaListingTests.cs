@@ -68,6 +68,7 @@ public sealed class SchemaListingTests : IDisposable
 
         rows.Columns.Should().Equal("type", "name", "tbl_name", "rootpage", "sql");
         rows.Rows[0][1].Text.Should().Be("w");
+        _db.Value("SELECT group_concat(rowid || ':' || rootpage, ' ') FROM sqlite_master").Text.Should().Be("1:2 2:3 3:4 4:5 5:0");
         _db.Value("SELECT sql FROM sqlite_master WHERE name = 'a'").Text.Should().Be("CREATE TABLE a(z)");
         _db.Value("SELECT count(*) FROM sqlite_master AS m JOIN pragma_table_info(m.name) AS c WHERE m.type = 'table'")
             .Should()

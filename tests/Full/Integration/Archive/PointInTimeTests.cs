@@ -105,6 +105,25 @@ public sealed class PointInTimeTests : IDisposable
         }
     }
 
+    [Theory]
+    [InlineData("DELETE FROM sqlite_sequence")]
+    [InlineData("CREATE TABLE next(id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO next DEFAULT VALUES")]
+    [InlineData("CREATE TABLE seen AS SELECT group_concat(name) FROM sqlite_master")]
+    [InlineData("CREATE TABLE later(a); CREATE TABLE seen AS SELECT rowid AS id, * FROM sqlite_master")]
+    public void Replayed_writes_see_the_same_database_as_in_the_cluster(string writes)
+    {
+        const string Schema =
+            "CREATE VIEW v AS SELECT 1; CREATE TABLE gone(id INTEGER PRIMARY KEY AUTOINCREMENT); CREATE TABLE t(a UNIQUE); "
+            + "CREATE INDEX i ON t(a); CREATE VIRTUAL TABLE f USING fts5(a); CREATE TABLE u(a); DROP TABLE gone; "
+            + "INSERT INTO sqlite_sequence VALUES ('next', 1000)";
+        Array.ForEach(Schema.Split("; "), sql => Sql("main", sql));
+        var backup = BackUp("main");
+        Array.ForEach(writes.Split("; "), sql => Sql("main", sql));
+        _archiver.Sweep(isLast: true);
+
+        Content(Rebuild(backup, PointInTimeTarget.Last).Path).Should().Be(Content(BackUp("main")));
+    }
+
     [Fact]
     public void Restore_point_can_be_an_entry_a_time_or_the_last_entry()
     {

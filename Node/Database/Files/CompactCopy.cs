@@ -1,0 +1,67 @@
+using System.Buffers.Binary;
+using DistDb.Node.Database.Native;
+using Microsoft.Data.Sqlite;
+
+namespace DistDb.Node.Database.Files;
+
+/// <summary>
+/// Copies a database without its free pages, for backups and imports. Statements must have the same results in the copy, because a restore
+/// executes the archived writes on it. <c>VACUUM INTO</c> alone does not ensure that: it may change rowids, lose <c>sqlite_sequence</c>,
+/// and reorder the schema.
+/// </summary>
+internal static class CompactCopy
+{
+    private const string CopySequences = """
+        CREATE TABLE copy.sqlite_sequence(name,seq);
+        INSERT INTO copy.sqlite_sequence(rowid, name, seq) SELECT rowid, name, seq FROM main.sqlite_sequence
+        """;
+
+    /// <summary>Appends the copy's schema to itself in the original order, and deletes the first half.</summary>
+    private const string RestoreOrder = """
+        INSERT INTO copy.sqlite_master
+        SELECT c.* FROM copy.sqlite_master AS c LEFT JOIN main.sqlite_master AS m ON m.type = c.type AND m.name = c.name COLLATE NOCASE
+        GROUP BY c.rowid ORDER BY min(m.rowid) NULLS LAST, c.rowid;
+        DELETE FROM copy.sqlite_master WHERE rowid IN
+            (SELECT rowid FROM copy.sqlite_master ORDER BY rowid LIMIT (SELECT count(*) / 2 FROM copy.sqlite_master))
+        """;
+
+    /// <summary>Writes the copy. It is not synced, and cannot be used after an error.</summary>
+    /// <param name="connection">A connection of <see cref="PlainSqlite"/>, with a rollback journal and without a transaction.</param>
+    /// <param name="path">The file to create, or an empty one.</param>
+    /// <exception cref="SqliteException">A file cannot be read or written.</exception>
+    /// <exception cref="IOException">The same, or the disk is full.</exception>
+    public static void Write(SqliteConnection connection, string path)
+    {
+        PlainSqlite.DeclareMissingFunctions(connection);
+
+        // SQLite keeps the rowids only if the copy's indexes have the same order, and the legacy format ignores DESC.
+        PlainSqlite.Configure(connection, SqliteConfig.LegacyFileFormat, HasLegacyFormat(connection.DataSource) ? 1 : 0);
+        PlainSqlite.Run(connection, "VACUUM INTO $file", path);
+
+        PlainSqlite.Attach(connection, path, "copy");
+        PlainSqlite.Run(connection, "PRAGMA copy.journal_mode = OFF; PRAGMA copy.synchronous = OFF");
+
+        // The table outlives the last one with AUTOINCREMENT, but VACUUM creates it only for those.
+        if (HasSequences(connection, "main") && !HasSequences(connection, "copy"))
+        {
+            PlainSqlite.Run(connection, CopySequences);
+        }
+
+        PlainSqlite.Run(connection, RestoreOrder);
+        PlainSqlite.Run(connection, "DETACH copy; PRAGMA writable_schema = RESET");
+    }
+
+    private static bool HasSequences(SqliteConnection connection, string schema) =>
+        PlainSqlite.Texts(connection, $"SELECT name FROM {schema}.sqlite_master WHERE type = 'table' AND name = 'sqlite_sequence'") is [_];
+
+    /// <summary>Reads the schema format in the file's header. No PRAGMA has it. It is 0 in a file without tables.</summary>
+    private static bool HasLegacyFormat(string path)
+    {
+        const int SchemaFormatAt = 44;
+        Span<byte> format = stackalloc byte[sizeof(int)];
+        using var file = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite);
+        file.Position = SchemaFormatAt;
+        file.ReadExactly(format);
+        return BinaryPrimitives.ReadInt32BigEndian(format) is > 0 and < 4;
+    }
+}
