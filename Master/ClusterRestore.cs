@@ -152,7 +152,7 @@ internal sealed partial class ClusterRestore(
             );
         }
 
-        PointInTime.RollForward(
+        var report = PointInTime.RollForward(
             folder,
             only: null,
             [archive.Target],
@@ -162,6 +162,10 @@ internal sealed partial class ClusterRestore(
             progress: null,
             cancellationToken
         );
+        foreach (var warning in report.Warnings)
+        {
+            LogArchiveWarning(warning);
+        }
     }
 
     private static BackupDescription Describe(string path) =>
@@ -187,4 +191,7 @@ internal sealed partial class ClusterRestore(
 
     [LoggerMessage(EventId = 814, Level = LogLevel.Warning, Message = "Check the restored database {Database}. {Warning}")]
     private partial void LogWarning(string database, string warning);
+
+    [LoggerMessage(EventId = 815, Level = LogLevel.Warning, Message = "Check the log archive. {Warning}")]
+    private partial void LogArchiveWarning(string warning);
 }

@@ -1,3 +1,4 @@
+using DistDb.Node.Disk;
 using DistDb.Node.Encryption;
 using DistDb.Node.ObjectStorage;
 using DistDb.Node.Platform;
@@ -29,8 +30,8 @@ internal sealed class ArchiveDownloads(string folder, BackupKeys? keys = null) :
     }
 
     /// <summary>Downloads and decrypts a segment as far as necessary, and returns its SQLite file.</summary>
-    /// <exception cref="IOException">It cannot be downloaded or read.</exception>
-    /// <exception cref="PointInTimeException">It cannot be decrypted.</exception>
+    /// <exception cref="PointInTimeException">It cannot be downloaded, read or decrypted.</exception>
+    /// <exception cref="DiskFullException">It does not fit.</exception>
     public string Require(ArchiveSegment segment)
     {
         if (_decrypted.TryGetValue(segment.Path, out var plain))
@@ -39,14 +40,15 @@ internal sealed class ArchiveDownloads(string folder, BackupKeys? keys = null) :
         }
 
         var (place, name) = (Path.GetDirectoryName(segment.Path)!, Path.GetFileName(segment.Path));
-        if (_stores.TryGetValue(place, out var store) && !File.Exists(segment.Path))
-        {
-            PrivateFiles.CreateFolder(place);
-            ObjectDownload.SaveAsync(store, name, segment.Path, null, CancellationToken.None).GetAwaiter().GetResult();
-        }
-
+        var store = _stores.GetValueOrDefault(place);
         try
         {
+            if (store is not null && !File.Exists(segment.Path))
+            {
+                PrivateFiles.CreateFolder(place);
+                ObjectDownload.SaveAsync(store, name, segment.Path, null, CancellationToken.None).GetAwaiter().GetResult();
+            }
+
             if (!EncryptedFile.HasSignature(segment.Path))
             {
                 return segment.Path;
@@ -55,10 +57,10 @@ internal sealed class ArchiveDownloads(string folder, BackupKeys? keys = null) :
             PrivateFiles.CreateFolder(folder);
             plain = EncryptedFile.Decrypt(segment.Path, Path.Combine(folder, $"{_decrypted.Count}.plain"), keys, CancellationToken.None);
         }
-        catch (Exception e) when (e is InvalidDataException or UnauthorizedAccessException)
+        catch (Exception e) when (e is InvalidDataException or UnauthorizedAccessException or (IOException and not DiskFullException))
         {
             throw new PointInTimeException(
-                $"The archive file {store?.Location.Describe(name) ?? segment.Path} cannot be used: {e.Message}",
+                $"The archive file {store?.Location.Describe(name) ?? segment.Path} cannot be used: {e.Message.TrimEnd('.')}.",
                 e
             );
         }

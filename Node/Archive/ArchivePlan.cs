@@ -4,100 +4,181 @@ using DistDb.Node.Database.Files;
 
 namespace DistDb.Node.Archive;
 
-/// <summary>What to replay to reach a point in time.</summary>
-/// <param name="TimeMs">The time of that entry, in milliseconds since 1970 UTC.</param>
-/// <param name="Loads">The files that were loaded into the database in between.</param>
-internal sealed record ArchivePlan(string Database, long Index, long TimeMs, List<ArchivedLoad> Loads)
+/// <summary>What to replay to reach a point in time. It reads the archive once, and keeps the entries of each database.</summary>
+internal sealed class ArchivePlan
 {
+    /// <summary>The name in the spool for entries that affect all databases.</summary>
+    private const string All = "*";
+
+    private readonly EntrySpool _spool;
+    private readonly Func<string, bool> _includes;
+
+    /// <summary>The staging databases of the files that were loaded into each database.</summary>
+    private readonly Dictionary<string, HashSet<string>> _loads = [];
+
+    /// <summary>The staging databases that were created after the backup.</summary>
+    private readonly HashSet<string> _newStaging = [];
+
+    /// <summary>Why the entries before the backup cannot be read; null if they can, or are not needed.</summary>
+    private PointInTimeException? _earlierFailure;
+
+    private ArchivePlan(BackupDescription backup, Func<string, bool> includes, EntrySpool spool) =>
+        (Index, TimeMs, _includes, _spool) = (backup.Index, backup.TimeMs, includes, spool);
+
+    /// <summary>The last entry to replay.</summary>
+    public long Index { get; private set; }
+
+    /// <summary>The time of that entry, in milliseconds since 1970 UTC.</summary>
+    public long TimeMs { get; private set; }
+
     /// <summary>The databases that were created or loaded in between, and whether the first such entry enabled foreign keys.</summary>
-    public Dictionary<string, bool> Added { get; private init; } = [];
+    public Dictionary<string, bool> Added { get; } = [];
 
     /// <summary>The databases that were dropped in between, and not created again.</summary>
-    public HashSet<string> Dropped { get; private init; } = [];
-
-    /// <summary>Whether a staging database belongs to one of these files.</summary>
-    public bool IsWanted(string staging) => Loads.Exists(l => l.Staging == staging);
+    public HashSet<string> Dropped { get; } = [];
 
     /// <summary>Reads the archive from a backup to the target.</summary>
+    /// <param name="includes">Selects the databases that will be replayed.</param>
+    /// <param name="spool">An empty spool, which is needed as long as the plan.</param>
     /// <exception cref="PointInTimeException">The archive does not reach the target, or the target is before the first write.</exception>
-    public static ArchivePlan Make(ArchivedLog log, BackupDescription backup, PointInTimeTarget target, CancellationToken cancellationToken)
+    /// <exception cref="IOException">The disk failed, or is full.</exception>
+    public static ArchivePlan Make(
+        ArchivedLog log,
+        BackupDescription backup,
+        PointInTimeTarget target,
+        Func<string, bool> includes,
+        EntrySpool spool,
+        CancellationToken cancellationToken
+    )
     {
-        var (index, timeMs) = (backup.Index, backup.TimeMs);
-        List<ArchivedLoad> loads = [];
-        Dictionary<string, long> created = [];
-        Dictionary<string, bool> added = [];
-        HashSet<string> dropped = [];
-        var isReached = target.Index == index;
-        if (!isReached)
+        var plan = new ArchivePlan(backup, includes, spool);
+        if (target.Index != backup.Index && !plan.TryReach(log, target, cancellationToken))
         {
-            foreach (var (entry, _, _) in log.Read(new(index + 1)))
-            {
-                cancellationToken.ThrowIfCancellationRequested();
-                var batch = BatchOf(entry);
-                if (batch?.TimeMs > target.TimeMs)
-                {
-                    isReached = true;
-                    break;
-                }
-
-                (index, timeMs) = (entry.Index.Value, Math.Max(batch?.TimeMs ?? 0, timeMs));
-                foreach (var write in batch?.Writes ?? [])
-                {
-                    switch (write.Command.Operation)
-                    {
-                        case CreateDatabaseOperation { Name: var name } when DatabaseName.IsStaging(name):
-                            created[name] = index;
-                            break;
-                        case CreateDatabaseOperation create:
-                            Add(create.Name, create.ForeignKeys);
-                            break;
-                        case DropDatabaseOperation drop:
-                            dropped.Add(drop.Name);
-                            break;
-                        case LoadDatabaseOperation load:
-                            Add(load.Name, load.ForeignKeys);
-                            if (load.Name == backup.Database)
-                            {
-                                loads.Add(new(load.Staging, created.TryGetValue(load.Staging, out var at) ? at : null));
-                            }
-
-                            break;
-                    }
-                }
-
-                if (index == target.Index)
-                {
-                    isReached = true;
-                    break;
-                }
-            }
-        }
-
-        if (!isReached)
-        {
-            RequireEnd(log, backup, index, timeMs, target);
+            RequireEnd(log, backup, plan.Index, plan.TimeMs, target);
         }
 
         // Only entries with writes have a time. Without one, the target may be any time before the cluster existed.
-        if (target.TimeMs is not null && timeMs == 0)
+        if (target.TimeMs is not null && plan.TimeMs == 0)
         {
             throw new PointInTimeException(
                 $"The backup's cluster has no writes up to {target}. Use an older backup, or choose a later point."
             );
         }
 
-        return new(backup.Database, index, timeMs, loads) { Added = added, Dropped = dropped };
-
-        void Add(string name, bool foreignKeys)
-        {
-            added.TryAdd(name, foreignKeys);
-            dropped.Remove(name);
-        }
+        plan.ReadEarlierUploads(log, backup, cancellationToken);
+        return plan;
     }
+
+    /// <summary>The staging databases of the files that were loaded into a database.</summary>
+    public IReadOnlySet<string> StagingOf(string database) => _loads.GetValueOrDefault(database) ?? [];
+
+    /// <summary>Reads the entries of a database and of its staging databases, which may begin before the backup.</summary>
+    /// <exception cref="PointInTimeException">Such earlier entries are needed, but cannot be read.</exception>
+    /// <exception cref="IOException">The disk failed.</exception>
+    public IEnumerable<ArchivedEntry> Read(string database) =>
+        _earlierFailure is { } failure && !_newStaging.IsSupersetOf(StagingOf(database))
+            ? throw new PointInTimeException(failure.Message, failure.InnerException)
+            : _spool.Read([All, database, .. StagingOf(database)]);
 
     /// <summary>The writes in an entry; null if it contains none.</summary>
     public static WriteBatch? BatchOf(Raft.Entry entry) =>
         entry.Kind == Raft.EntryKind.Command ? LogCommandCodec.Decode(entry.Data.Span) as WriteBatch : null;
+
+    /// <summary>Reads the entries up to the target. False if the archive ends first.</summary>
+    private bool TryReach(ArchivedLog log, PointInTimeTarget target, CancellationToken cancellationToken)
+    {
+        foreach (var archived in log.Read(new(Index + 1)))
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            var batch = BatchOf(archived.Entry);
+            if (batch?.TimeMs > target.TimeMs)
+            {
+                return true;
+            }
+
+            (Index, TimeMs) = (archived.Entry.Index.Value, Math.Max(batch?.TimeMs ?? 0, TimeMs));
+            foreach (var write in batch?.Writes ?? [])
+            {
+                Note(write.Command.Operation);
+            }
+
+            // Only a later entry shows to which database a staging database belongs.
+            Keep(archived, batch, name => name == All || DatabaseName.IsStaging(name) || _includes(name));
+            if (Index == target.Index)
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    /// <summary>Reads the first pieces of the files that were being uploaded when the backup was created.</summary>
+    private void ReadEarlierUploads(ArchivedLog log, BackupDescription backup, CancellationToken cancellationToken)
+    {
+        var staging = _loads.Where(load => _includes(load.Key)).SelectMany(load => load.Value).Except(_newStaging).ToHashSet();
+        try
+        {
+            foreach (var archived in staging.Count == 0 ? [] : log.ReadUpTo(new(backup.Index)))
+            {
+                cancellationToken.ThrowIfCancellationRequested();
+                Keep(archived, BatchOf(archived.Entry), staging.Contains);
+            }
+        }
+        catch (PointInTimeException e)
+        {
+            // The other databases do not need these entries.
+            _earlierFailure = e;
+        }
+    }
+
+    private void Note(Operation? operation)
+    {
+        switch (operation)
+        {
+            case CreateDatabaseOperation { Name: var name } when DatabaseName.IsStaging(name):
+                _newStaging.Add(name);
+                break;
+            case CreateDatabaseOperation create:
+                Add(create.Name, create.ForeignKeys);
+                break;
+            case DropDatabaseOperation drop:
+                Dropped.Add(drop.Name);
+                break;
+            case LoadDatabaseOperation load:
+                Add(load.Name, load.ForeignKeys);
+                (_loads.GetValueOrDefault(load.Name) ?? (_loads[load.Name] = [])).Add(load.Staging);
+                break;
+        }
+
+        void Add(string name, bool foreignKeys)
+        {
+            Added.TryAdd(name, foreignKeys);
+            Dropped.Remove(name);
+        }
+    }
+
+    /// <summary>Adds an entry to the spool, for those of its databases that are wanted.</summary>
+    private void Keep(ArchivedEntry archived, WriteBatch? batch, Func<string, bool> isWanted)
+    {
+        var names = (batch?.Writes ?? []).Select(write => DatabaseOf(write.Command)).OfType<string>().Distinct().Where(isWanted).ToList();
+        if (names.Count > 0)
+        {
+            _spool.Add(archived, names);
+        }
+    }
+
+    /// <summary>The database that <see cref="ArchiveReplay"/> changes for a write; null for none.</summary>
+    private static string? DatabaseOf(WriteCommand write) =>
+        write.Operation switch
+        {
+            null => write.Database,
+            CreateDatabaseOperation create => create.Name,
+            DropDatabaseOperation drop => drop.Name,
+            LoadDatabaseOperation load => load.Name,
+            UseSqliteOperation => All,
+            _ => null,
+        };
 
     /// <summary>Checks that the target is the last archived entry, because the archive has nothing after it.</summary>
     private static void RequireEnd(ArchivedLog log, BackupDescription backup, long index, long timeMs, PointInTimeTarget target)
@@ -136,8 +217,3 @@ internal sealed record ArchivePlan(string Database, long Index, long TimeMs, Lis
         }
     }
 }
-
-/// <summary>A file that was loaded into the database.</summary>
-/// <param name="Staging">The staging database that contained the file.</param>
-/// <param name="CreatedAt">The entry that created the staging database; null if it already existed when the backup was created.</param>
-internal readonly record struct ArchivedLoad(string Staging, long? CreatedAt);

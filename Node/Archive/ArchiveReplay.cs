@@ -19,18 +19,20 @@ internal sealed class ArchiveReplay : IDisposable
 
     private readonly string _name;
     private readonly string _path;
-    private readonly string? _stagingFolder;
+    private readonly long _backupIndex;
+    private readonly IReadOnlySet<string> _stagingNames;
     private readonly Dictionary<string, DatabaseWriter> _staging = [];
     private DatabaseWriter? _database;
     private DatabaseOptions _options;
     private long? _droppedAt;
 
-    private ArchiveReplay(string name, string path, string? stagingFolder, bool foreignKeys, SqliteExtensions extensions)
+    private ArchiveReplay(BackupDescription backup, string path, IReadOnlySet<string> staging, SqliteExtensions extensions)
     {
-        _name = name;
+        _name = backup.Database;
         _path = path;
-        _stagingFolder = stagingFolder;
-        ForeignKeys = foreignKeys;
+        _backupIndex = backup.Index;
+        _stagingNames = staging;
+        ForeignKeys = backup.ForeignKeys;
         _options = new() { Extensions = extensions };
     }
 
@@ -41,7 +43,7 @@ internal sealed class ArchiveReplay : IDisposable
     public long EntryCount { get; private set; }
 
     /// <summary>Copies a backup to a new file and opens it.</summary>
-    /// <param name="stagingFolder">The folder for staging databases; null if none are needed.</param>
+    /// <param name="staging">The staging databases to replay too. Their files are created beside the new one.</param>
     /// <param name="extensions">The extensions that the nodes had loaded.</param>
     /// <exception cref="IOException">The file cannot be copied.</exception>
     /// <exception cref="SqliteException">The backup is damaged.</exception>
@@ -50,7 +52,7 @@ internal sealed class ArchiveReplay : IDisposable
         string backupPath,
         BackupDescription backup,
         string path,
-        string? stagingFolder,
+        IReadOnlySet<string> staging,
         SqliteExtensions extensions
     )
     {
@@ -60,7 +62,7 @@ internal sealed class ArchiveReplay : IDisposable
             DatabaseFile.DropInternals(connection);
         }
 
-        var replay = new ArchiveReplay(backup.Database, path, stagingFolder, backup.ForeignKeys, extensions);
+        var replay = new ArchiveReplay(backup, path, staging, extensions);
         try
         {
             replay._database = replay.Open(new(backup.Index, backup.TimeMs, 0));
@@ -77,7 +79,7 @@ internal sealed class ArchiveReplay : IDisposable
     /// <exception cref="ReplayMismatchException">The entry has a different effect than it had in the cluster.</exception>
     /// <exception cref="PointInTimeException">A file that was loaded into the database is incomplete.</exception>
     /// <exception cref="StorageFailedException">The disk failed.</exception>
-    public void Apply(ArchivedEntry archived, ArchivePlan plan)
+    public void Apply(ArchivedEntry archived)
     {
         if (ArchivePlan.BatchOf(archived.Entry) is not { } batch)
         {
@@ -86,7 +88,13 @@ internal sealed class ArchiveReplay : IDisposable
 
         var context = ContextOf(archived, batch);
         UseSqliteOf(archived);
-        ApplyToStaging(archived, batch, context, plan);
+        ApplyToStaging(archived, batch, context);
+        if (context.Index <= _backupIndex)
+        {
+            // The backup already contains its other effects.
+            return;
+        }
+
         if (_database is not null && Replay(archived, batch, context, _name, _database))
         {
             Count(_database);
@@ -117,17 +125,6 @@ internal sealed class ArchiveReplay : IDisposable
                 Load(load, context);
                 EntryCount++;
                 break;
-        }
-    }
-
-    /// <summary>Applies an entry only to the staging databases, because the backup already contains its other effects.</summary>
-    /// <inheritdoc cref="Apply" path="/exception"/>
-    public void ApplyToStaging(ArchivedEntry archived, ArchivePlan plan)
-    {
-        if (ArchivePlan.BatchOf(archived.Entry) is { } batch)
-        {
-            UseSqliteOf(archived);
-            ApplyToStaging(archived, batch, ContextOf(archived, batch), plan);
         }
     }
 
@@ -168,18 +165,18 @@ internal sealed class ArchiveReplay : IDisposable
             ChangesBytesMax = null,
         };
 
-    private void ApplyToStaging(ArchivedEntry archived, WriteBatch batch, EntryContext context, ArchivePlan plan)
+    private void ApplyToStaging(ArchivedEntry archived, WriteBatch batch, EntryContext context)
     {
         foreach (
             var name in batch
-                .Writes.Where(w => w.Command.Operation is null && plan.IsWanted(w.Command.Database))
+                .Writes.Where(w => w.Command.Operation is null && _stagingNames.Contains(w.Command.Database))
                 .Select(w => w.Command.Database)
                 .Distinct()
         )
         {
             if (!_staging.TryGetValue(name, out var staging))
             {
-                staging = _staging[name] = DatabaseWriter.Open(DatabaseFile.PathIn(_stagingFolder!, name), _options);
+                staging = _staging[name] = DatabaseWriter.Open(PathOf(name), _options);
             }
 
             if (context.Index > staging.AppliedIndex)
@@ -259,7 +256,7 @@ internal sealed class ArchiveReplay : IDisposable
     /// <summary>Replaces the database's content by a file, or creates the database from it.</summary>
     private void Load(LoadDatabaseOperation load, EntryContext context)
     {
-        var path = DatabaseFile.PathIn(_stagingFolder!, load.Staging);
+        var path = PathOf(load.Staging);
         if (!_staging.Remove(load.Staging, out var staging))
         {
             throw IsIncomplete(context.Index);
@@ -303,6 +300,8 @@ internal sealed class ArchiveReplay : IDisposable
             throw;
         }
     }
+
+    private string PathOf(string staging) => DatabaseFile.PathIn(Path.GetDirectoryName(_path)!, staging);
 
     private void Count(DatabaseWriter database)
     {

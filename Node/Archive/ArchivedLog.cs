@@ -1,16 +1,21 @@
 using DistDb.Node.Database.Files;
+using DistDb.Node.Disk;
 using DistDb.Node.ObjectStorage;
 using DistDb.Node.Raft;
 using Microsoft.Data.Sqlite;
 
 namespace DistDb.Node.Archive;
 
-/// <summary>A cluster's log, combined from the archived segments of any of its nodes. Segments may overlap.</summary>
+/// <summary>
+/// A cluster's log, combined from the archived segments of any of its nodes. Segments may overlap. If one cannot be read, another one with
+/// the same entries is used.
+/// </summary>
 internal sealed class ArchivedLog
 {
     private readonly Guid _clusterId;
     private readonly List<ArchiveSegment> _pieces;
     private readonly ArchiveDownloads _downloads;
+    private readonly Dictionary<ArchiveSegment, PointInTimeException> _failures = [];
 
     private ArchivedLog(Guid clusterId, List<ArchiveSegment> pieces, ArchiveDownloads downloads)
     {
@@ -21,6 +26,9 @@ internal sealed class ArchivedLog
 
     /// <summary>The fingerprints of the SQLite libraries that executed the entries, from the segments read so far.</summary>
     public HashSet<string> SqliteFingerprints { get; } = [];
+
+    /// <summary>Describes the segments that could not be read so far.</summary>
+    public IEnumerable<string> Warnings => _failures.Values.Select(failure => $"{failure.Message} It was skipped.");
 
     /// <summary>The times at which the nodes confirmed where the log ended.</summary>
     public IReadOnlyList<LogEnd> Ends { get; private init; } = [];
@@ -61,29 +69,47 @@ internal sealed class ArchivedLog
     }
 
     /// <summary>Reads consecutive entries, up to the first gap.</summary>
-    /// <exception cref="PointInTimeException">A segment is damaged.</exception>
+    /// <exception cref="PointInTimeException">No segment with an entry can be read.</exception>
+    /// <exception cref="DiskFullException">A download or a decrypted segment does not fit.</exception>
     public IEnumerable<ArchivedEntry> Read(LogIndex from)
     {
-        ArchiveSegment? best = null;
+        List<ArchiveSegment> candidates = [];
         var looked = 0;
         for (var next = from; ; )
         {
             for (; looked < _pieces.Count && _pieces[looked].First <= next; looked++)
             {
-                best = best is null || _pieces[looked].Last > best.Last ? _pieces[looked] : best;
+                candidates.Add(_pieces[looked]);
             }
 
-            if (best is null || best.Last < next)
+            candidates.RemoveAll(piece => piece.Last < next);
+            if (candidates.Count == 0)
             {
                 yield break;
             }
 
-            foreach (var entry in Read(best, next))
+            // A damaged segment stays a candidate, because its later entries may be the only good ones.
+            var start = next;
+            var ordered = candidates.OrderBy(_failures.ContainsKey).ThenByDescending(piece => piece.Last).ToList();
+            foreach (var piece in ordered.TakeWhile(_ => next == start))
             {
-                yield return entry;
+                using var entries = Read(piece, next).GetEnumerator();
+                while (TryMoveNext(piece, entries))
+                {
+                    next = next.Next;
+                    yield return entries.Current;
+                }
             }
 
-            next = best.Last.Next;
+            if (next == start)
+            {
+                var failure = _failures[ordered[0]];
+                throw new PointInTimeException(
+                    $"{failure.Message} No other usable file has entry {next}. Add another node's archive, or restore to a point before "
+                        + $"entry {next}.",
+                    failure.InnerException
+                );
+            }
         }
     }
 
@@ -106,17 +132,35 @@ internal sealed class ArchivedLog
     /// <summary>The first available entry after a gap at the given index; null if there is none.</summary>
     public LogIndex? FirstAfter(LogIndex index) => _pieces.Find(p => p.First > index)?.First;
 
+    /// <summary>Reads the next entry of a segment. False at its end, and after a failure, which is recorded.</summary>
+    private bool TryMoveNext(ArchiveSegment piece, IEnumerator<ArchivedEntry> entries)
+    {
+        try
+        {
+            return entries.MoveNext();
+        }
+        catch (PointInTimeException e)
+        {
+            _failures[piece] = e;
+        }
+        catch (Exception e) when (e is SqliteException or InvalidCastException or InvalidOperationException)
+        {
+            _failures[piece] = Damaged(piece, e.Message, e);
+        }
+
+        return false;
+    }
+
     private IEnumerable<ArchivedEntry> Read(ArchiveSegment piece, LogIndex from)
     {
-        var path = _downloads.Require(piece);
-        using var connection = Guard(piece, () => PlainSqlite.Open(path, SqliteOpenMode.ReadOnly));
-        var sqlite = Guard(piece, () => ReadHead(piece, connection));
+        using var connection = PlainSqlite.Open(_downloads.Require(piece), SqliteOpenMode.ReadOnly);
+        var sqlite = ReadHead(piece, connection);
         using var select = connection.CreateCommand();
         select.CommandText = $"SELECT {EntryRow.Columns}, overruled FROM entries WHERE idx >= $from ORDER BY idx";
         select.Parameters.AddWithValue("$from", from.Value);
-        using var rows = Guard(piece, select.ExecuteReader);
+        using var rows = select.ExecuteReader();
         var next = from;
-        while (Guard(piece, rows.Read))
+        while (rows.Read())
         {
             if (!EntryRow.TryRead(rows, out var row) || row.Index != next || next > piece.Last)
             {
@@ -168,23 +212,6 @@ internal sealed class ArchivedLog
         return sqlite;
     }
 
-    private static T Guard<T>(ArchiveSegment piece, Func<T> read)
-    {
-        try
-        {
-            return read();
-        }
-        catch (Exception e) when (e is SqliteException or InvalidCastException)
-        {
-            throw Damaged(piece, e.Message, e);
-        }
-    }
-
     private static PointInTimeException Damaged(ArchiveSegment piece, string what, Exception? inner = null) =>
-        new(
-            $"The archive file {piece.Path} is damaged: {what.TrimEnd('.')}. Move it out of the folder and add "
-                + "another node's archive, which contains the same entries; if there is none, restore to a point before "
-                + $"entry {piece.First}.",
-            inner
-        );
+        new($"The archive file {piece.Path} is damaged: {what.TrimEnd('.')}.", inner);
 }

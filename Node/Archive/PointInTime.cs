@@ -14,8 +14,6 @@ namespace DistDb.Node.Archive;
 /// </summary>
 internal static class PointInTime
 {
-    private const int ProgressEntries = 1000;
-
     /// <summary>Restores a database to a new file.</summary>
     /// <param name="backupPath">A backup of the database; not modified.</param>
     /// <param name="archiveFolders">The log archives of nodes of the same cluster; folders, or locations in object
@@ -25,18 +23,19 @@ internal static class PointInTime
     /// the start of another restore.</param>
     /// <param name="extensions">The extensions that the nodes had loaded.</param>
     /// <param name="keys">The keys for an encrypted archive, or null.</param>
-    /// <param name="progress">Receives the progress regularly; may be null.</param>
+    /// <param name="progress">Receives the finished and the total work; may be null.</param>
     /// <param name="cancellationToken">Cancels the operation between two entries.</param>
     /// <exception cref="PointInTimeException">The database cannot be restored; nothing was written.</exception>
+    /// <exception cref="IOException">A temporary file cannot be written; nothing was written.</exception>
     /// <exception cref="OperationCanceledException">Cancelled; nothing was written.</exception>
-    public static PointInTimeResult Rebuild(
+    public static PointInTimeReport Rebuild(
         string backupPath,
         IReadOnlyList<string> archiveFolders,
         PointInTimeTarget target,
         string outputPath,
         SqliteExtensions extensions,
         BackupKeys? keys,
-        IProgress<PointInTimeProgress>? progress,
+        Action<long, long?>? progress,
         CancellationToken cancellationToken
     )
     {
@@ -48,9 +47,14 @@ internal static class PointInTime
         }
 
         RequireEarlier(backup, target);
-        using var downloads = new ArchiveDownloads(NewFolderBeside(outputPath), keys);
+        var work = NewFolderBeside(outputPath);
+        using var downloads = new ArchiveDownloads(work, keys);
+        using var spool = new EntrySpool(Path.Combine(work, "entries"));
         var log = ArchivedLog.Open(archiveFolders, backup.ClusterId!.Value, downloads);
-        return Rebuild(backupPath, log, target, outputPath, extensions, progress, cancellationToken);
+        var plan = ArchivePlan.Make(log, backup, target, name => name == backup.Database, spool, cancellationToken);
+        var total = plan.Index - backup.Index;
+        var result = Rebuild(backupPath, log, plan, outputPath, extensions, done => progress?.Invoke(done, total), cancellationToken);
+        return new([result], [.. log.Warnings]);
     }
 
     /// <summary>
@@ -63,28 +67,29 @@ internal static class PointInTime
     /// <param name="target">The point in time.</param>
     /// <param name="extensions">The extensions that the nodes had loaded.</param>
     /// <param name="keys">The keys for an encrypted archive, or null.</param>
-    /// <param name="progress">Receives the progress of each database regularly; may be null.</param>
+    /// <param name="progress">Receives the finished and the total work; may be null.</param>
     /// <param name="cancellationToken">Cancels the operation between two entries.</param>
-    /// <returns>The databases that were rolled forward, sorted by name.</returns>
     /// <exception cref="PointInTimeException">A database cannot be restored. The files must not be used.</exception>
     /// <exception cref="IOException">A file cannot be read or written. The files must not be used.</exception>
-    internal static List<PointInTimeResult> RollForward(
+    internal static PointInTimeReport RollForward(
         string folder,
         string? only,
         IReadOnlyList<string> archives,
         PointInTimeTarget target,
         SqliteExtensions extensions,
         BackupKeys? keys,
-        IProgress<PointInTimeProgress>? progress,
+        Action<long, long?>? progress,
         CancellationToken cancellationToken
     )
     {
         var main = ReadBackup(DatabaseFile.PathIn(folder, DatabaseName.Main.Value));
         RequireEarlier(main, target);
         var draft = Path.Combine(folder, "draft");
-        using var downloads = new ArchiveDownloads(NewFolderBeside(draft), keys);
+        var work = NewFolderBeside(draft);
+        using var downloads = new ArchiveDownloads(work, keys);
+        using var spool = new EntrySpool(Path.Combine(work, "entries"));
         var log = ArchivedLog.Open(archives, main.ClusterId!.Value, downloads);
-        var plan = ArchivePlan.Make(log, main, target, cancellationToken);
+        var plan = ArchivePlan.Make(log, main, target, Includes, spool, cancellationToken);
         foreach (var (name, foreignKeys) in plan.Added.Where(a => Includes(a.Key) && !File.Exists(DatabaseFile.PathIn(folder, a.Key))))
         {
             // A new database starts from an empty backup.
@@ -97,18 +102,17 @@ internal static class PointInTime
         }
 
         List<PointInTimeResult> results = [];
-        foreach (
-            var path in Directory
-                .GetFiles(folder, "*.db")
-                .Where(p => Includes(Path.GetFileNameWithoutExtension(p)))
-                .Order(StringComparer.Ordinal)
-        )
+        var paths = Directory.GetFiles(folder, "*.db").Where(p => Includes(Path.GetFileNameWithoutExtension(p))).ToList();
+        var entryCount = plan.Index - main.Index;
+        foreach (var (number, path) in paths.Order(StringComparer.Ordinal).Index())
         {
-            results.Add(Rebuild(path, log, PointInTimeTarget.At(plan.Index), draft, extensions, progress, cancellationToken));
+            results.Add(Rebuild(path, log, plan, draft, extensions, Report, cancellationToken));
             FileRemoval.Replace(draft, path);
+
+            void Report(long done) => progress?.Invoke((number * entryCount) + done, paths.Count * entryCount);
         }
 
-        return results;
+        return new(results, [.. log.Warnings]);
 
         bool Includes(string name) => only is null || name == only;
     }
@@ -126,16 +130,21 @@ internal static class PointInTime
         }
     }
 
-    private static string NewFolderBeside(string path) =>
-        Path.Combine(Path.GetDirectoryName(Path.GetFullPath(path))!, $".distdb-{Guid.NewGuid():n}");
+    private static string NewFolderBeside(string path)
+    {
+        var folder = Path.Combine(Path.GetDirectoryName(Path.GetFullPath(path))!, $".distdb-{Guid.NewGuid():n}");
+        PrivateFiles.CreateFolder(folder);
+        return folder;
+    }
 
+    /// <summary>Replays a plan on one database. Reports how many entries of the log it has passed since the backup.</summary>
     private static PointInTimeResult Rebuild(
         string backupPath,
         ArchivedLog log,
-        PointInTimeTarget target,
+        ArchivePlan plan,
         string outputPath,
         SqliteExtensions extensions,
-        IProgress<PointInTimeProgress>? progress,
+        Action<long> progress,
         CancellationToken cancellationToken
     )
     {
@@ -143,14 +152,18 @@ internal static class PointInTime
         var folder = NewFolderBeside(outputPath);
         try
         {
-            var plan = ArchivePlan.Make(log, backup, target, cancellationToken);
-            PrivateFiles.CreateFolder(folder);
             long entryCount;
             bool foreignKeys;
             var path = Path.Combine(folder, "database");
-            using (var replay = ArchiveReplay.Begin(backupPath, backup, path, plan.Loads.Count == 0 ? null : folder, extensions))
+            using (var replay = ArchiveReplay.Begin(backupPath, backup, path, plan.StagingOf(backup.Database), extensions))
             {
-                Replay(log, plan, backup, replay, progress, cancellationToken);
+                foreach (var archived in plan.Read(backup.Database))
+                {
+                    cancellationToken.ThrowIfCancellationRequested();
+                    replay.Apply(archived);
+                    progress(Math.Max(0, archived.Entry.Index.Value - backup.Index));
+                }
+
                 replay.End(plan.Index);
                 (entryCount, foreignKeys) = (replay.EntryCount, replay.ForeignKeys);
             }
@@ -195,46 +208,13 @@ internal static class PointInTime
         }
         finally
         {
-            if (Directory.Exists(folder))
-            {
-                FileRemoval.DeleteFolder(folder);
-            }
+            FileRemoval.DeleteFolder(folder);
         }
     }
 
     /// <summary>Formats an entry and its time for messages.</summary>
     internal static string Describe(long index, long timeMs) =>
         string.Create(CultureInfo.InvariantCulture, $"entry {index} of {PointInTimeTarget.Describe(timeMs)}");
-
-    private static void Replay(
-        ArchivedLog log,
-        ArchivePlan plan,
-        BackupDescription backup,
-        ArchiveReplay replay,
-        IProgress<PointInTimeProgress>? progress,
-        CancellationToken cancellationToken
-    )
-    {
-        if (plan.Loads.Exists(l => l.CreatedAt is null))
-        {
-            // A file was being uploaded when the backup was created.
-            foreach (var entry in log.ReadUpTo(new(backup.Index)))
-            {
-                cancellationToken.ThrowIfCancellationRequested();
-                replay.ApplyToStaging(entry, plan);
-            }
-        }
-
-        foreach (var entry in log.Read(new(backup.Index + 1)).TakeWhile(e => e.Entry.Index.Value <= plan.Index))
-        {
-            cancellationToken.ThrowIfCancellationRequested();
-            replay.Apply(entry, plan);
-            if (entry.Entry.Index.Value % ProgressEntries == 0 || entry.Entry.Index.Value == plan.Index)
-            {
-                progress?.Report(new(entry.Entry.Index.Value, backup.Index, plan.Index));
-            }
-        }
-    }
 
     private static BackupDescription ReadBackup(string path)
     {

@@ -32,5 +32,7 @@ internal sealed record PointInTimeResult(
         : null;
 }
 
-/// <summary>The progress of a restore.</summary>
-internal readonly record struct PointInTimeProgress(long Index, long From, long To);
+/// <summary>The results of a restore of one or several databases.</summary>
+/// <param name="Results">The databases that were rolled forward, sorted by name.</param>
+/// <param name="Warnings">The archive files that could not be used.</param>
+internal sealed record PointInTimeReport(IReadOnlyList<PointInTimeResult> Results, IReadOnlyList<string> Warnings);

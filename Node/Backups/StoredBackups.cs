@@ -150,18 +150,19 @@ internal sealed class StoredBackups(BackupScheduleOptions? schedule, LogArchiveO
 
         var end = new LogEnd(node.ClusterId, node.CommitIndex.Value, nowMs);
         var point = target.TimeMs is null ? target : target with { CurrentEnd = end };
-        var results = await Task.Run(
+        var report = await Task.Run(
                 () =>
                     PointInTime.RollForward(folder, database, [archive!.Target], point, node.Extensions, archive.Keys, null, cancellation),
                 cancellation
             )
             .ConfigureAwait(false);
-        if (target == PointInTimeTarget.Last && results.FirstOrDefault()?.DescribeMissingWrites(end) is { } missing)
+        warnings.AddRange(report.Warnings);
+        if (target == PointInTimeTarget.Last && report.Results is [var result] && result.DescribeMissingWrites(end) is { } missing)
         {
             warnings.Add(missing);
         }
 
-        if (results.Exists(r => r.IsOtherSqlite))
+        if (report.Results.Any(r => r.IsOtherSqlite))
         {
             warnings.Add("Some entries were originally executed by another version of SQLite. All recorded effects match.");
         }

@@ -55,7 +55,7 @@ internal sealed class Replay(
     public async Task<string> RunAsync(string backup, string path, CancellationToken cancellation)
     {
         await RunAsync(
-            progress => [PointInTime.Rebuild(backup, archives, Target, path, extensions, keys, progress, cancellation)],
+            progress => PointInTime.Rebuild(backup, archives, Target, path, extensions, keys, progress, cancellation),
             cancellation
         );
         return path;
@@ -72,16 +72,16 @@ internal sealed class Replay(
             cancellation
         );
 
-    private async Task<List<string>> RunAsync(Func<Teller, List<PointInTimeResult>> replay, CancellationToken cancellation)
+    private async Task<List<string>> RunAsync(Func<Action<long, long?>, PointInTimeReport> replay, CancellationToken cancellation)
     {
         PrivateFiles.RestrictNewFiles();
-        List<PointInTimeResult> results;
+        PointInTimeReport report;
         try
         {
-            results = await TransferProgress.ShowAsync(
+            report = await TransferProgress.ShowAsync(
                 console.Error,
                 "Replaying the log",
-                progress => Task.Run(() => replay(new(progress)), cancellation),
+                progress => Task.Run(() => replay(progress), cancellation),
                 isBytes: false
             );
         }
@@ -90,6 +90,7 @@ internal sealed class Replay(
             throw new ToolException($"{e.Message.TrimEnd('.')}. Nothing was restored.", ExitCode.Failure);
         }
 
+        var results = report.Results;
         foreach (var result in results)
         {
             await console.Error.WriteLineAsync(
@@ -102,12 +103,17 @@ internal sealed class Replay(
             );
         }
 
-        if (_endAfterLast is { } end && results.FirstOrDefault()?.DescribeMissingWrites(end) is { } missing)
+        foreach (var warning in report.Warnings)
+        {
+            await console.Error.WriteLineAsync($"Warning: {warning}");
+        }
+
+        if (_endAfterLast is { } end && results is [var first, ..] && first.DescribeMissingWrites(end) is { } missing)
         {
             await console.Error.WriteLineAsync($"Warning: {missing}");
         }
 
-        if (results.Exists(result => result.IsOtherSqlite))
+        if (results.Any(result => result.IsOtherSqlite))
         {
             await console.Error.WriteLineAsync(
                 "Some of these entries were originally executed by another version of SQLite. All recorded "
@@ -116,11 +122,5 @@ internal sealed class Replay(
         }
 
         return [.. results.Select(result => result.Database)];
-    }
-
-    /// <summary>Reports synchronously on the calling thread, unlike <see cref="Progress{T}"/>.</summary>
-    private sealed class Teller(Action<long, long?> progress) : IProgress<PointInTimeProgress>
-    {
-        public void Report(PointInTimeProgress value) => progress(value.Index - value.From, value.To - value.From);
     }
 }

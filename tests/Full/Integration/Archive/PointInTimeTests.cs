@@ -26,6 +26,7 @@ public sealed class PointInTimeTests : IDisposable
     private readonly LogArchiver _archiver;
     private long _timeMs = TestDatabase.StartMs;
     private int _made;
+    private IReadOnlyList<string> _warnings = [];
 
     public PointInTimeTests()
     {
@@ -316,6 +317,63 @@ public sealed class PointInTimeTests : IDisposable
     }
 
     [Fact]
+    public void Damaged_archive_files_are_replaced_by_their_copies()
+    {
+        Sql("main", "CREATE TABLE t(a)");
+        var backup = BackUp("main");
+        for (var i = 0; i < 10; i++)
+        {
+            Sql("main", $"INSERT INTO t VALUES ({i})");
+        }
+
+        _archiver.Sweep(isLast: true);
+        foreach (var node in (int[])[1, 2])
+        {
+            using var other = OpenArchive("archive", node: node);
+            other.Sweep();
+            other.Sweep(isLast: true);
+        }
+
+        // No file is complete, but each entry is in one of them.
+        var files = ArchiveSegment.List(Place("archive")).Select(segment => segment.Path).ToList();
+        files.Should().HaveCount(3);
+        File.WriteAllText(files[0], new string('x', 5000));
+        Scalar(files[1], "UPDATE entries SET checksum = 0 WHERE idx IN (4, 9)");
+        Scalar(files[2], "DELETE FROM entries WHERE idx IN (6, 11)");
+        Rows(Rebuild(backup, PointInTimeTarget.Last).Path).Should().Be(10);
+        _warnings.Should().Contain(warning => warning.StartsWith($"The archive file {files[2]} is damaged", StringComparison.Ordinal));
+
+        Scalar(files[2], "DELETE FROM entries WHERE idx = 9");
+        Refusal(backup, PointInTimeTarget.Last).Should().Contain("is damaged").And.Contain("a point before entry 9");
+        Rows(Rebuild(backup, PointInTimeTarget.At(8)).Path).Should().Be(6);
+    }
+
+    [Fact]
+    public void Archive_is_read_once_for_all_databases()
+    {
+        string[] names = ["a", "b", "main"];
+        Operate(new CreateDatabaseOperation("a", false));
+        Operate(new CreateDatabaseOperation("b", false));
+        Array.ForEach(names, name => File.Move(BackUp(name), DatabaseFile.PathIn(Place("all"), name)));
+        Array.ForEach(names, name => Sql(name, "CREATE TABLE t AS SELECT 1"));
+        _archiver.Sweep(isLast: true);
+
+        // The first report comes during the replay of the first database.
+        PointInTime.RollForward(
+            Place("all"),
+            null,
+            [Place("archive")],
+            PointInTimeTarget.Last,
+            SqliteExtensions.None,
+            null,
+            (_, _) => Array.ForEach(Directory.GetFiles(Place("archive")), File.Delete),
+            default
+        );
+
+        names.Select(name => Rows(DatabaseFile.PathIn(Place("all"), name))).Should().Equal(1, 1, 1);
+    }
+
+    [Fact]
     public void Overruled_entries_are_replayed_with_the_result_of_the_majority()
     {
         Sql("main", "CREATE TABLE t(a UNIQUE)");
@@ -486,7 +544,7 @@ public sealed class PointInTimeTests : IDisposable
     private (string Path, PointInTimeResult Result) Rebuild(string backup, PointInTimeTarget target, params string[] archives)
     {
         var path = Path.Combine(Place("made"), $"rebuilt-{++_made}.db");
-        var result = PointInTime.Rebuild(
+        var report = PointInTime.Rebuild(
             backup,
             [.. (archives.Length == 0 ? ["archive"] : archives).Select(Place)],
             target,
@@ -496,7 +554,8 @@ public sealed class PointInTimeTests : IDisposable
             null,
             default
         );
-        return (path, result);
+        _warnings = report.Warnings;
+        return (path, report.Results.Single());
     }
 
     private string Refusal(string backup, PointInTimeTarget target, params string[] archives)
