@@ -9,7 +9,8 @@ namespace DistDb.Master;
 
 /// <summary>
 /// Restores a backup into a new cluster (docs/adr/0028). Runs on every node until the cluster has its data, but only the master acts. A
-/// failure is logged, and the restore starts again from the beginning.
+/// failure is logged, and the restore starts again from the beginning. If it affects only one database other than <c>main</c>, the cluster
+/// starts without that one.
 /// </summary>
 /// <param name="options">The backup and the point in time.</param>
 /// <param name="archive">The node's log archive, which also contains the old cluster's log; null for none.</param>
@@ -108,23 +109,29 @@ internal sealed partial class ClusterRestore(
 
         File.Delete(download);
         File.Delete(decrypted);
-        await RollForwardAsync(folder, cancellationToken).ConfigureAwait(false);
-
-        var backups = Directory.GetFiles(folder, "*.db").Order(StringComparer.Ordinal).Select(Describe).ToList();
-        foreach (var (name, _, _, _, foreignKeys, _) in backups)
+        var failures = (await RollForwardAsync(folder, cancellationToken).ConfigureAwait(false)).ToList();
+        List<BackupDescription> backups = [];
+        foreach (var path in Directory.GetFiles(folder, "*.db").Order(StringComparer.Ordinal))
         {
+            var backup = Describe(path);
             List<string> warnings = [];
-            if (
-                ImportedFile.Prepare(DatabaseFile.PathIn(folder, name), foreignKeys, node.Extensions, warnings, cancellationToken) is
-                { } refusal
-            )
+            if (ImportedFile.Prepare(path, backup.ForeignKeys, node.Extensions, warnings, cancellationToken) is { } refusal)
             {
-                return source.DescribeFailure($"Database \"{name}\": {refusal.Detail}");
+                failures.Add((backup.Database, refusal.Detail));
+                continue;
             }
 
-            warnings.ForEach(warning => LogWarning(name, warning));
+            backups.Add(backup);
+            warnings.ForEach(warning => LogWarning(backup.Database, warning));
         }
 
+        // Clients get an error for a missing database. But main always exists, and an empty one would look like lost data.
+        if (failures.Find(f => f.Database == DatabaseName.Main.Value).Reason is { } reason)
+        {
+            return source.DescribeFailure($"Database \"{DatabaseName.Main}\": {reason}");
+        }
+
+        failures.ForEach(f => LogOmitted(f.Database, f.Reason.TrimEnd('.'), source.Location));
         if (await node.Transfers.LoadClusterAsync(backups, folder, cancellationToken).ConfigureAwait(false) is { } failure)
         {
             return failure.Detail;
@@ -135,12 +142,13 @@ internal sealed partial class ClusterRestore(
         return null;
     }
 
-    private async Task RollForwardAsync(string folder, CancellationToken cancellationToken)
+    /// <summary>Returns the databases that failed. Their files are deleted.</summary>
+    private async Task<IReadOnlyList<(string Database, string Reason)>> RollForwardAsync(string folder, CancellationToken cancellationToken)
     {
         var main = Describe(DatabaseFile.PathIn(folder, DatabaseName.Main.Value));
         if (archive is null || Target.Index == main.Index)
         {
-            return;
+            return [];
         }
 
         using var files = new ArchiveFiles(archive);
@@ -166,6 +174,8 @@ internal sealed partial class ClusterRestore(
         {
             LogArchiveWarning(warning);
         }
+
+        return report.Failures;
     }
 
     private static BackupDescription Describe(string path) =>
@@ -194,4 +204,11 @@ internal sealed partial class ClusterRestore(
 
     [LoggerMessage(EventId = 815, Level = LogLevel.Warning, Message = "Check the log archive. {Warning}")]
     private partial void LogArchiveWarning(string warning);
+
+    [LoggerMessage(
+        EventId = 816,
+        Level = LogLevel.Error,
+        Message = "The database {Database} was not restored: {Reason}. The cluster starts without it; use distdb restore with {Backup}."
+    )]
+    private partial void LogOmitted(string database, string reason, string backup);
 }

@@ -59,7 +59,7 @@ internal static class PointInTime
 
     /// <summary>
     /// Rolls the backups of all databases forward to the same entry. Adds the databases that were created until then, and deletes those
-    /// that were dropped.
+    /// that were dropped. If one of all databases cannot be rolled forward, its file is deleted too, and the others continue.
     /// </summary>
     /// <param name="folder">The backups, each as <c>&lt;database&gt;.db</c>; all of one log entry, and including <c>main</c>.</param>
     /// <param name="only">The only database to roll forward, or null for all. It is an error if it was dropped.</param>
@@ -69,7 +69,7 @@ internal static class PointInTime
     /// <param name="keys">The keys for an encrypted archive, or null.</param>
     /// <param name="progress">Receives the finished and the total work; may be null.</param>
     /// <param name="cancellationToken">Cancels the operation between two entries.</param>
-    /// <exception cref="PointInTimeException">A database cannot be restored. The files must not be used.</exception>
+    /// <exception cref="PointInTimeException">The archive, the disk or the only database failed. The files must not be used.</exception>
     /// <exception cref="IOException">A file cannot be read or written. The files must not be used.</exception>
     internal static PointInTimeReport RollForward(
         string folder,
@@ -102,20 +102,33 @@ internal static class PointInTime
         }
 
         List<PointInTimeResult> results = [];
+        List<(string, string)> failures = [];
         var paths = Directory.GetFiles(folder, "*.db").Where(p => Includes(Path.GetFileNameWithoutExtension(p))).ToList();
         var entryCount = plan.Index - main.Index;
         foreach (var (number, path) in paths.Order(StringComparer.Ordinal).Index())
         {
-            results.Add(Rebuild(path, log, plan, draft, extensions, Report, cancellationToken));
-            FileRemoval.Replace(draft, path);
+            try
+            {
+                results.Add(Rebuild(path, log, plan, draft, extensions, Report, cancellationToken));
+                FileRemoval.Replace(draft, path);
+            }
+            catch (PointInTimeException e) when (only is null && !IsOfMachine(e.InnerException))
+            {
+                failures.Add((Path.GetFileNameWithoutExtension(path), e.Message));
+                File.Delete(path);
+            }
 
             void Report(long done) => progress?.Invoke((number * entryCount) + done, paths.Count * entryCount);
         }
 
-        return new(results, [.. log.Warnings]);
+        return new(results, [.. log.Warnings]) { Failures = failures };
 
         bool Includes(string name) => only is null || name == only;
     }
+
+    /// <summary>Whether a failure is not caused by the database, so that another attempt may restore it.</summary>
+    private static bool IsOfMachine(Exception? cause) =>
+        cause is IOException or UnauthorizedAccessException or StorageFailedException { IsDamage: false };
 
     private static void RequireEarlier(BackupDescription backup, PointInTimeTarget target)
     {
@@ -188,7 +201,7 @@ internal static class PointInTime
         catch (Exception e)
             when (e is StorageFailedException or IOException or UnauthorizedAccessException or SqliteException or InvalidDataException)
         {
-            throw new PointInTimeException($"The database could not be rebuilt: {e.Message} Nothing was written to {outputPath}.", e);
+            throw new PointInTimeException($"The database could not be rebuilt: {e.Message}", e);
         }
         catch (ReplayMismatchException e)
         {
@@ -201,7 +214,7 @@ internal static class PointInTime
                 string.Create(
                     CultureInfo.InvariantCulture,
                     $"Entry {e.Entry} had a different result than in the cluster: {e.Message}{other} Points up to "
-                        + $"entry {e.Entry - 1} can be restored. Nothing was written to {outputPath}."
+                        + $"entry {e.Entry - 1} can be restored."
                 ),
                 e
             );

@@ -35,4 +35,8 @@ internal sealed record PointInTimeResult(
 /// <summary>The results of a restore of one or several databases.</summary>
 /// <param name="Results">The databases that were rolled forward, sorted by name.</param>
 /// <param name="Warnings">The archive files that could not be used.</param>
-internal sealed record PointInTimeReport(IReadOnlyList<PointInTimeResult> Results, IReadOnlyList<string> Warnings);
+internal sealed record PointInTimeReport(IReadOnlyList<PointInTimeResult> Results, IReadOnlyList<string> Warnings)
+{
+    /// <summary>The databases that could not be rolled forward, sorted by name.</summary>
+    public IReadOnlyList<(string Database, string Reason)> Failures { get; init; } = [];
+}

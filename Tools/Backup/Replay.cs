@@ -64,15 +64,14 @@ internal sealed class Replay(
     /// <summary>Rolls the backups in a folder forward to the target point, and reports the results.</summary>
     /// <param name="folder">The backups, including <c>main</c>.</param>
     /// <param name="only">The only database to roll forward, or null for all.</param>
-    /// <returns>Those of the databases that exist at the point.</returns>
     /// <exception cref="ToolException">The replay failed. Nothing was restored.</exception>
-    public Task<List<string>> RollForwardAsync(string folder, string? only, CancellationToken cancellation) =>
+    public Task<PointInTimeReport> RollForwardAsync(string folder, string? only, CancellationToken cancellation) =>
         RunAsync(
             progress => PointInTime.RollForward(folder, only, archives, Target, extensions, keys, progress, cancellation),
             cancellation
         );
 
-    private async Task<List<string>> RunAsync(Func<Action<long, long?>, PointInTimeReport> replay, CancellationToken cancellation)
+    private async Task<PointInTimeReport> RunAsync(Func<Action<long, long?>, PointInTimeReport> replay, CancellationToken cancellation)
     {
         PrivateFiles.RestrictNewFiles();
         PointInTimeReport report;
@@ -121,6 +120,6 @@ internal sealed class Replay(
             );
         }
 
-        return [.. results.Select(result => result.Database)];
+        return report;
     }
 }

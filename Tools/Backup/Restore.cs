@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Net;
 using DistDb.Node.Archive;
 using DistDb.Node.Backups;
 using DistDb.Node.Commands;
@@ -8,7 +9,10 @@ using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Backup;
 
-/// <summary>One run of <c>distdb restore</c>. All databases are checked and rolled forward before the first one is sent.</summary>
+/// <summary>
+/// One run of <c>distdb restore</c>. All databases are checked and rolled forward before the first one is sent. If one of them fails, the
+/// others are still restored.
+/// </summary>
 /// <param name="settings">How to reach the cluster.</param>
 /// <param name="console">Shows the progress and the result.</param>
 /// <param name="replay">Rolls the backup forward; null to restore it unchanged.</param>
@@ -21,12 +25,13 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
 
     private readonly TemporaryFolder _folder = new();
     private readonly Upload _upload = new(settings, console, replaces);
+    private readonly List<string> _failed = [];
 
     /// <summary>Restores one database, or all.</summary>
     /// <param name="from">A file, a folder or bucket with backups, or <c>-</c> for standard input.</param>
     /// <param name="source">The database in a backup of all; null for the one with the target's name.</param>
     /// <param name="target">The database to create or replace; null for all, or for the source.</param>
-    /// <exception cref="ToolException">The backup cannot be used.</exception>
+    /// <exception cref="ToolException">The backup cannot be used, or some of its databases were not restored.</exception>
     /// <exception cref="NodeException">The cluster rejected a database, or the outcome is unknown.</exception>
     public async Task RunAsync(string from, string? source, string? target, CancellationToken cancellation)
     {
@@ -47,11 +52,8 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
 
         if (!DatabaseFile.HasSignature(path))
         {
-            foreach (var name in await ExtractAsync(backup, path, source, target, cancellation))
-            {
-                await _upload.SendAsync(target ?? name, DatabaseFile.PathIn(_folder.FullName, name), cancellation);
-            }
-
+            var names = await ExtractAsync(backup, path, source, target, cancellation);
+            await SendAsync(names, target, cancellation);
             return;
         }
 
@@ -79,6 +81,38 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
 
     private static ToolException Unusable(BackupSource backup, Exception error) =>
         new($"{backup.DescribeFailure(error.Message)} Nothing was restored.", ExitCode.Failure);
+
+    /// <summary>Sends the extracted databases.</summary>
+    private async Task SendAsync(IReadOnlyList<string> names, string? target, CancellationToken cancellation)
+    {
+        var count = names.Count + _failed.Count;
+        foreach (var name in names)
+        {
+            try
+            {
+                await _upload.SendAsync(target ?? name, DatabaseFile.PathIn(_folder.FullName, name), cancellation);
+            }
+            catch (NodeProblemException e) when (count > 1 && !e.IsTransient && e.Status != HttpStatusCode.Unauthorized)
+            {
+                await FailAsync(name, e.Message);
+            }
+        }
+
+        if (_failed.Count > 0)
+        {
+            throw new ToolException(
+                $"Restored {count - _failed.Count} of {count} databases. These are unchanged: {string.Join(", ", _failed)}. "
+                    + "Solve the problems above, and restore each by its name.",
+                ExitCode.Failure
+            );
+        }
+    }
+
+    private Task FailAsync(string database, string reason)
+    {
+        _failed.Add(database);
+        return console.Error.WriteLineAsync($"The database \"{database}\" was not restored: {reason}");
+    }
 
     /// <summary>Finds the backup, and returns its local path.</summary>
     private async Task<(BackupSource Backup, string Path)> FetchAsync(string from, CancellationToken cancellation)
@@ -141,13 +175,13 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
         var names = await SelectAsync(only);
 
         // Not with --replace: the user may expect the backup to contain the target, and would lose it.
-        if (names.Count == 0 && source is null && listed.Count == 1 && !replaces)
+        if (names.Count == 0 && only is not null && source is null && listed.Count == 1 && !replaces)
         {
             await console.Error.WriteLineAsync($"Restoring {_main}, the only database in the backup, as {target}.");
             names = await SelectAsync(_main);
         }
 
-        return names.Count > 0
+        return names.Count > 0 || only is null
             ? names
             : throw new ToolException(
                 $"{backup.Location} does not contain the database \"{only}\""
@@ -156,9 +190,20 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
                 ExitCode.WrongUsage
             );
 
-        async Task<List<string>> SelectAsync(string? name) =>
-            replay is null
-                ? [.. listed.Where(n => name is null || n == name)]
-                : await replay.RollForwardAsync(_folder.FullName, name, cancellation);
+        async Task<List<string>> SelectAsync(string? name)
+        {
+            if (replay is null)
+            {
+                return [.. listed.Where(n => name is null || n == name)];
+            }
+
+            var report = await replay.RollForwardAsync(_folder.FullName, name, cancellation);
+            foreach (var (database, reason) in report.Failures)
+            {
+                await FailAsync(database, reason);
+            }
+
+            return [.. report.Results.Select(result => result.Database)];
+        }
     }
 }

@@ -374,6 +374,38 @@ public sealed class PointInTimeTests : IDisposable
     }
 
     [Fact]
+    public void Damaged_file_before_the_backup_stops_only_the_database_that_needs_it()
+    {
+        Operate(new CreateDatabaseOperation("a", false));
+        var load = Stage("a", "CREATE TABLE t(a)");
+        _archiver.Sweep(isLast: true);
+        File.WriteAllText(ArchiveSegment.List(Place("archive")).MinBy(segment => segment.First)!.Path, new string('x', 5000));
+        Array.ForEach(["a", "main"], name => File.Move(BackUp(name), DatabaseFile.PathIn(Place("all"), name)));
+        Operate(load);
+        Sql("main", "CREATE TABLE t AS SELECT 1");
+        _archiver.Sweep(isLast: true);
+
+        var report = PointInTime.RollForward(
+            Place("all"),
+            null,
+            [Place("archive")],
+            PointInTimeTarget.Last,
+            SqliteExtensions.None,
+            null,
+            null,
+            default
+        );
+
+        report
+            .Failures.Select(failure => $"{failure.Database}: {failure.Reason}")
+            .Should()
+            .ContainSingle()
+            .Which.Should()
+            .Match("a: *is damaged*");
+        Rows(Directory.GetFiles(Place("all")).Single()).Should().Be(1);
+    }
+
+    [Fact]
     public void Overruled_entries_are_replayed_with_the_result_of_the_majority()
     {
         Sql("main", "CREATE TABLE t(a UNIQUE)");

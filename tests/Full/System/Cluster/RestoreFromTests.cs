@@ -1,6 +1,9 @@
 using System.Globalization;
 using System.Text.Json;
+using DistDb.Node.Backups;
+using DistDb.Node.Database.Files;
 using DistDb.Tests.Support;
+using DistDb.Tools;
 
 namespace DistDb.Tests.System.Cluster;
 
@@ -107,6 +110,57 @@ public sealed class RestoreFromTests : IDisposable
             (await cluster.Master.ExecAsync("CREATE TABLE x(a)")).Code.Should().Be("not_ready");
             cluster.Master.Kill();
         }
+    }
+
+    [Fact]
+    public async Task Database_that_fails_does_not_stop_the_restore_of_the_others()
+    {
+        await using (var old = await StartOldAsync())
+        {
+            await RunAsync(old.Master, "CREATE TABLE e(a)", "early");
+            await RunAsync(old.Master, "CREATE DATABASE later");
+            await old.WaitUntilArchivedAsync((await RunAsync(old.Master, "INSERT INTO t VALUES (2)")).Index);
+            await ChangeBackupAsync("early", "CREATE TABLE e(in_the_way)");
+            await old.Master.StopAsync();
+        }
+
+        await using (var cluster = await ProcessCluster.StartAsync(0, [.. Options[2..], "--restore-from", Backups]))
+        {
+            await ShouldContainAsync(cluster.Master, "[[1],[2]]", "later");
+            await Wait.ForAsync(() => cluster.Logs.Should().Contain("The database early was not restored"));
+        }
+
+        await using var empty = await ProcessCluster.StartAsync(0);
+        string[] restore = ["restore", "--from", Backups, "--url", $"{empty.Master.Address}"];
+        var replayed = await FakeCluster.RunToolAsync([.. restore, .. Options[2..4], "--at", "last"]);
+        replayed.ExitCode.Should().Be(ExitCode.Failure);
+        replayed.Error.Should().Contain("\"early\" was not restored").And.Contain("different result");
+        await ShouldContainAsync(empty.Master, "[[1],[2]]", "later");
+
+        await ChangeBackupAsync("early", "CREATE VIEW _distdb_reserved AS SELECT 1");
+        var rejected = await FakeCluster.RunToolAsync([.. restore, "--replace"]);
+        rejected.ExitCode.Should().Be(ExitCode.Failure);
+        rejected.Error.Should().Contain("\"early\" was not restored").And.Contain("reserved");
+        await ShouldContainAsync(empty.Master, "[[1]]", "later");
+    }
+
+    /// <summary>Executes a statement in one database of the backup, which keeps valid checksums.</summary>
+    private async Task ChangeBackupAsync(string database, string sql)
+    {
+        var folder = _place.CreateSubdirectory("changed").FullName;
+        var names = await BackupReader.ExtractAsync(Tars.Single(), folder, _ => true, default);
+        using (var connection = PlainSqlite.Open(DatabaseFile.PathIn(folder, database)))
+        {
+            PlainSqlite.Run(connection, sql);
+        }
+
+        var backup = await BackupWriter.OfAsync(
+            [.. names.Select(n => BackupFile.Describe(DatabaseFile.PathIn(folder, n))!)],
+            folder,
+            default
+        );
+        await using var tar = File.Create(Tars.Single());
+        await backup.WriteToAsync(tar, default);
     }
 
     private static async Task<Answer> RunAsync(ProcessNode node, string query, string database = "main")
