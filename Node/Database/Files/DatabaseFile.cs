@@ -2,6 +2,7 @@ using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Native;
 using DistDb.Node.Database.Statements;
+using DistDb.Node.Database.Writes;
 using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 using Microsoft.Data.Sqlite;
@@ -192,8 +193,8 @@ internal static class DatabaseFile
     }
 
     /// <summary>
-    /// Copies the cluster's internal tables, as of the last commit, from a database to a draft without them. The change feed stays empty,
-    /// because it describes the old content. The draft is not synced.
+    /// Copies the cluster's internal tables, as of the last commit, from a database to a draft without them. The change feed and the
+    /// results of idempotency keys are left out, because they describe the old content. The draft is not synced.
     /// </summary>
     /// <param name="source">The database; null to create the tables empty.</param>
     /// <param name="path">The draft.</param>
@@ -216,12 +217,15 @@ internal static class DatabaseFile
 
             PlainSqlite.Attach(connection, source, "source");
             PlainSqlite.Run(connection, "BEGIN");
-            foreach (var table in InternalTables(connection, "source").Where(table => table != "_distdb_changes"))
+            foreach (
+                var table in InternalTables(connection, "source").Where(table => table is not ("_distdb_changes" or "_distdb_requests"))
+            )
             {
                 PlainSqlite.Run(connection, $"DELETE FROM main.{table}");
                 PlainSqlite.Run(connection, $"INSERT INTO main.{table} SELECT * FROM source.{table}");
             }
 
+            PlainSqlite.Run(connection, IdempotencyStore.CopyWithoutResults);
             PlainSqlite.Run(connection, "COMMIT");
         }
         catch (SqliteException e)

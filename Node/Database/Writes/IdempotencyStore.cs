@@ -8,7 +8,7 @@ namespace DistDb.Node.Database.Writes;
 /// <summary>
 /// Stores the results of writes with an idempotency key, so that a client can repeat a write without executing it twice. It is part of the
 /// database: a key and its effects are committed together, on every replica. The oldest keys are deleted, depending on their age, number
-/// and size.
+/// and size. A restore keeps the keys, but deletes their results.
 /// </summary>
 internal sealed class IdempotencyStore(
     Connection connection,
@@ -16,6 +16,16 @@ internal sealed class IdempotencyStore(
     long bytesMax = DatabaseOptions.RememberedTotalBytesMax
 ) : IDisposable
 {
+    /// <summary>
+    /// Copies the keys of a database that is being replaced, attached as <c>source</c>, without their results. The new content may have the
+    /// effect of such a write or not, so a repetition must neither report the old success nor be executed.
+    /// </summary>
+    public const string CopyWithoutResults = $"""
+        INSERT INTO main._distdb_requests SELECT key, fingerprint, entry_index, time_ms, x'' FROM source._distdb_requests;
+        UPDATE main._distdb_request_totals
+        SET (count, bytes) = (SELECT count(*), ifnull(sum({InternalSchema.RequestBytes}), 0) FROM main._distdb_requests)
+        """;
+
     /// <summary>
     /// Number of expired keys to delete with each new one: more than one, so that a backlog shrinks, but few enough to be fast.
     /// </summary>
@@ -52,7 +62,7 @@ internal sealed class IdempotencyStore(
     private readonly InternalStatement _storeTotals = connection.CreateInternal("UPDATE _distdb_request_totals SET count = ?1, bytes = ?2");
 
     /// <summary>Looks up a write before it is executed.</summary>
-    /// <returns>Its first result, an error if the key belongs to another write, or null if the key is new.</returns>
+    /// <returns>Its first result, an error if the key belongs to another write or to replaced content, or null if it is new.</returns>
     public WriteOutcome? Find(WriteCommand command, EntryContext entry)
     {
         _find.Bind(1, command.IdempotencyKey!).Bind(2, OldestKept(entry));
@@ -65,6 +75,19 @@ internal sealed class IdempotencyStore(
         var index = _find.Integer(1);
         var results = _find.Blob(2);
         _find.Reset();
+
+        // Also for another write: clients take IdReused as proof that a transaction with this key is committed.
+        if (results.Length == 0)
+        {
+            return new WriteOutcome.Failed(
+                new(
+                    FailureCode.Conflict,
+                    $"A write with the id \"{command.IdempotencyKey}\" was executed in entry {index}, but a restore has replaced the "
+                        + "database since then. This request changed nothing. Check the data; if the write is missing, use a new id."
+                )
+            );
+        }
+
         return sameBody
             ? new WriteOutcome.Duplicate(ResultCodec.Decode(results), index)
             : new WriteOutcome.Failed(

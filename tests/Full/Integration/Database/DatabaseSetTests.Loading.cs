@@ -38,8 +38,18 @@ public sealed partial class DatabaseSetTests
         Index(target).Should().Be(_set.FindLastIndex());
         Do(target, "INSERT INTO t SELECT s FROM v");
         Rows(target).Should().Be(4);
-        Once("main", "INSERT INTO old VALUES (2)", "main's").Should().BeOfType<WriteOutcome.Duplicate>("what was done was done");
-        Once("a", "INSERT INTO old VALUES (2)", "a's").Should().BeOfType<WriteOutcome.Duplicate>();
+        foreach (var name in (string[])["main", "a"])
+        {
+            var repeated = Once(name, "INSERT INTO old VALUES (2)", $"{name}'s");
+            if (name == target)
+            {
+                repeated.Should().BeOfType<WriteOutcome.Failed>().Which.Failure.Code.Should().Be(FailureCode.Conflict);
+            }
+            else
+            {
+                repeated.Should().BeOfType<WriteOutcome.Duplicate>();
+            }
+        }
 
         var wanted = Digests();
         _set.Dispose();
