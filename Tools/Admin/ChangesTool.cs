@@ -35,8 +35,8 @@ internal static class ChangesTool
         };
         var from = new Option<string?>("--from")
         {
-            Description = "Start after this log index, for example the index returned by a read [default: now]",
-            HelpName = "index",
+            Description = "Start after this event_id of an earlier change, or after the log index returned by a read [default: now]",
+            HelpName = "position",
         };
         var connection = new ConnectionOptions();
         var command = new Command(
@@ -110,7 +110,7 @@ internal static class ChangesTool
                 {
                     if (data.Length > 0)
                     {
-                        await TakeAsync(name, data);
+                        await TakeAsync(name, data, id);
                     }
 
                     _lastId = id;
@@ -131,7 +131,7 @@ internal static class ChangesTool
             return true;
         }
 
-        private async Task TakeAsync(string name, string data)
+        private async Task TakeAsync(string name, string data, string? id)
         {
             using var json = JsonDocument.Parse(data);
             var root = json.RootElement;
@@ -141,7 +141,7 @@ internal static class ChangesTool
                     await streams.Error.WriteLineAsync($"distdb: showing changes after entry {root.GetProperty("index")}.");
                     break;
                 case "change":
-                    await streams.Output.WriteAsync(LinesOf(root));
+                    await streams.Output.WriteAsync(LinesOf(root, id));
                     await streams.Output.FlushAsync();
                     break;
                 case "disconnected":
@@ -163,7 +163,7 @@ internal static class ChangesTool
             }
         }
 
-        private static string LinesOf(JsonElement entry)
+        private static string LinesOf(JsonElement entry, string? id)
         {
             var lines = new ArrayBufferWriter<byte>();
             foreach (var change in entry.GetProperty("changes").EnumerateArray())
@@ -177,6 +177,7 @@ internal static class ChangesTool
                         entry.GetProperty(field).WriteTo(json);
                     }
 
+                    json.WriteString("event_id", id);
                     foreach (var property in change.EnumerateObject())
                     {
                         property.WriteTo(json);

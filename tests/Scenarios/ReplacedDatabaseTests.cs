@@ -50,6 +50,21 @@ public sealed class ReplacedDatabaseTests
         (await cluster[0].Reads.ReadChangesAsync(name, new(before), default)).Should().BeOfType<ChangesResult.Gone>();
     }
 
+    [Scenario]
+    public async Task Change_feed_ends_at_a_restore_that_turns_it_on()
+    {
+        var options = ScenarioCluster.Options with { Writes = ScenarioCluster.Options.Writes with { ChangesBytesMax = 0 } };
+        await using var cluster = await ScenarioCluster.StartAsync(node => node == 1 ? options : ScenarioCluster.Options);
+        var backup = await BackUpAsync(cluster, "main");
+        await cluster.ElectAsync(1);
+        var before = Done(await cluster.InsertAsync(1, "lost")).Index.Value;
+        await cluster.ElectAsync(0);
+
+        await RestoreAsync(cluster, backup, "main");
+
+        (await cluster[0].Reads.ReadChangesAsync("main", new(before), default)).Should().BeOfType<ChangesResult.Gone>();
+    }
+
     private static async Task<string> BackUpAsync(ScenarioCluster cluster, string name)
     {
         var folder = Directory.CreateDirectory(Path.Combine(cluster.Folder, "backups")).FullName;

@@ -57,16 +57,19 @@ internal static class ChangesEndpoint
     {
         private readonly string _database = request.Database.Value;
         private readonly PipeWriter _body = context.Response.BodyWriter;
+        private string? _cluster;
         private ChangePosition _position;
         private ChangePosition _sent;
         private long _sentAt;
 
         // Whether the client may have got a part of an entry, and waits for its last event.
-        private bool _isInEntry = request.From?.Piece is not null;
+        private bool _isInEntry = request.From?.Position.Piece is not null;
         private bool _isDisconnected;
 
         // The creation of the database that it follows; null until this node has one.
         private long? _asOf;
+
+        private FeedId Id => new(_position, _cluster);
 
         public async Task RunAsync()
         {
@@ -91,10 +94,18 @@ internal static class ChangesEndpoint
                 return false;
             }
 
-            _position = request.From ?? new(node.AcknowledgedOf(_database).Value);
-            if (await node.Reads.FindBeyondLogAsync(_position, end).ConfigureAwait(false) is { } beyond)
+            if (node.ClusterId == Guid.Empty)
             {
-                await RefuseAsync(beyond.Failure, beyond.Oldest).ConfigureAwait(false);
+                const string Detail = "This node does not know its cluster yet. Try again in a moment, or use another node.";
+                await Problem.AnswerAsync(context, new Failure(FailureCode.NotReady, Detail)).ConfigureAwait(false);
+                return false;
+            }
+
+            _cluster = FeedId.ClusterOf(node.ClusterId);
+            _position = request.From?.Position ?? new(node.AcknowledgedOf(_database).Value);
+            if ((FindOtherCluster() ?? await node.Reads.FindBeyondLogAsync(_position, end).ConfigureAwait(false)) is { } foreign)
+            {
+                await RefuseAsync(foreign.Failure, foreign.Oldest).ConfigureAwait(false);
                 return false;
             }
 
@@ -126,6 +137,19 @@ internal static class ChangesEndpoint
             await WaitAsync(reached, "waiting").ConfigureAwait(false);
             return true;
         }
+
+        /// <summary>Null unless the client continues from an event of another cluster.</summary>
+        private ChangesResult.Gone? FindOtherCluster() =>
+            request.From is { Cluster: { } other } from && other != _cluster
+                ? new(
+                    node.AcknowledgedOf(_database).Value,
+                    new(
+                        FailureCode.ChangesGone,
+                        $"The id {from} belongs to another cluster, or to this one before it was restored or recovered. Read the tables "
+                            + "again, then continue from the index of that response (X-DistDb-Index)."
+                    )
+                )
+                : null;
 
         /// <summary>Sends the next changes, or waits for them. False if the stream has ended.</summary>
         private async Task<bool> FollowAsync()
@@ -233,7 +257,7 @@ internal static class ChangesEndpoint
             }
 
             _isInEntry = !isLast;
-            Write($"event: change\nid: {_position}\ndata: ");
+            Write($"event: change\nid: {Id}\ndata: ");
             using var output = new JsonOutput(context) { Stopped = end };
             var json = output.Json;
             json.WriteStartObject();
@@ -300,11 +324,12 @@ internal static class ChangesEndpoint
             Write("retry: 1000\n");
             if (isFromNow)
             {
-                Event("start", _position, json => json.WriteNumber("index"u8, _position.Index));
+                Event("start", json => json.WriteNumber("index"u8, _position.Index));
             }
             else
             {
-                Write(": following\n\n");
+                // A client that began with a plain index then reconnects with the cluster's id, even if no change follows.
+                Write($": following\nid: {Id}\n\n");
             }
 
             NoteSent();
@@ -313,13 +338,13 @@ internal static class ChangesEndpoint
 
         private async Task SendEventAsync(string name, Action<Utf8JsonWriter> write)
         {
-            Event(name, _position, write);
+            Event(name, write);
             await _body.FlushAsync(end).ConfigureAwait(false);
         }
 
-        private void Event(string name, ChangePosition position, Action<Utf8JsonWriter> write)
+        private void Event(string name, Action<Utf8JsonWriter> write)
         {
-            Write($"event: {name}\nid: {position}\ndata: ");
+            Write($"event: {name}\nid: {Id}\ndata: ");
             using (var json = new Utf8JsonWriter(_body, JsonOutput.Options(isPretty: false)))
             {
                 json.WriteStartObject();
@@ -334,7 +359,7 @@ internal static class ChangesEndpoint
         /// <summary>Sends an event without data. Browsers store its id and do not report it to the page.</summary>
         private void SendPosition()
         {
-            Write($"id: {_position}\n\n");
+            Write($"id: {Id}\n\n");
             NoteSent();
         }
 

@@ -7,7 +7,7 @@ namespace DistDb.Node.Api.Changes;
 /// <summary>The parameters of <c>GET /changes</c>.</summary>
 /// <param name="Tables">The tables to report; empty for all.</param>
 /// <param name="From">The client's last position; null for the current one.</param>
-internal sealed record ChangesRequest(DatabaseName Database, IReadOnlyList<string> Tables, ChangePosition? From)
+internal sealed record ChangesRequest(DatabaseName Database, IReadOnlyList<string> Tables, FeedId? From)
 {
     /// <summary>The header that browsers send when they reconnect.</summary>
     public const string LastEventId = "Last-Event-ID";
@@ -60,8 +60,7 @@ internal sealed record ChangesRequest(DatabaseName Database, IReadOnlyList<strin
 
     private static string[] TablesOf(IQueryCollection query) => [.. query["table"].Where(t => !string.IsNullOrEmpty(t)).Select(t => t!)];
 
-    private static ChangePosition Parse(string text, string where) =>
-        ChangePosition.TryParse(text, out var position)
-            ? position
-            : throw StrictJson.Bad($"{where} must be a log index, such as the value of X-DistDb-Index in a response, or an event id.");
+    private static FeedId Parse(string text, string where) =>
+        FeedId.TryParse(text)
+        ?? throw StrictJson.Bad($"{where} must be a log index, such as the value of X-DistDb-Index in a response, or an event id.");
 }

@@ -167,6 +167,8 @@ internal sealed class ChangeLog : IDisposable
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public void Replaced(long index)
     {
+        // If this entry turns the feed on, it must not begin before the new content.
+        _floorIfNew = index;
         if (_floor is not null and not Off)
         {
             Restart(index);

@@ -60,7 +60,7 @@ public sealed class ChangesTests(ApiCluster api)
                     """[{"write":0,"operation":"schema","statement":"ALTER TABLE","name":"a","sql":"ALTER TABLE a ADD COLUMN t DEFAULT 'żółw'"}]""",
                     """[{"write":0,"operation":"update","table":"a","key":{"id":2},"old_key":{"id":1},"values":{"id":2,"x":1.0,"b":null,"t":"żółw"}}]"""
                 );
-            stream.LastId.Should().Be($"{last}");
+            stream.LastId.Should().MatchRegex($"^{last}@[0-9a-f]{{8}}$");
         }
     }
 
@@ -77,7 +77,7 @@ public sealed class ChangesTests(ApiCluster api)
         using var stream = await OpenAsync(Cluster[1], "/changes?database=now");
         var (name, start) = await NextAsync(stream);
         name.Should().Be("start");
-        stream.LastId.Should().Be($"{start.GetProperty("index").GetInt64()}");
+        stream.LastId.Should().StartWith($"{start.GetProperty("index").GetInt64()}@");
         var index = await DoAsync("now", "INSERT INTO a VALUES (1)");
         (await NextAsync(stream)).Data.GetProperty("index").GetInt64().Should().Be(index);
     }
@@ -121,7 +121,7 @@ public sealed class ChangesTests(ApiCluster api)
         }
 
         keys.Should().Equal(Enumerable.Range(1, 2500).Select(i => (long)i));
-        id.Should().Be($"{from + 1}");
+        id.Should().StartWith($"{from + 1}@");
     }
 
     [Fact]

@@ -41,6 +41,7 @@ public sealed class ChangesToolTests : IAsyncLifetime
         );
         await _cluster.WaitUntilAsync("it goes on at another node", () => Task.FromResult(Rows(tool).Count == 3));
         Rows(tool).Should().Equal("""{"id":1,"v":"one"}""", """{"id":2,"v":"two"}""", """{"id":3,"v":null}""");
+        tool.Output.Should().MatchRegex("\"event_id\":\"[0-9]+@[0-9a-f]{8}\"");
 
         await _cluster.WaitUntilAsync("the database is dropped", async () =>
             (await _cluster.Master.PostAsync("""{"command":"drop_db","database":"x","id":"drop"}""")).IsOk
@@ -54,6 +55,8 @@ public sealed class ChangesToolTests : IAsyncLifetime
     [InlineData("--from", "nowhere", "from")]
     [InlineData("--database", "nosuch", "nosuch")]
     [InlineData("--from", "999999", "999999")]
+    [InlineData("--from", "1@nothing", "event id")]
+    [InlineData("--from", "1@00000000", "another cluster")]
     public async Task Invalid_change_feed_requests_are_rejected(string option, string value, string named)
     {
         using var tool = Start("--url", $"{_cluster[1].Address}", option, value);

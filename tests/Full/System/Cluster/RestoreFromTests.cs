@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Net;
 using System.Text.Json;
 using DistDb.Node.Backups;
 using DistDb.Node.Database.Files;
@@ -142,6 +143,37 @@ public sealed class RestoreFromTests : IDisposable
         rejected.ExitCode.Should().Be(ExitCode.Failure);
         rejected.Error.Should().Contain("\"early\" was not restored").And.Contain("reserved");
         await ShouldContainAsync(empty.Master, "[[1]]", "later");
+    }
+
+    [Fact]
+    public async Task Change_feed_does_not_continue_from_an_id_of_the_old_cluster()
+    {
+        string? id;
+        long index;
+        await using (var old = await StartOldAsync())
+        {
+            for (var i = 0; i < 30; i++)
+            {
+                await RunAsync(old.Master, "INSERT INTO t VALUES ('lost')");
+            }
+
+            using var feed = await EventStream.OpenAsync(old.Master.Address, "/changes");
+            index = (await feed.NextAsync())!.Value.Data.GetProperty("index").GetInt64();
+            id = feed.LastId;
+        }
+
+        await using var cluster = await ProcessCluster.StartAsync(0, "--restore-from", Backups);
+        while ((await RunAsync(cluster.Master, "INSERT INTO t VALUES ('new')")).Index <= index) { }
+
+        foreach (var (path, header) in ((string, string?)[])[("/changes", id), ($"/changes?from={id}", null)])
+        {
+            var refusal = await FluentActions
+                .Awaiting(() => EventStream.OpenAsync(cluster.Master.Address, path, header))
+                .Should()
+                .ThrowAsync<HttpRequestException>()
+                .WithMessage("*another cluster*");
+            refusal.Which.StatusCode.Should().Be(HttpStatusCode.Gone);
+        }
     }
 
     /// <summary>Executes a statement in one database of the backup, which keeps valid checksums.</summary>
