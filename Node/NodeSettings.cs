@@ -131,7 +131,7 @@ internal sealed record NodeSettings
 
         if ((Backups?.Keys ?? Replication.Log.Archive?.Keys ?? Restore?.Keys) is { } keys)
         {
-            yield return $"backup key  {keys.Path}";
+            yield return $"backup key  {keys.Path}{(keys.AllowsUnencrypted ? "; unencrypted files are restored too" : "")}";
         }
 
         if (Restore is { } restore)

@@ -104,6 +104,9 @@ public sealed class DistDbOptions
     /// <summary>The file with the key that encrypts scheduled backups and the archive, and decrypts them. Default: none.</summary>
     public string? BackupKeyFile { get; set; }
 
+    /// <summary>Whether unencrypted files are restored although there is a <see cref="BackupKeyFile"/>. Default: false.</summary>
+    public bool AllowUnencrypted { get; set; }
+
     /// <summary>The folder or bucket for the archive of the log, which allows restores to any time. Default: no archive.</summary>
     public string? Archive { get; set; }
 

@@ -116,7 +116,7 @@ internal static class SettingsFactory
             );
         }
 
-        var keys = options.BackupKeyFile is { Length: > 0 } keyFile ? BackupKeys.Read(keyFile) : null;
+        var keys = options.BackupKeyFile is { Length: > 0 } keyFile ? BackupKeys.Read(keyFile, options.AllowUnencrypted) : null;
         var restore = ReadRestore(options, keys);
         return new()
         {

@@ -49,11 +49,6 @@ internal sealed class ArchiveDownloads(string folder, BackupKeys? keys = null) :
                 ObjectDownload.SaveAsync(store, name, segment.Path, null, CancellationToken.None).GetAwaiter().GetResult();
             }
 
-            if (!EncryptedFile.HasSignature(segment.Path))
-            {
-                return segment.Path;
-            }
-
             PrivateFiles.CreateFolder(folder);
             plain = EncryptedFile.Decrypt(segment.Path, Path.Combine(folder, $"{_decrypted.Count}.plain"), keys, CancellationToken.None);
         }
@@ -66,7 +61,7 @@ internal sealed class ArchiveDownloads(string folder, BackupKeys? keys = null) :
         }
 
         _decrypted.Add(segment.Path, plain);
-        if (store is not null)
+        if (store is not null && plain != segment.Path)
         {
             File.Delete(segment.Path);
         }

@@ -13,17 +13,21 @@ internal sealed class BackupKeys
 
     private readonly byte[][] _keys;
 
-    private BackupKeys(byte[][] keys, string path) => (_keys, Path) = (keys, path);
+    private BackupKeys(byte[][] keys, string path, bool allowsUnencrypted) =>
+        (_keys, Path, AllowsUnencrypted) = (keys, path, allowsUnencrypted);
 
     /// <summary>The full path of the file with the keys.</summary>
     public string Path { get; }
+
+    /// <summary>Whether files without encryption are restored too. Anyone who can write to the store could have made those.</summary>
+    public bool AllowsUnencrypted { get; }
 
     /// <summary>The key for new files.</summary>
     internal byte[] Current => _keys[0];
 
     /// <summary>Reads a file with one key of 64 hexadecimal digits on each line. Empty lines are ignored.</summary>
     /// <exception cref="SettingsException">The file cannot be read or is invalid. The message never contains a key.</exception>
-    public static BackupKeys Read(string path)
+    public static BackupKeys Read(string path, bool allowsUnencrypted = false)
     {
         string[] lines;
         try
@@ -36,7 +40,7 @@ internal sealed class BackupKeys
         }
 
         return lines.Length > 0 && lines.All(line => line.Length == 2 * KeyBytes && line.All(char.IsAsciiHexDigit))
-            ? new([.. lines.Select(Convert.FromHexString)], System.IO.Path.GetFullPath(path))
+            ? new([.. lines.Select(Convert.FromHexString)], System.IO.Path.GetFullPath(path), allowsUnencrypted)
             : throw new SettingsException(
                 $"The backup key in {path} is invalid: each line must have 64 hexadecimal digits. To generate a key: openssl rand -hex 32"
             );

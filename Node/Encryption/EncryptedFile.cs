@@ -46,13 +46,17 @@ internal static class EncryptedFile
     /// <param name="plainPath">A new file for the content. It is deleted after an error.</param>
     /// <param name="keys">The keys, or null.</param>
     /// <returns>The file with the content: <paramref name="plainPath"/>, or <paramref name="path"/> if it is not encrypted.</returns>
-    /// <exception cref="InvalidDataException">The key is missing, or the file was changed or cut.</exception>
+    /// <exception cref="InvalidDataException">The key is missing, the file was changed or cut, or the keys allow no plain file.</exception>
     /// <exception cref="IOException">A file cannot be read or written.</exception>
     public static string Decrypt(string path, string plainPath, BackupKeys? keys, CancellationToken cancellation)
     {
         if (!HasSignature(path))
         {
-            return path;
+            return keys is null or { AllowsUnencrypted: true }
+                ? path
+                : throw new InvalidDataException(
+                    "The file is not encrypted, so the key does not prove where it comes from. If you trust it, add --allow-unencrypted."
+                );
         }
 
         using var file = File.OpenRead(path);

@@ -53,6 +53,7 @@ internal static class RestoreTool
             source,
             replace,
             key.Option,
+            key.AllowUnencrypted,
         };
         replays.AddTo(command);
         connection.AddTo(command);

@@ -10,7 +10,12 @@ internal sealed class BackupKeyOption(string description)
 {
     public Option<string> Option { get; } = SettingOption.Create("--backup-key-file", "", description);
 
+    /// <summary>Another option, for commands that restore.</summary>
+    public Option<bool> AllowUnencrypted { get; } =
+        SettingOption.Create("--allow-unencrypted", false, "With --backup-key-file: also restore files that are not encrypted.");
+
     /// <summary>Reads the keys; null if the option is not set.</summary>
     /// <exception cref="SettingsException">The file cannot be read or is invalid.</exception>
-    public BackupKeys? Read(ParseResult parsed) => parsed.GetValue(Option) is { Length: > 0 } path ? BackupKeys.Read(path) : null;
+    public BackupKeys? Read(ParseResult parsed) =>
+        parsed.GetValue(Option) is { Length: > 0 } path ? BackupKeys.Read(path, parsed.GetValue(AllowUnencrypted)) : null;
 }

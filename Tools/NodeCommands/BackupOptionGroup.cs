@@ -82,6 +82,7 @@ internal sealed class BackupOptionGroup
             _restoreFrom,
             _restoreAt,
             _keys.Option,
+            _keys.AllowUnencrypted,
         ];
 
     /// <summary>Reads the backup from which a new cluster starts; null for none. It need not exist, because the cluster may.</summary>

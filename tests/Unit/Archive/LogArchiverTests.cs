@@ -224,6 +224,22 @@ public sealed class LogArchiverTests : IDisposable
         ArchivedLog.Open([Folder], _cluster, downloads).Read(new(1)).Should().HaveCount(3);
     }
 
+    [Fact]
+    public void With_a_key_a_plain_segment_is_not_read()
+    {
+        Add(3);
+        _archiver.Sweep(isLast: true);
+        var path = Path.Combine(_place.FullName, "key");
+        File.WriteAllText(path, new string('1', 64));
+        using var downloads = new ArchiveDownloads(Path.Combine(_place.FullName, "downloads"), BackupKeys.Read(path));
+
+        FluentActions
+            .Invoking(() => ArchivedLog.Open([Folder], _cluster, downloads).Read(new(1)).ToList())
+            .Should()
+            .Throw<PointInTimeException>()
+            .WithMessage("*is not encrypted*--allow-unencrypted*");
+    }
+
     private LogArchiver Open(int node = 2) =>
         new(
             new(Folder, _minute)

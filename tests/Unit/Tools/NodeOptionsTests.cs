@@ -52,6 +52,7 @@ public sealed class NodeOptionsTests : IDisposable
         [$"--backup-keep 11 {Backups}"] = (s => s.Backups?.KeptCount, 11),
         [$"--backup-keep-age 8d {Backups}"] = (s => s.Backups?.KeptAge, TimeSpan.FromDays(8)),
         [$"--backup-key-file \"{{folder}}key\" {Backups}"] = (s => Path.GetFileName(s.Backups?.Keys?.Path), "key"),
+        [$"--allow-unencrypted --backup-key-file \"{{folder}}key\" {Backups}"] = (s => s.Backups?.Keys?.AllowsUnencrypted, true),
         [Archive] = (s => Path.GetFileName(s.Replication.Log.Archive?.Target), "archive"),
         [$"--archive-every 7s {Archive}"] = (s => s.Replication.Log.Archive?.Interval, TimeSpan.FromSeconds(7)),
         [$"--archive-prune {Archive} {Backups}"] = (s => s.Backups?.PrunesArchive, true),

@@ -71,7 +71,7 @@ public sealed class EncryptedBackupTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Files_from_before_the_key_are_restored_together_with_encrypted_ones()
+    public async Task Files_from_before_the_key_are_restored_only_on_request()
     {
         var (log, plain, secret) = (PathOf("log"), PathOf("plain.db"), PathOf("secret.tar"));
         string[] archive = ["--archive", log, "--archive-every", "1s"];
@@ -84,7 +84,9 @@ public sealed class EncryptedBackupTests : IAsyncLifetime
         await cluster.WaitUntilReadyAsync();
         await cluster.WaitUntilArchivedAsync((await cluster.Master.ExecAsync("INSERT INTO t VALUES (3)")).Index);
 
-        await SucceedAsync(cluster, ["restore", "rolled", "--from", plain, "--archive", log, "--at", "last", .. KeyOption("1")]);
+        string[] restore = ["restore", "rolled", "--from", plain, "--archive", log, "--at", "last", .. KeyOption("1")];
+        (await FailAsync(cluster, restore)).Should().Contain("is not encrypted").And.Contain("--allow-unencrypted");
+        await SucceedAsync(cluster, [.. restore, "--allow-unencrypted"]);
         var piped = await BashCommand.RunAsync(
             _place.FullName,
             $"set -eo pipefail; distdb backup --to - | tee {secret} | distdb restore piped --source rolled --from -",

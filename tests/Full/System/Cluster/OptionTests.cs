@@ -145,7 +145,7 @@ public sealed class OptionTests : IDisposable
             (
                 await RunAsync(
                     "restore copy --from {folder}/main.db --replace --at last --archive {folder}/archive-0 --extensions {folder}/extensions"
-                        + " --backup-key-file {folder}/backup.key"
+                        + " --backup-key-file {folder}/backup.key --allow-unencrypted"
                 )
             ).ExitCode == ExitCode.Success
         );
@@ -186,7 +186,12 @@ public sealed class OptionTests : IDisposable
             .Concat(command.Subcommands.SelectMany(below => Options(below, $"{path}{below.Name} ")));
 
     private IEnumerable<string> NodeOptions(int id) =>
-        [.. _nodeOptions.SelectMany(o => (string[])[o.Option, Fill(o.Value, id)]), "--log-reads", .. _authority.Options];
+        [
+            .. _nodeOptions.SelectMany(o => (string[])[o.Option, Fill(o.Value, id)]),
+            "--log-reads",
+            "--allow-unencrypted",
+            .. _authority.Options,
+        ];
 
     /// <summary><see cref="DiscoveryTests"/> checks their effects.</summary>
     private static string[] AddressOptions(ProcessNode node) =>
