@@ -517,6 +517,7 @@ internal static partial class NodeHost
             provider.GetRequiredService<ClusterNode>(),
             () => provider.GetRequiredService<TlsStore>().Current.Certificate?.NotAfter.ToUniversalTime(),
             provider.GetRequiredService<MetricStore>().Instruments,
+            settings.DescribeCommon(),
             settings.Replication.Runtime.Time
         ));
         services.AddSingleton<StatusBuilder>();

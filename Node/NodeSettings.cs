@@ -65,6 +65,38 @@ internal sealed record NodeSettings
     /// <summary>Whether the node accepts only https, from clients and peers.</summary>
     public bool HasTls => Tls.Certificate is not null;
 
+    /// <summary>
+    /// The settings that must be equal on all nodes, by their options. Those without an effect on this node are left out. Extensions are
+    /// not among them, because nodes with other ones reject each other.
+    /// </summary>
+    public IReadOnlyDictionary<string, string> DescribeCommon()
+    {
+        Dictionary<string, string> common = [];
+        if (Backups is not null || Replication.Log.Archive is not null)
+        {
+            common["--backup-key-file"] = (Backups?.Keys ?? Replication.Log.Archive?.Keys) is { } keys ? $"key {keys.CurrentId}" : "none";
+        }
+
+        if (Backups is { } backups)
+        {
+            // The node with the lowest limit deletes the backups of the others.
+            common[$"--backup-keep for {backups.Target}"] = $"{backups.KeptCount}";
+            common[$"--backup-keep-age for {backups.Target}"] = backups.KeptAge?.ToString("c") ?? "none";
+        }
+
+        if (!IsReadReplica)
+        {
+            // The leader's values apply, so they would change with each election.
+            common["--max-database"] = $"{Database.DatabaseBytesMax}";
+            common["--changes-bytes"] = $"{Replication.Writes.ChangesBytesMax}";
+            common["--history"] = $"{Replication.Writes.HistoryRowsMax}";
+            common["--history-age"] = $"{Replication.Writes.HistoryAgeMax:c}";
+            common["--remove-dead-after"] = $"{Replication.Maintenance.RemoveDeadAfter:c}";
+        }
+
+        return common;
+    }
+
     /// <summary>The settings as lines for the start-up banner. Secrets are not shown, only their source.</summary>
     public IEnumerable<string> Describe()
     {

@@ -22,6 +22,9 @@ internal sealed class BackupKeys
     /// <summary>Whether files without encryption are restored too. Anyone who can write to the store could have made those.</summary>
     public bool AllowsUnencrypted { get; }
 
+    /// <summary>Identifies the key for new files in messages, without revealing it.</summary>
+    public string CurrentId => Convert.ToHexStringLower(IdOf(Current, bytes: 4));
+
     /// <summary>The key for new files.</summary>
     internal byte[] Current => _keys[0];
 

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.Globalization;
 using DistDb.Node.Disk;
 
@@ -130,6 +131,7 @@ internal static class ClusterDiagnosis
                 "No certificate expires within a week.",
                 "Replace the certificate and its key; no restart is required."
             ),
+            Settings(nodes),
             Backups(nodes),
             Archive(nodes),
             Check(
@@ -198,6 +200,28 @@ internal static class ClusterDiagnosis
                 $"The nodes have the versions {string.Join(" and ", versions)}.",
                 "Install the newest on all nodes."
             );
+    }
+
+    private static Diagnosis Settings(NodeStatus[] nodes)
+    {
+        var differences = (
+            from node in nodes
+            from setting in node.Machine?.Settings ?? ImmutableDictionary<string, string>.Empty
+            group (setting.Value, node.Id) by setting.Key into option
+            let values = option.GroupBy(of => of.Value, of => of.Id).Select(Describe).ToList()
+            where values.Count > 1
+            select $"{option.Key} is {string.Join(", and ", values)}."
+        ).ToList();
+        return differences.Count == 0
+            ? new("settings", Ok: true, "The settings that must be equal are equal.", null)
+            : new(
+                "settings",
+                Ok: false,
+                string.Join(' ', differences),
+                "Restart the nodes with the same values. If one had no backup key, its backups and archive files are not encrypted."
+            );
+
+        static string Describe(IGrouping<string, int> ids) => $"{ids.Key} on node{(ids.Count() > 1 ? "s" : "")} {string.Join(", ", ids)}";
     }
 
     private static Diagnosis Clocks(NodeStatus[] nodes)

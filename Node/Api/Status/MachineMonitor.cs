@@ -8,10 +8,12 @@ namespace DistDb.Node.Api.Status;
 /// <param name="node">Has the disk and the databases.</param>
 /// <param name="certificateExpiresAt">Returns when the current certificate expires; null without TLS.</param>
 /// <param name="instruments">The durations of disk syncs.</param>
+/// <param name="settings">See <see cref="MachineStatus.Settings"/>.</param>
 internal sealed class MachineMonitor(
     ClusterNode node,
     Func<DateTimeOffset?> certificateExpiresAt,
     NodeInstruments instruments,
+    IReadOnlyDictionary<string, string> settings,
     TimeProvider time
 )
 {
@@ -58,6 +60,7 @@ internal sealed class MachineMonitor(
             CertificateExpiresAt = certificateExpiresAt(),
             DatabaseBytes = node.DatabaseBytes,
             LargestWalBytes = node.Storage.LargestWalBytes,
+            Settings = settings,
         };
 
     /// <summary>Null if the operating system does not provide the value.</summary>

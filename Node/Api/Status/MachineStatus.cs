@@ -32,4 +32,7 @@ internal sealed record MachineStatus
 
     /// <summary>Total size of the node's databases.</summary>
     public long DatabaseBytes { get; init; }
+
+    /// <summary>The node's values of the options that must be equal on all nodes that report them; null if unknown.</summary>
+    public IReadOnlyDictionary<string, string>? Settings { get; init; }
 }

@@ -48,6 +48,20 @@ public sealed class ClusterDiagnosisTests
         ShouldReport(_good, "data", detail, n => n with { Verification = new(outcome, 1, _now, 1, 2, false, [], [new("shop", [])]) });
 
     [Fact]
+    public void Settings_are_compared_among_the_nodes_that_have_them()
+    {
+        string?[] keys = ["key 1", "none", "key 1", null];
+        var nodes = keys.Select((key, id) => Node(id, _good with { Settings = SettingsOf(key) }));
+
+        var problem = Cluster([.. nodes]).Checks.Should().ContainSingle(c => !c.Ok).Subject;
+
+        (problem.Name, problem.Detail).Should().Be(("settings", "--backup-key-file is key 1 on nodes 0, 2, and none on node 1."));
+
+        static Dictionary<string, string> SettingsOf(string? key) =>
+            key is null ? new() { ["--history"] = "5" } : new() { ["--history"] = "5", ["--backup-key-file"] = key };
+    }
+
+    [Fact]
     public void Free_space_must_hold_a_copy_of_the_databases() =>
         ShouldReport(_good with { DatabaseBytes = 20L << 30 }, "disk space", "Node 0 has only 10240 MiB free. The same applies to node 1.");
 

@@ -50,6 +50,7 @@ const problemTitles: Record<string, string> = {
   'disk speed': 'A disk is slow',
   'open files': 'Too many open files',
   certificates: 'A certificate expires',
+  settings: 'Settings differ',
   backups: 'Backups are failing',
   archive: 'The log archive is behind',
   outbox: 'Offline writes are not committed',

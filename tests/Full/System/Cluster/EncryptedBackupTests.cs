@@ -107,6 +107,21 @@ public sealed class EncryptedBackupTests : IAsyncLifetime
             .And.Contain("Nothing was restored");
     }
 
+    [Fact]
+    public async Task Doctor_reports_a_node_without_the_key()
+    {
+        var key = KeyOption("1");
+        await using var cluster = ProcessCluster.Create(1, id => ["--backup-to", PathOf("backups"), .. id == 0 ? key : []]);
+        cluster.StartAll();
+        await cluster.WaitUntilReadyAsync();
+
+        await Wait.ForAsync(async () =>
+            (await FakeCluster.RunToolAsync(["doctor", "--url", $"{cluster.Master.Address}"]))
+                .Output.Should()
+                .Match("*--backup-key-file is key * on node 0, and none on node 1.*")
+        );
+    }
+
     private string PathOf(string name) => Path.Combine(_place.FullName, name);
 
     /// <summary>Writes a file with one key for each digit.</summary>
