@@ -324,10 +324,7 @@ internal sealed class Cluster
             // A refusal says that nothing was done, which is true only for its own attempt.
             var isRefusal = !failure.MayHaveBeenExecuted && (failure.Status != 0 || failure.Code == "not_master");
             (message, inner) = isRefusal
-                ? (
-                    $"One attempt got no result, and {failure.Server.GetLeftPart(UriPartial.Authority)} answered another with {failure.Code}.",
-                    failure
-                )
+                ? ($"One attempt got no result, and {failure.Server.Authority} answered another with {failure.Code}.", failure)
                 : (message, inner);
             message +=
                 " The outcome of the write is unknown: it was executed completely or not at all, and may still be executed. Check before "

@@ -94,7 +94,7 @@ internal enum FailureCode : byte
     /// <summary>No running statement or open transaction has that id.</summary>
     NoSuchActivity = 29,
 
-    /// <summary>A write from an outbox generated other keys, or returned other values, than its client was told; nothing was changed.</summary>
+    /// <summary>A write from an outbox got other keys or values than its client was told; nothing was changed.</summary>
     UnexpectedKeys = 30,
 
     /// <summary>A node's disk has no room for the write, the query's temporary files or the copy; nothing was changed.</summary>

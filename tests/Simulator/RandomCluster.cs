@@ -90,7 +90,7 @@ internal sealed class RandomCluster : SimulatedCluster
     /// <summary>Counts an occurrence.</summary>
     public void Count(string what) => Counts[what] = Counts.GetValueOrDefault(what) + 1;
 
-    /// <summary>Until when a client may hold a transaction open without using it. Writes to its database may have to wait for that.</summary>
+    /// <summary>Until when a client may hold a transaction open without using it. Writes to its database may wait for that.</summary>
     public TimeSpan HeldUntil { get; set; }
 
     /// <summary>Waits for a random time.</summary>

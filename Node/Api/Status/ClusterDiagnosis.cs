@@ -297,7 +297,7 @@ internal static class ClusterDiagnosis
             { Repair: { } repair } => $"{(repair.CatchingUp ? "has yet to copy" : "cannot use")} {Describe(repair)}".TrimEnd('.', ' '),
             { Verification: { Outcome: "differs" } found } => $"found differences between the replicas{Describe(found)}",
             { Verification: { Outcome: "no_majority" } found } =>
-                $"found a tie between the replicas{Describe(found)}. Look at the rows that distdb verify lists, and choose a node with --keep",
+                $"found a tie between the replicas{Describe(found)}. Check the rows that distdb verify lists, and choose a node with --keep",
             _ => null,
         };
 

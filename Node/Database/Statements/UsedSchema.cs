@@ -167,7 +167,7 @@ internal sealed class UsedSchema
                 + ReadCollation(table, column.Name)
         );
 
-    /// <summary>Empty for a view or a virtual table. To list its columns, the leader would connect it, which the followers do not.</summary>
+    /// <summary>Empty for a view or a virtual table. Listing its columns would connect it, on the leader alone.</summary>
     private List<Column> ReadColumns(string table)
     {
         List<Column> columns = [];
