@@ -37,8 +37,9 @@ public sealed class PowerFailureTests : IDisposable
         RaftStorage.Open(FilePath, new(1), new()).Dispose();
         _synced = File.ReadAllBytes(FilePath);
         var log = Open();
-        for (var step = 0; step < 80; step++)
+        for (var step = 0; step < 80 || !HasRecycledSegments(); step++)
         {
+            step.Should().BeLessThan(400, "the log recycles its segments");
             var before = log.Describe();
             _failsSync = _random.NextDouble() < failedSyncRate;
             if (Record.Exception(() => Change(log)) is { } error)
@@ -69,8 +70,6 @@ public sealed class PowerFailureTests : IDisposable
         }
 
         log.Dispose();
-        var header = ReadHeader();
-        header.End.Should().BeGreaterThan(2 * _synced.Length, "segments were recycled");
     }
 
     private void Change(RaftStorage log)
@@ -110,10 +109,11 @@ public sealed class PowerFailureTests : IDisposable
 
     private RaftStorage Open() => RaftStorage.Open(FilePath, new(1), new() { OpenFile = _ => new RecordingFile(this) });
 
-    private LogHeader ReadHeader()
+    /// <summary>Whether the log has written more than twice the size of its file.</summary>
+    private bool HasRecycledSegments()
     {
-        using var file = new DiskFile(FilePath);
-        return LogHeader.Read(file);
+        using var file = new ImageFile(FilePath, _synced);
+        return LogHeader.Read(file).End > 2 * _synced.Length;
     }
 
     private string Recover(byte[] image)
