@@ -15,15 +15,15 @@ public sealed class ChangesTests(ApiCluster api)
     [Fact]
     public async Task An_entry_gets_its_last_event_even_if_that_has_only_changes_of_other_tables()
     {
-        await DoAsync("main", "CREATE DATABASE pieces");
-        await DoAsync("pieces", "CREATE TABLE orders(n)");
-        await DoAsync("pieces", "CREATE TABLE other AS WITH n(i) AS (SELECT 1 UNION SELECT i + 1 FROM n LIMIT 2500) SELECT i FROM n");
-        var from = await DoAsync("pieces", "CREATE TRIGGER more AFTER INSERT ON orders BEGIN UPDATE other SET i = -i; END");
-        await DoAsync("pieces", "INSERT INTO orders VALUES (1)");
-        await DoAsync("pieces", "UPDATE other SET i = 0");
-        await DoAsync("pieces", "DELETE FROM orders");
+        await DoAsync("main", "CREATE DATABASE endings");
+        await DoAsync("endings", "CREATE TABLE orders(n)");
+        await DoAsync("endings", "CREATE TABLE other AS WITH n(i) AS (SELECT 1 UNION SELECT i + 1 FROM n LIMIT 2500) SELECT i FROM n");
+        var from = await DoAsync("endings", "CREATE TRIGGER more AFTER INSERT ON orders BEGIN UPDATE other SET i = -i; END");
+        await DoAsync("endings", "INSERT INTO orders VALUES (1)");
+        await DoAsync("endings", "UPDATE other SET i = 0");
+        await DoAsync("endings", "DELETE FROM orders");
 
-        using var stream = await OpenAsync(Cluster[1], $"/changes?database=pieces&table=orders&from={from}");
+        using var stream = await OpenAsync(Cluster[1], $"/changes?database=endings&table=orders&from={from}");
         JsonElement[] events = [(await NextAsync(stream)).Data, (await NextAsync(stream)).Data, (await NextAsync(stream)).Data];
 
         events
