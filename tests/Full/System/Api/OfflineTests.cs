@@ -137,6 +137,25 @@ public sealed class OfflineTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_write_whose_table_has_changed_runs_only_when_the_operator_accepts_the_schema()
+    {
+        await StartAsync("CREATE TABLE prices (euros)");
+        _cluster.Master.Kill();
+        await WaitUntilCutOffAsync();
+        await AcceptAsync("INSERT INTO prices VALUES (5)", """{"id":"price"}""");
+        await InterfereAsync("ALTER TABLE prices RENAME euros TO cents");
+
+        (await WaitForOutboxAsync(waiting: 0, conflicts: 1)).ToString().Should().Contain("schema_changed");
+        await ToolAsync("--retry", "price");
+        await WaitForOutboxAsync(waiting: 0, conflicts: 1);
+        (await Till.StrongQueryAsync("SELECT cents FROM prices")).Rows.Should().Be("[]");
+        await ToolAsync("--retry", "price", "--accept-schema");
+
+        await WaitForOutboxAsync(0, 0);
+        (await Till.StrongQueryAsync("SELECT cents FROM prices")).Rows.Should().Be("[[5]]");
+    }
+
+    [Fact]
     public async Task A_read_replica_keeps_its_outbox_through_a_rebuild()
     {
         _cluster = await ProcessCluster.StartAsync(nodeCount: 0);

@@ -104,7 +104,7 @@ public sealed class OptionTests : IDisposable
         await ShouldPrintAsync("activity --csv", "id,database");
         (await RunAsync("activity --cancel r0-0")).Error.Should().Contain("it may have ended");
         await ShouldPrintAsync("outbox --csv --limit 5 --database main", "id,database");
-        (await RunAsync("outbox --retry none --accept-keys")).Error.Should().Contain("committed or discarded");
+        (await RunAsync("outbox --retry none --accept-keys --accept-schema")).Error.Should().Contain("committed or discarded");
         (await RunAsync("outbox --retry-all --take-over")).Error.Should().Contain("committed or discarded");
         (await RunAsync("outbox --discard-all")).Error.Should().Contain("committed or discarded");
         (await RunAsync("outbox --discard none")).Error.Should().Contain("committed or discarded");
