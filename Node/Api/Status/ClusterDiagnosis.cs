@@ -296,8 +296,8 @@ internal static class ClusterDiagnosis
         {
             { Repair: { } repair } => $"{(repair.CatchingUp ? "has yet to copy" : "cannot use")} {Describe(repair)}".TrimEnd('.', ' '),
             { Verification: { Outcome: "differs" } found } => $"found differences between the replicas{Describe(found)}",
-            { Verification: { Outcome: "no_majority" } found } =>
-                $"found a tie between the replicas{Describe(found)}. Check the rows that distdb verify lists, and choose a node with --keep",
+            { Verification: { Outcome: "no_majority" } found } => $"found a tie between the replicas{Describe(found)}. "
+                + "Check the rows that distdb verify lists, and choose a node with --keep",
             _ => null,
         };
 
