@@ -256,7 +256,11 @@ internal sealed class Simulation
         await _nemesis.HealAsync(_cluster.Members);
         await WithoutPauseAsync(WriteAllAsync(_ => true, except: changed), "the unchanged databases are written");
 
-        // Otherwise, the good files are a majority of witnesses, and the cluster must heal by itself.
+        // A voter that has missed the log may copy a changed file, which leads to a tie. That is known only when all have caught up.
+        var applied = _cluster.Running.Max(node => node.AppliedIndex);
+        await _cluster.UntilAsync(() => _cluster.Voters.All(voter => voter.Node?.LastLogIndex >= applied), "all voters have the log");
+
+        // Without that and without faults, the good files are a majority of witnesses, and the cluster must heal by itself.
         var hasLagged = _cluster
             .Network.Sent.Skip(sentCount)
             .Any(letter => letter.Message is SnapshotRequest { Database: DatabaseName.Cluster });

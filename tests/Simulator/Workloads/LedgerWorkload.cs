@@ -1,3 +1,4 @@
+using System.Globalization;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Changes;
 using DistDb.Node.Replication.Reads;
@@ -172,8 +173,18 @@ internal sealed class LedgerWorkload : Workload
         var outbox = (await Cluster.DrawProcessAsync()).Node!.Offline.Outbox;
         foreach (var write in outbox.List(_ => true).SelectMany(queue => queue.Writes).Where(write => write.Conflict is not null))
         {
+            // A write that ran on a file with a second canary has told its client of a row that the cluster does not have.
             var sql = write.Command.Statements[0].Sql;
-            Require(sql.Contains("names", StringComparison.Ordinal), $"The offline write {sql} is a conflict: {write.Conflict}");
+            var sawDamage = write.Command.Statements is [_, { Sql: FileDamage.Touch, ChangedRowsMin: > 1 }];
+            Require(
+                sawDamage || sql.Contains("names", StringComparison.Ordinal),
+                $"The offline write {sql} is a conflict: {write.Conflict}"
+            );
+            if (sawDamage)
+            {
+                _outcomes[long.Parse(sql.Split('(', ')')[1], CultureInfo.InvariantCulture)] = Outcome.Unknown;
+            }
+
             Cluster.Count("offline conflict");
             _ = Random.Next(3) == 0 ? outbox.Retry(_database, write.Id, retried => retried) : outbox.Discard(_database, write.Id);
         }
