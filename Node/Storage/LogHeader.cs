@@ -15,8 +15,14 @@ namespace DistDb.Node.Storage;
 /// <param name="End">All records before this position were synced. More may follow.</param>
 internal readonly record struct LogHeader(long Generation, long Salt, long Start, long End)
 {
-    /// <summary>The version of the file format, and of the commands in it.</summary>
-    public const long Format = 6;
+    /// <summary>
+    /// The version of the file format, and of the commands in it. Opening a log raises it to this version before any record is added, so
+    /// that an older build refuses the log instead of misreading the new records.
+    /// </summary>
+    public const long Format = 7;
+
+    /// <summary>The oldest version that can be read: that of DistDb 0.3.</summary>
+    public const long OldestFormat = 6;
 
     /// <summary>The space for both copies.</summary>
     public const int ReservedBytes = 2 * PageBytes;
@@ -66,8 +72,8 @@ internal readonly record struct LogHeader(long Generation, long Salt, long Start
             return null;
         }
 
-        return ReadInt64LittleEndian(bytes[16..]) is not Format and var format
-            ? throw new NotSupportedException($"has format {format}, but this version of DistDb reads format {Format}")
+        return ReadInt64LittleEndian(bytes[16..]) is (< OldestFormat or > Format) and var format
+            ? throw new NotSupportedException($"has format {format}, but this version of DistDb reads formats {OldestFormat} to {Format}")
             : new(
                 ReadInt64LittleEndian(bytes[24..]),
                 ReadInt64LittleEndian(bytes[32..]),

@@ -5,9 +5,6 @@ namespace DistDb.Node.Storage;
 /// <summary>Recognizes the folders of builds before 0.3. Their logs cannot be read, but their databases can be imported.</summary>
 internal static class OldDataFolder
 {
-    /// <summary>The first format of the log that was released.</summary>
-    private const long FirstReleasedFormat = 6;
-
     /// <summary>Reads the log's header, and changes nothing.</summary>
     /// <exception cref="RaftStorageException">The folder is that old.</exception>
     public static void Refuse(NodeFolder folder)
@@ -28,5 +25,5 @@ internal static class OldDataFolder
     }
 
     /// <summary>The first two formats were SQLite databases.</summary>
-    private static bool IsOld(string log) => DatabaseFile.HasSignature(log) || LogHeader.FindFormat(log) < FirstReleasedFormat;
+    private static bool IsOld(string log) => DatabaseFile.HasSignature(log) || LogHeader.FindFormat(log) < LogHeader.OldestFormat;
 }

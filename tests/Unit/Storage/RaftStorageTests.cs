@@ -315,22 +315,25 @@ public sealed class RaftStorageTests : IDisposable
     [Fact]
     public void Newer_formats_are_rejected()
     {
-        _storage.Dispose();
-        var bytes = File.ReadAllBytes(FilePath);
-        bytes[16] = 7;
-        BitConverter.GetBytes(XxHash3.HashToUInt64(bytes.AsSpan(0, 56))).CopyTo(bytes, 56);
-        File.WriteAllBytes(FilePath, bytes);
+        File.WriteAllBytes(FilePath, CloseWithFormat(8));
 
-        this.Invoking(_ => Open()).Should().Throw<RaftStorageException>().WithMessage("*has format 7*reads format 6*");
+        this.Invoking(_ => Open()).Should().Throw<RaftStorageException>().WithMessage("*has format 8*reads formats 6 to 7*");
+    }
+
+    [Fact]
+    public void Log_of_the_previous_format_is_read_and_then_has_the_new_format()
+    {
+        File.WriteAllBytes(FilePath, CloseWithFormat(6));
+
+        Open().Dispose();
+
+        LogHeader.FindFormat(FilePath).Should().Be(7, "the previous version must refuse the records that this one adds");
     }
 
     [Fact]
     public void Folder_with_an_unreleased_format_is_refused()
     {
-        _storage.Dispose();
-        var bytes = File.ReadAllBytes(FilePath);
-        bytes[16] = 3;
-        BitConverter.GetBytes(XxHash3.HashToUInt64(bytes.AsSpan(0, 56))).CopyTo(bytes, 56);
+        var bytes = CloseWithFormat(3);
         var data = Path.GetDirectoryName(FilePath)!;
         var folder = new NodeFolder(data, new(1));
         File.WriteAllBytes(folder.RaftLogPath, bytes);
@@ -539,4 +542,14 @@ public sealed class RaftStorageTests : IDisposable
     }
 
     private IEnumerable<string> Read(long from, long to) => _storage.Read(new(from), new(to), int.MaxValue).Select(Text);
+
+    /// <summary>Closes the log, and returns its file with another format in the first header.</summary>
+    private byte[] CloseWithFormat(byte format)
+    {
+        _storage.Dispose();
+        var bytes = File.ReadAllBytes(FilePath);
+        bytes[16] = format;
+        BitConverter.GetBytes(XxHash3.HashToUInt64(bytes.AsSpan(0, 56))).CopyTo(bytes, 56);
+        return bytes;
+    }
 }
