@@ -27,7 +27,7 @@ internal sealed record GeneratedKeys(long? Rowid, IReadOnlyList<SqlValue> Return
     /// <summary>The values of a result's rows.</summary>
     public static SqlValue[] ValuesOf(StatementResult result) => [.. (result.Rows?.Rows ?? []).SelectMany(row => row)];
 
-    /// <summary>Returns a statement that requires what its client is told by a tentative execution.</summary>
+    /// <summary>Adds the results of a tentative execution to a statement as expected values.</summary>
     public static Statement Expect(Statement statement, StatementResult told) =>
         statement with
         {
