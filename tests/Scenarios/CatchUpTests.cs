@@ -93,11 +93,7 @@ public sealed class CatchUpTests
     public async Task A_follower_does_not_wait_for_a_sender_that_has_died()
     {
         await using var cluster = await StartAsync();
-        await cluster.StopAsync(2);
-        await OutrunAsync(cluster);
-        var chunks = cluster.Network.Drop(letter => letter is { From: 0, Message: SnapshotChunk });
-        await cluster.StartAsync(2);
-        await cluster.UntilAsync(() => chunks.Count > 0, "the transfer has begun");
+        await StallTransferAsync(cluster);
 
         await cluster.CrashAsync(0);
         await cluster.ElectAsync(1);
@@ -111,11 +107,7 @@ public sealed class CatchUpTests
     public async Task A_follower_waits_only_a_second_for_a_sender_that_is_silent_but_looks_connected()
     {
         await using var cluster = await StartAsync();
-        await cluster.StopAsync(2);
-        await OutrunAsync(cluster);
-        var chunks = cluster.Network.Drop(letter => letter is { From: 0, Message: SnapshotChunk });
-        await cluster.StartAsync(2);
-        await cluster.UntilAsync(() => chunks.Count > 0, "the transfer has begun");
+        await StallTransferAsync(cluster);
         var begun = cluster.Loop.Now;
 
         await cluster.ElectAsync(1);
@@ -512,5 +504,15 @@ public sealed class CatchUpTests
         var messages = cluster.Network.Sent.Select(letter => letter.Message).ToList();
         var begun = messages.OfType<SnapshotChunk>().Select(chunk => chunk.Id).ToHashSet();
         return messages.OfType<SnapshotOffer>().Where(offer => begun.Remove(offer.Id)).Select(offer => offer.Database).ToList();
+    }
+
+    /// <summary>Lets node 2 miss the log, and begin a transfer from node 0 whose chunks never arrive.</summary>
+    private static async Task StallTransferAsync(ScenarioCluster cluster)
+    {
+        await cluster.StopAsync(2);
+        await OutrunAsync(cluster);
+        var chunks = cluster.Network.Drop(letter => letter is { From: 0, Message: SnapshotChunk });
+        await cluster.StartAsync(2);
+        await cluster.UntilAsync(() => chunks.Count > 0, "the transfer has begun");
     }
 }

@@ -291,14 +291,7 @@ public sealed class PointInTimeTests : IDisposable
     [Fact]
     public void Archives_can_complement_each_other()
     {
-        Sql("main", "CREATE TABLE t(a)");
-        var backup = BackUp("main");
-        for (var i = 0; i < 10; i++)
-        {
-            Sql("main", $"INSERT INTO t VALUES ({i})");
-            _archiver.Sweep(isLast: true);
-        }
-
+        var backup = BackUpAndInsertTen(closesEachSegment: true);
         using var other = OpenArchive("other", 5, node: 3);
         other.Sweep();
         other.Sweep(isLast: true);
@@ -319,14 +312,7 @@ public sealed class PointInTimeTests : IDisposable
     [Fact]
     public void Damaged_archive_files_are_replaced_by_their_copies()
     {
-        Sql("main", "CREATE TABLE t(a)");
-        var backup = BackUp("main");
-        for (var i = 0; i < 10; i++)
-        {
-            Sql("main", $"INSERT INTO t VALUES ({i})");
-        }
-
-        _archiver.Sweep(isLast: true);
+        var backup = BackUpAndInsertTen(closesEachSegment: false);
         foreach (var node in (int[])[1, 2])
         {
             using var other = OpenArchive("archive", node: node);
@@ -632,5 +618,22 @@ public sealed class PointInTimeTests : IDisposable
         using var command = connection.CreateCommand();
         command.CommandText = sql;
         return command.ExecuteScalar() ?? "";
+    }
+
+    /// <summary>Backs up an empty table, and archives ten inserts into it. Returns the backup.</summary>
+    private string BackUpAndInsertTen(bool closesEachSegment)
+    {
+        Sql("main", "CREATE TABLE t(a)");
+        var backup = BackUp("main");
+        for (var i = 0; i < 10; i++)
+        {
+            Sql("main", $"INSERT INTO t VALUES ({i})");
+            if (closesEachSegment || i == 9)
+            {
+                _archiver.Sweep(isLast: true);
+            }
+        }
+
+        return backup;
     }
 }
