@@ -116,14 +116,17 @@ internal sealed class RandomCluster : SimulatedCluster
     /// <summary>Raises <see cref="OutboxLost"/>.</summary>
     public void LoseOutbox(SimulatedMachine machine) => OutboxLost?.Invoke(machine.Id);
 
+    /// <summary>The folder of a node's log archive, which is not on its disk.</summary>
+    public string ArchiveOf(SimulatedMachine machine) => Path.Combine(Folder, $"archive-{machine.Id}");
+
     /// <summary>Starts a member's process, unless it runs.</summary>
     public async Task StartAsync(SimulatedMachine machine)
     {
         await machine.Ended;
         var options = Settings.Replication;
-        if (Settings.Archives && machine.Id == 0)
+        if (Settings.Archives)
         {
-            options = options with { Log = options.Log with { Archive = new(Path.Combine(Folder, "archive"), TimeSpan.FromSeconds(3)) } };
+            options = options with { Log = options.Log with { Archive = new(ArchiveOf(machine), TimeSpan.FromSeconds(3)) } };
         }
 
         if (_members.TryGetValue(machine.Id, out var settings))

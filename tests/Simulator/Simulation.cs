@@ -36,6 +36,7 @@ internal sealed class Simulation
             new LedgerWorkload(cluster),
             new BulkWorkload(cluster),
             new DatabaseWorkload(cluster),
+            new ShopWorkload(cluster),
             new TokenWorkload(cluster),
             new OperatorWorkload(cluster),
         ];

@@ -12,7 +12,7 @@ internal sealed record SimulationSettings
     /// <summary>The size of each disk; null for one that is never full.</summary>
     public required long? DiskBytes { get; init; }
 
-    /// <summary>Whether node 0 archives its log.</summary>
+    /// <summary>Whether the nodes archive their logs.</summary>
     public required bool Archives { get; init; }
 
     /// <summary>Multiplies the pauses of the clients. A quiet cluster has other rare cases than a busy one, and is cheaper.</summary>
@@ -29,7 +29,7 @@ internal sealed record SimulationSettings
         {
             VoterCount = random.Pick(2, 3, 3, 3, 3, 5),
             DiskBytes = random.Pick<long?>(null, null, 128 << 20),
-            Archives = random.Next(5) == 0,
+            Archives = random.Next(4) == 0,
             PauseFactor = random.Pick(1, 3, 3, 10),
             ReaderCount = random.Pick(1, 4),
             OpenDatabasesMax = random.Pick(2, 1000, 1000),

@@ -9,23 +9,23 @@ public sealed class SimulationTests
     public async Task Random_seeds_pass()
     {
         HashSet<string> seen = [];
-        foreach (var seed in Enumerable.Range(TestSize.Seed, TestSize.Of(small: 8, large: 100)))
+        foreach (var seed in Enumerable.Range(TestSize.Seed, TestSize.Of(small: 12, large: 100)))
         {
             seen.UnionWith((await RunAsync(new(seed))).Counts.Keys);
         }
 
-        string[] successes = ["progress with a bare majority", "restore: Done", "revocation", "offline write", "changes followed"];
+        string[] successes =
+        [
+            "progress with a bare majority",
+            "restore: Done",
+            "revocation",
+            "offline write",
+            "changes followed",
+            "shop: feed compared",
+        ];
         seen.Should().Contain(successes, "the checks would also pass if all requests failed");
         seen.Should().ContainMatch("transaction: *, Done");
     }
-
-    /// <summary>A change of the node can make them do something else. The bugs that they have found also have tests of their own.</summary>
-    [Theory]
-    [InlineData(380)] // a power failure during a snapshot
-    [InlineData(1416)] // copies of a damaged file made their receiver give up
-    [InlineData(1597)] // the leader wrote once more after an operator had chosen another node
-    [InlineData(20566)] // an orderly stop on a full disk closed a database with an open entry
-    public async Task Seeds_that_have_failed_pass(int seed) => await RunAsync(new(seed));
 
     [Fact]
     public async Task A_seed_repeats_its_run_exactly()

@@ -45,6 +45,11 @@ mutate outdated-file-kept Database/DatabaseSet.cs 'else if (PositionOf(name) == 
 mutate log-not-kept Replication/LogRetention.cs 'members && members.IsVoter(self)' 'members && false'
 mutate skipped-entries-forgotten Replication/Writes/DatabaseReplacer.cs 'entries.TryCatchUp(worker, snapshot.Index)' 'true'
 
+# Broken rules where two features meet.
+mutate offline-ignores-schema Database/Statements/UsedSchema.cs 'current.Hash != table.Hash' 'false'
+mutate offline-ignores-results Commands/GeneratedKeys.cs 'FindDifference(results[i]) is { } difference' \
+  'FindDifference(results[i]) is { Length: 0 } difference'
+
 # Broken rules in the code around the Raft core. For those of votes, conflicts and membership, see its own SabotageTests.
 loop=Replication/Consensus/RaftLoop.cs
 mutate messages-before-write $loop 'in ready.MessagesBeforeSync)' 'in ready.MessagesBeforeSync.Concat(ready.Messages))'

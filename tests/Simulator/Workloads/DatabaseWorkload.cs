@@ -1,9 +1,4 @@
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
-using DistDb.Node.Database.Files;
-using DistDb.Node.Database.Statements;
-using DistDb.Node.Disk;
-using DistDb.Node.Replication;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
 using DistDb.Tests.Checkers.Linearizability;
@@ -22,8 +17,6 @@ internal sealed class DatabaseWorkload(RandomCluster cluster) : Workload(cluster
 
     private string Name => $"tenant{_nameNumber}";
 
-    private string BackupFolder => Path.Combine(Cluster.Folder, "backups");
-
     public override IEnumerable<Task> Start(CancellationToken stop) => [RepeatAsync(LiveAsync, 1, stop)];
 
     /// <summary>
@@ -35,11 +28,11 @@ internal sealed class DatabaseWorkload(RandomCluster cluster) : Workload(cluster
         var hasSucceeded =
             await TryAsync(RandomCluster.Write(new CreateDatabaseOperation(Name, IfNotExists: false)))
             && await TryAsync(RandomCluster.Write(Name, "CREATE TABLE content(number)", $"INSERT INTO content VALUES ({first})"))
-            && await TryBackUpAsync()
+            && await Backup.TryTakeAsync(Cluster, Name) is { } backup
             && await TryAsync(RandomCluster.Write(Name, $"UPDATE content SET number = {second}"))
             && await ShowsAsync(second)
             && (Random.Next(2) == 0 || await TryDropAsync())
-            && await TryRestoreAsync()
+            && await TryRestoreAsync(backup)
             && await ShowsAsync(first)
             && await TryDropAsync();
         if (!hasSucceeded)
@@ -80,66 +73,10 @@ internal sealed class DatabaseWorkload(RandomCluster cluster) : Workload(cluster
         return true;
     }
 
-    private async Task<bool> TryBackUpAsync()
+    private async Task<bool> TryRestoreAsync(Backup backup)
     {
-        var process = await Cluster.DrawProcessAsync();
-        var result = await TransferAsync(process, async (node, folder) =>
-        {
-            var (made, failure) = await node.Transfers.BackUpAsync(Random.Pick(Name, null), isStrong: true, folder, default);
-            if (failure is not null)
-            {
-                return new WriteResult.NotDone(failure);
-            }
-
-            Require(made.Any(backup => backup.Database == Name), $"A backup of node {node.Id} lacks {Name}.");
-            Directory.CreateDirectory(BackupFolder);
-            File.Copy(DatabaseFile.PathIn(folder, Name), DatabaseFile.PathIn(BackupFolder, Name), overwrite: true);
-            return new WriteResult.Done(default, []);
-        });
-        Cluster.Judge(process, $"back up {Name}", (result as WriteResult.NotDone)?.Failure);
-        return result is WriteResult.Done;
+        var outcome = OutcomeOf(await backup.RestoreAsync(Cluster));
+        Cluster.Count($"restore: {outcome}");
+        return outcome == Outcome.Done;
     }
-
-    private async Task<bool> TryRestoreAsync()
-    {
-        var process = await Cluster.DrawProcessAsync(machine => machine.Node!.Master == machine.Node.Id);
-        var result = await TransferAsync(process, async (node, folder) =>
-        {
-            var path = DatabaseFile.PathIn(folder, Name);
-            File.Copy(DatabaseFile.PathIn(BackupFolder, Name), path);
-            return ImportedFile.Prepare(path, foreignKeys: true, node.Extensions, [], default) is { } refusal
-                ? new WriteResult.NotDone(refusal)
-                : await node.Transfers.LoadAsync(path, Name, replaces: true, foreignKeys: true, RandomCluster.Client, asOf: null, default);
-        });
-
-        // Another node may have become the master.
-        Cluster.Judge(process, $"restore {Name}", (result as WriteResult.NotDone)?.Failure, FailureCode.Conflict, FailureCode.NotMaster);
-        Cluster.Count($"restore: {OutcomeOf(result)}");
-        return OutcomeOf(result) == Outcome.Done;
-    }
-
-    /// <summary>Runs a request with a folder on the node's disk, and answers the errors of that disk as the node's API does.</summary>
-    private Task<WriteResult?> TransferAsync(SimulatedProcess process, Func<ClusterNode, string, Task<WriteResult>> transfer) =>
-        process.RequestAsync(async node =>
-        {
-            var folder = Directory.CreateDirectory(Path.Combine(node.Transfers.Folder, $"{Cluster.NextNumber()}"));
-            try
-            {
-                return await transfer(node, folder.FullName);
-            }
-            catch (Exception e)
-                when (e
-                        is StorageFailedException { SqliteCode: SqliteErrors.Interrupt or SqliteErrors.Busy }
-                            or StorageFailedException { IsDamage: true }
-                    || DiskFullException.Find(e) is not null
-                )
-            {
-                // The files are being replaced or were damaged, or the disk is full.
-                return new WriteResult.NotDone(new(FailureCode.Overloaded, e.Message));
-            }
-            finally
-            {
-                folder.Delete(recursive: true);
-            }
-        });
 }

@@ -1,6 +1,7 @@
 using System.Globalization;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Changes;
+using DistDb.Node.Replication.Offline;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
 using DistDb.Tests.Checkers.Linearizability;
@@ -48,18 +49,13 @@ internal sealed class LedgerWorkload : Workload
             RepeatAsync(WriteAsync, 0.2, stop),
             RepeatAsync(QueueAsync, 1, stop),
             RepeatAsync(WriteOfflineAsync, 0.3, stop),
-            RepeatAsync(ResolveConflictsAsync, 2, stop),
+            RepeatAsync(() => ResolveConflictsAsync(_database, Retries), 2, stop),
             RepeatAsync(FollowAsync, 0.5, stop),
         ];
 
     public override async Task CheckAsync()
     {
-        while (Cluster.Running.Any(node => node.Offline.Outbox.Totals is not { WaitingCount: 0, ConflictCount: 0 }))
-        {
-            await ResolveConflictsAsync();
-            await Cluster.PauseAsync(0.5);
-        }
-
+        await EmptyOutboxesAsync(_database, Retries);
         var found = await Cluster.QueryUntilDoneAsync(_database, "SELECT number FROM ledger ORDER BY rowid");
         List<long> rows = [.. found.Rows.Rows.Select(row => row[0].Integer)];
         var counts = rows.CountBy(number => number).ToDictionary();
@@ -167,27 +163,26 @@ internal sealed class LedgerWorkload : Workload
         }
     }
 
-    /// <summary>The operator retries or discards the conflicts of a node.</summary>
-    private async Task ResolveConflictsAsync()
+    /// <summary>Checks that an offline write has a reason to be a conflict, and decides whether the operator retries it.</summary>
+    private bool Retries(OfflineWrite write)
     {
-        var outbox = (await Cluster.DrawProcessAsync()).Node!.Offline.Outbox;
-        foreach (var write in outbox.List(_ => true).SelectMany(queue => queue.Writes).Where(write => write.Conflict is not null))
+        if (write.Conflict!.Failure.Code == FailureCode.Cancelled)
         {
-            // A write that ran on a file with a second canary has told its client of a row that the cluster does not have.
-            var sql = write.Command.Statements[0].Sql;
-            var sawDamage = write.Command.Statements is [_, { Sql: FileDamage.Touch, ChangedRowsMin: > 1 }];
-            Require(
-                sawDamage || sql.Contains("names", StringComparison.Ordinal),
-                $"The offline write {sql} is a conflict: {write.Conflict}"
-            );
-            if (sawDamage)
-            {
-                _outcomes[long.Parse(sql.Split('(', ')')[1], CultureInfo.InvariantCulture)] = Outcome.Unknown;
-            }
-
-            Cluster.Count("offline conflict");
-            _ = Random.Next(3) == 0 ? outbox.Retry(_database, write.Id, retried => retried) : outbox.Discard(_database, write.Id);
+            // An operator has cancelled its submission.
+            return true;
         }
+
+        // A write that ran on a file with a second canary has told its client of a row that the cluster does not have.
+        var sql = write.Command.Statements[0].Sql;
+        var sawDamage = write.Command.Statements is [_, { Sql: FileDamage.Touch, ChangedRowsMin: > 1 }];
+        Require(sawDamage || sql.Contains("names", StringComparison.Ordinal), $"The offline write {sql} is a conflict: {write.Conflict}");
+        if (sawDamage)
+        {
+            _outcomes[long.Parse(sql.Split('(', ')')[1], CultureInfo.InvariantCulture)] = Outcome.Unknown;
+        }
+
+        Cluster.Count("offline conflict");
+        return Random.Next(3) == 0;
     }
 
     private Task FollowAsync() => FollowAsync(until: 0);

@@ -1,4 +1,5 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Replication.Offline;
 using DistDb.Node.Replication.Writes;
 using DistDb.Tests.Checkers.Linearizability;
 
@@ -52,6 +53,31 @@ internal abstract class Workload(RandomCluster cluster)
         }
     }
 
+    /// <summary>The operator retries or discards the conflicts of a database on a random node.</summary>
+    /// <param name="database">The database.</param>
+    /// <param name="retries">Checks a conflict, and returns whether to retry it.</param>
+    protected async Task ResolveConflictsAsync(string database, Func<OfflineWrite, bool> retries)
+    {
+        var outbox = (await cluster.DrawProcessAsync()).Node!.Offline.Outbox;
+        foreach (var write in OfflineWritesOf(outbox, database).Where(write => write.Conflict is not null))
+        {
+            _ = retries(write)
+                ? outbox.Retry(database, write.Id, retried => retried)
+                : outbox.Discard(database, write.Id, withOrphans: true);
+        }
+    }
+
+    /// <summary>Resolves conflicts until no node has an offline write of a database.</summary>
+    /// <inheritdoc cref="ResolveConflictsAsync" path="/param"/>
+    protected async Task EmptyOutboxesAsync(string database, Func<OfflineWrite, bool> retries)
+    {
+        while (cluster.Running.Any(node => OfflineWritesOf(node.Offline.Outbox, database).Any()))
+        {
+            await ResolveConflictsAsync(database, retries);
+            await cluster.PauseAsync(0.5);
+        }
+    }
+
     /// <summary>Sends a write to a random node. With an idempotency key, it is repeated a few times while its outcome is unknown.</summary>
     /// <param name="write">The write.</param>
     /// <param name="expected">The errors that it may get besides the usual ones.</param>
@@ -77,4 +103,7 @@ internal abstract class Workload(RandomCluster cluster)
 
         return null;
     }
+
+    private static IEnumerable<OfflineWrite> OfflineWritesOf(Outbox outbox, string database) =>
+        outbox.List(name => name == database, withOrphans: true).SelectMany(queue => queue.Writes);
 }
