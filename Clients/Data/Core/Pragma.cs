@@ -9,12 +9,13 @@ internal sealed record Pragma(string? Schema, string Name, string? Argument)
     public const string ForeignKeys = "foreign_keys";
     public const string DeferForeignKeys = "defer_foreign_keys";
     public const string LegacyAlterTable = "legacy_alter_table";
+    public const string QueryOnly = "query_only";
 
     /// <summary>DistDb's own: describes the result columns of the statement in its argument.</summary>
     public const string ResultInfo = "result_info";
 
     /// <summary>Whether it reads or changes a setting of the client's connection.</summary>
-    public bool IsOfSession => Name is ForeignKeys or DeferForeignKeys or LegacyAlterTable;
+    public bool IsOfSession => Name is ForeignKeys or DeferForeignKeys or LegacyAlterTable or QueryOnly;
 
     /// <summary>Whether it reads or changes a value that is stored in the database and replicated.</summary>
     public bool IsStored => Name is "application_id" or "user_version";

@@ -158,6 +158,8 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
                 return IsInternal(first) ? RefuseInternal()
                     : Is(schema, "temp"u8) && IsSchemaTable(first) && Is(second, "rootpage"u8) ? Ignore
                     : IsInWrite && StartsWith(first, "pragma_"u8) && !IsAlterTableCheck(first) ? RefuseOwnState(first)
+                    // It would return the counter of whichever connection executes it.
+                    : Is(first, "pragma_data_version"u8) ? Refuse("pragma_data_version is not available; use PRAGMA data_version.")
                     : Allow;
 
             case AuthorizerAction.Insert:

@@ -39,6 +39,7 @@ internal enum PragmaUse
 internal static class PragmaRules
 {
     public const string DatabaseList = "database_list";
+    public const string DataVersion = "data_version";
 
     private const string TableList = "table_list";
     private const string Encoding = "encoding";
@@ -68,7 +69,7 @@ internal static class PragmaRules
     [
         "collation_list",
         "compile_options",
-        "data_version",
+        DataVersion,
         DatabaseList,
         "freelist_count",
         "function_list",
@@ -163,6 +164,13 @@ internal static class PragmaRules
                 + "new database."
         );
 
+    private static Failure QueryOnlyWithoutSession { get; } =
+        new(
+            FailureCode.Forbidden,
+            "PRAGMA query_only applies to a connection, and these requests have none. Nothing was changed. Send statements with the "
+                + "command \"query\", or use a token with the role read."
+        );
+
     /// <summary>Decides what SQLite executes for a client's PRAGMA, except for settings of a transaction.</summary>
     /// <param name="connection">The connection that will compile it.</param>
     /// <param name="sql">Its text; replaced if SQLite must execute another statement.</param>
@@ -174,6 +182,15 @@ internal static class PragmaRules
         setsSameValue = false;
         switch (UseOf(pragma.Name))
         {
+            case PragmaUse.None when pragma.Name == Pragma.QueryOnly && !connection.Authorizer.IsInWrite:
+                // A session keeps this setting, so here it is off. SQLite would report that of the node's connection.
+                sql = pragma.Argument is null ? $"SELECT 0 AS {pragma.Name}" : NoEffect;
+                setsSameValue = true;
+                return pragma.IsOn ? QueryOnlyWithoutSession : null;
+            case PragmaUse.Read when pragma is { Name: DataVersion, Argument: null } && !connection.Authorizer.IsInWrite:
+                // SQLite counts for each connection, and a client gets another one for each statement. The last entry is the same on all.
+                sql = $"SELECT {ReadValue(connection, "SELECT applied_index FROM _distdb_state")} AS {DataVersion}";
+                return null;
             case PragmaUse.Read when pragma.Name == DatabaseList:
                 sql = SchemaListing.Databases;
                 return null;
@@ -220,9 +237,11 @@ internal static class PragmaRules
         }
     }
 
-    private static string Read(Connection connection, string name)
+    private static string Read(Connection connection, string name) => ReadValue(connection, $"PRAGMA {name}");
+
+    private static string ReadValue(Connection connection, string sql)
     {
-        using var read = connection.CreateInternal($"PRAGMA {name}");
+        using var read = connection.CreateInternal(sql);
         return read.Step() ? read.Text(0) : "";
     }
 

@@ -135,7 +135,7 @@ public sealed class ClassificationTests : IDisposable
     [InlineData("ATTACH ':memory:' AS x", "database")]
     [InlineData("DETACH main", "database")]
     [InlineData("CREATE TEMP TRIGGER x AFTER INSERT ON t BEGIN SELECT 1; END", "Temporary")]
-    [InlineData("PRAGMA query_only = OFF", "PRAGMA")]
+    [InlineData("PRAGMA query_only = ON", "PRAGMA")]
     [InlineData("PRAGMA max_page_count = 100", "max_page_count cannot be set to 100")]
     [InlineData("PRAGMA recursive_triggers = ON", "recursive_triggers cannot be set to ON")]
     [InlineData("PRAGMA temp.user_version = 3", "Temporary")]

@@ -44,6 +44,7 @@ public sealed class PragmaTests : IDisposable
     [InlineData("PRAGMA synchronous", "2")]
     [InlineData("PRAGMA recursive_triggers", "0")]
     [InlineData("PRAGMA legacy_alter_table", "0")]
+    [InlineData("PRAGMA query_only", "0")]
     [InlineData("PRAGMA encoding", "UTF-8")]
     [InlineData("PRAGMA user_version", "0")]
     [InlineData("PRAGMA analysis_limit = 400", "0")]
