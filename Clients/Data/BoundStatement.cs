@@ -5,7 +5,7 @@ namespace DistDb.Data;
 /// <summary>A statement with its parameter values.</summary>
 /// <param name="Sql">The SQL without a semicolon.</param>
 /// <param name="Values">Values in the order of SQLite's parameter numbers.</param>
-internal sealed record BoundStatement(string Sql, IReadOnlyList<SqlValue> Values)
+internal sealed record BoundStatement(string Sql, IReadOnlyList<SqlValue> Values) : StatementShape(Sql)
 {
     /// <summary>
     /// With more parameters, their names are not sent, because they would cost the node more than a few milliseconds. Smaller statements
@@ -25,46 +25,6 @@ internal sealed record BoundStatement(string Sql, IReadOnlyList<SqlValue> Values
     /// <summary>The query whose columns it returns without rows; null for other statements.</summary>
     public string? Described { get; private init; }
 
-    /// <summary>Whether the first keyword guarantees that the statement is read-only. Other statements may be read-only, too.</summary>
-    public bool IsKnownRead { get; } = FirstWord(Sql) is "SELECT" or "VALUES" or "EXPLAIN";
-
-    /// <summary>The parsed statement if it is a <c>PRAGMA</c>; otherwise null.</summary>
-    public Pragma? Pragma { get; } = Pragma.Parse(Sql);
-
-    /// <summary>The parsed statement if it begins or ends a transaction or savepoint; otherwise null.</summary>
-    public TransactionControl? Control { get; } =
-        FirstWord(Sql) is "BEGIN" or "COMMIT" or "END" or "ROLLBACK" or "SAVEPOINT" or "RELEASE" ? TransactionControl.Parse(Sql) : null;
-
-    /// <summary>Whether the statement may be read-only. All others write or are invalid.</summary>
-    public bool MayRead => IsKnownRead || FirstWord(Sql) is "WITH" or "PRAGMA";
-
-    /// <summary>Whether the statement is read-only if it is valid. Slower than <see cref="IsKnownRead"/>, and complete.</summary>
-    public bool IsRead =>
-        IsKnownRead
-        || Pragma is { IsStored: false } or { Argument: null }
-        || (MayRead && new ScriptStatement(Sql, 1).Verb is "SELECT" or "VALUES");
-
-    /// <summary>Whether the <see cref="Session"/> executes it, not a node.</summary>
-    public bool IsOfSession => Control is not null || Pragma is { IsOfSession: true };
-
-    /// <summary>Whether only the master may accept it.</summary>
-    public bool MayChangeSchema =>
-        FirstWord(Sql) is "CREATE" or "ALTER" or "DROP" or "ANALYZE" or "REINDEX" || Pragma is { IsStored: true, Argument: not null };
-
-    /// <summary>Whether it cannot share a write with other statements: its result depends on the node, or it is about a database.</summary>
-    public bool StandsAlone =>
-        Pragma is { IsStored: false }
-        || (IsRead && ReadsStateOfNode(Sql))
-        || (MayChangeSchema && new ScriptStatement(Sql, 1).FirstWords(2) is ["CREATE" or "DROP", "DATABASE"]);
-
-    /// <summary>Whether it creates a temporary table or view.</summary>
-    public bool CreatesTemporary =>
-        FirstWord(Sql) is "CREATE"
-        && new ScriptStatement(Sql, 1).FirstWords(7)
-            is [_, "TEMP" or "TEMPORARY", ..]
-                or [_, _, "TEMP" or "temp", ".", ..]
-                or [_, _, "IF", _, _, "TEMP" or "temp", "."];
-
     /// <summary>Splits a command text into statements and binds their parameters.</summary>
     /// <exception cref="InvalidOperationException">A value is missing or has a type that SQLite cannot store; nothing was sent.</exception>
     public static IReadOnlyList<BoundStatement> Of(string text, IReadOnlyList<DistDbParameter> parameters)
@@ -83,7 +43,7 @@ internal sealed record BoundStatement(string Sql, IReadOnlyList<SqlValue> Values
     /// Returns a statement with the same columns but no rows; null if this is impossible without executing the statement.
     /// </summary>
     public BoundStatement? WithoutRows() =>
-        FirstWord(Sql) switch
+        FirstWord switch
         {
             "SELECT" or "VALUES" or "WITH" => new($"SELECT * FROM ({StatementSplitter.CloseComment(Sql)}) LIMIT 0", Values)
             {
@@ -96,9 +56,7 @@ internal sealed record BoundStatement(string Sql, IReadOnlyList<SqlValue> Values
 
     /// <summary>Returns a query for the origin of this statement's columns; null for a statement whose columns have none.</summary>
     public BoundStatement? DescribeColumns() =>
-        Pragma is null && FirstWord(Sql) != "EXPLAIN"
-            ? new($"PRAGMA {Pragma.ResultInfo}('{(Described ?? Sql).Replace("'", "''")}')", [])
-            : null;
+        Pragma is null && FirstWord != "EXPLAIN" ? new($"PRAGMA {Pragma.ResultInfo}('{(Described ?? Sql).Replace("'", "''")}')", []) : null;
 
     private static BoundStatement Bind(string sql, ParameterLookup parameters)
     {
@@ -127,30 +85,5 @@ internal sealed record BoundStatement(string Sql, IReadOnlyList<SqlValue> Values
             : throw new InvalidOperationException(
                 $"Values are missing for these parameters: {string.Join(", ", missing)}. Nothing was sent."
             );
-    }
-
-    private static bool ReadsStateOfNode(string sql)
-    {
-        var tokens = new SqlTokens(sql);
-        while (!tokens.AtEnd && !tokens.IsKeyword("EXPLAIN") && !tokens.IsKeyword("sqlite_version"))
-        {
-            if (tokens.Take() is (SqlTokenKind.Word, var word) && word.StartsWith("pragma_", StringComparison.OrdinalIgnoreCase))
-            {
-                return true;
-            }
-        }
-
-        return !tokens.AtEnd;
-    }
-
-    private static string FirstWord(string sql)
-    {
-        var length = 0;
-        while (length < sql.Length && char.IsAsciiLetter(sql[length]))
-        {
-            length++;
-        }
-
-        return sql[..length].ToUpperInvariant();
     }
 }

@@ -37,7 +37,10 @@ internal sealed class Cluster
     private int _current;
     private long _index;
 
-    private Cluster(Uri[] servers, string? token, HttpClient http)
+    /// <param name="servers">The addresses of the nodes. Requests begin with the first.</param>
+    /// <param name="token">The bearer token; null for none, or that of the HTTP client.</param>
+    /// <param name="http">Sends the requests, without a timeout of its own.</param>
+    public Cluster(Uri[] servers, string? token, HttpClient http)
     {
         _servers = servers;
         _http = http;
@@ -50,6 +53,9 @@ internal sealed class Cluster
 
     /// <summary>The node in this process, if any.</summary>
     public ILocalNode? Local { get; private init; }
+
+    /// <summary>How long a request is repeated while no node accepts it, even if its timeout is longer. Default: no limit.</summary>
+    public TimeSpan RetryTimeMax { get; init; } = TimeSpan.MaxValue;
 
     /// <summary>The SQLite version of the first node contacted; null before.</summary>
     public string? ServerVersion { get; set; }
@@ -238,7 +244,7 @@ internal sealed class Cluster
             }
 
             var pause = Backoff.Delay((tries / _servers.Length) - 1, failure.RetryAfter);
-            if (Left() is { } left && left <= pause)
+            if (Left() <= pause || TimeProvider.System.GetElapsedTime(start) + pause > RetryTimeMax)
             {
                 throw Explain(request, reported, mayBeDone);
             }

@@ -199,7 +199,7 @@ public sealed class DistDbConnection : DbConnection
     public override void ChangeDatabase(string databaseName)
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(databaseName);
-        _database = Session.Transaction is null
+        _database = Session.Sql.IsAutocommit
             ? databaseName
             : throw new InvalidOperationException("The database cannot be changed within a transaction; commit or roll back first.");
     }
@@ -376,6 +376,13 @@ public sealed class DistDbConnection : DbConnection
     {
         await CloseAsync().ConfigureAwait(false);
         await base.DisposeAsync().ConfigureAwait(false);
+    }
+
+    /// <summary>Sends later commands to other servers. The session and an open transaction go on.</summary>
+    internal void MoveTo(Cluster cluster)
+    {
+        cluster.RecordIndex(_cluster?.Index ?? 0);
+        _cluster = cluster;
     }
 
     internal static TimeSpan ToTimeout(int seconds) =>

@@ -54,6 +54,9 @@ public sealed class DistDbDataReader : DbDataReader
     /// <inheritdoc/>
     public override object this[string name] => GetValue(GetOrdinal(name));
 
+    /// <summary>The values of the current row as SQLite stores them; null if there is none.</summary>
+    internal SqlValue[]? Row => _row;
+
     internal static async Task<DistDbDataReader> OpenAsync(
         Execution execution,
         DistDbConnection connection,

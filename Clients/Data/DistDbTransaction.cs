@@ -50,7 +50,7 @@ public sealed class DistDbTransaction : DbTransaction
                 .ConfigureAwait(false);
             End();
         }
-        catch (DistDbException) when (connection.Session.Transaction is { IsLost: true })
+        catch (DistDbException) when (connection.Session.Sql.State == SessionState.MayRollBack)
         {
             await RollbackAsync(CancellationToken.None).ConfigureAwait(false);
             _mayRollBack = true;
@@ -130,7 +130,11 @@ public sealed class DistDbTransaction : DbTransaction
     {
         var connection = Open();
         await connection
-            .Session.ExecuteAsync(new(sql, []), DistDbConnection.ToTimeout(connection.DefaultTimeout), cancellation)
+            .Session.ExecuteAsync(
+                new BoundStatement[] { new(sql, []) },
+                DistDbConnection.ToTimeout(connection.DefaultTimeout),
+                cancellation
+            )
             .ConfigureAwait(false);
     }
 

@@ -118,7 +118,7 @@ internal sealed class Execution
 
     private async ValueTask<StatementResult> FetchAsync(CancellationToken cancellation)
     {
-        if (_results is null && _session.Transaction is null && _statements.All(statement => !statement.IsOfSession && statement.IsRead))
+        if (_results is null && _session.Sql.IsAutocommit && _statements.All(statement => !statement.IsOfSession && statement.IsRead))
         {
             return await QueryAsync(_statements[_next], streams: true, cancellation).ConfigureAwait(false);
         }
@@ -159,70 +159,60 @@ internal sealed class Execution
             return whole;
         }
 
-        if (first.IsOfSession && await _session.ExecuteAsync(first, _timeout, cancellation).ConfigureAwait(false) is { } own)
+        if (await _session.ExecuteAsync(statements, _timeout, cancellation).ConfigureAwait(false) is { } results)
         {
-            return [own];
+            return results;
         }
 
-        var following = statements.Skip(1).TakeWhile(statement => !statement.IsOfSession);
-        if (_session.Transaction is not null)
-        {
-            return await _session.RunInTransactionAsync(following.Prepend(first), _timeout, cancellation).ConfigureAwait(false);
-        }
-
-        BoundStatement[] group = first.StandsAlone ? [first] : [first, .. following.TakeWhile(statement => !statement.StandsAlone)];
+        var following = statements.Skip(1).TakeWhile(statement => _session.Sql.MayFollow(statement) && !statement.StandsAlone);
+        BoundStatement[] group = first.StandsAlone ? [first] : [first, .. following];
         if (
-            !first.StandsAlone
-            && !Array.TrueForAll(group, statement => statement.IsRead)
-            && (group.Length > 1 || (_session.Settings.Bits != 0 && !first.CreatesTemporary))
+            first.StandsAlone
+            || Array.TrueForAll(group, statement => statement.IsRead)
+            || (group.Length == 1 && (_session.Sql.Settings == SessionSettings.None || first.CreatesTemporary))
         )
+        {
+            return [await QueryAsync(first, streams: false, cancellation).ConfigureAwait(false)];
+        }
+
+        try
         {
             return await WriteAsync(group, cancellation).ConfigureAwait(false);
         }
-
-        return [await QueryAsync(first, streams: false, cancellation).ConfigureAwait(false)];
+        finally
+        {
+            _session.Sql.Executed(group[^1]);
+        }
     }
 
-    /// <summary>
-    /// Sends the statements from BEGIN to COMMIT as one write, which needs one round trip, blocks no other client, and survives a failover.
-    /// </summary>
+    /// <summary>Sends a whole transaction as one write; see <see cref="SqlSession.FindWholeTransaction"/>.</summary>
     /// <returns>Null if they must be executed one by one. That includes a failed statement, after which the transaction is open.</returns>
     private async Task<IReadOnlyList<StatementResult>?> TryWriteTransactionAsync(
         ArraySegment<BoundStatement> statements,
         CancellationToken cancellation
     )
     {
-        if (
-            _session.Transaction is not null
-            || statements[0].Control is not { Verb: TransactionVerb.Begin, Mode: not TransactionMode.ReadOnly }
-        )
+        if (_session.Sql.FindWholeTransaction(statements) is not { } count)
         {
             return null;
         }
 
-        BoundStatement[] body = [.. statements.Skip(1).TakeWhile(statement => !statement.IsOfSession && !statement.StandsAlone)];
-        if (
-            statements.ElementAtOrDefault(body.Length + 1)?.Control?.Verb != TransactionVerb.Commit
-            || body.All(statement => statement.IsRead)
-        )
-        {
-            return null;
-        }
-
-        var (counters, settings) = (_session.Counters, _session.Settings.Bits);
+        var counters = _session.Counters;
         try
         {
-            return [StatementResult.Nothing, .. await WriteAsync(body, cancellation).ConfigureAwait(false), StatementResult.Nothing];
+            var results = await WriteAsync(statements.Slice(1, count), cancellation).ConfigureAwait(false);
+            _session.Sql.Ended();
+            return [StatementResult.Nothing, .. results, StatementResult.Nothing];
         }
         catch (DistDbException e)
             when (e is { Outcome: DistDbOutcome.NotDone, Code: "sql_error" or "constraint" or "forbidden" or "too_large" or "bad_request" })
         {
             _session.Record(counters);
-            _session.Settings = new(settings);
             return null;
         }
         catch (DistDbException e)
         {
+            _session.Sql.Ended(isFailedCommit: true);
             e.Statement++;
             throw;
         }
@@ -230,11 +220,7 @@ internal sealed class Execution
 
     private async Task<StatementResult> QueryAsync(BoundStatement statement, bool streams, CancellationToken cancellation)
     {
-        if (statement.Pragma is null)
-        {
-            _session.Settings.Used();
-        }
-
+        _session.Sql.Executed(statement);
         var id = statement.IsKnownRead ? null : NewId();
         var seen = Cluster.Index;
         var (database, consistency, counters) = (_connection.Database, _connection.Consistency, _session.Counters);
@@ -309,9 +295,8 @@ internal sealed class Execution
     {
         var id = NewId();
         var (database, seen, counters) = (_connection.Database, Cluster.Index, _session.Counters);
-        var (preamble, withoutForeignKeys) = (_session.Settings.Preamble, _session.Settings.WithoutForeignKeys);
+        var (preamble, withoutForeignKeys) = (_session.Sql.Preamble, _session.Sql.WithoutForeignKeys);
         statements = [.. preamble.Select(sql => new BoundStatement(sql, [])), .. statements];
-        _session.Settings.Used();
         var request = new ServerRequest("/query")
         {
             Body = timeoutMs =>

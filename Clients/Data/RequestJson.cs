@@ -10,6 +10,9 @@ internal static class RequestJson
 {
     private static readonly JsonWriterOptions _options = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
+    /// <summary>The body of <c>POST /transactions/{id}</c> that only shows that the client is alive.</summary>
+    public static ReadOnlyMemory<byte> KeepAlive { get; } = """{"keep_alive":true}"""u8.ToArray();
+
     /// <summary>
     /// Writes <c>POST /query</c> with one statement. Statements that may be read-only are sent as <c>run</c>, and the node decides. Known
     /// writes must be sent as <c>exec</c>: with <c>run</c>, the node checks the statement against the schema before the idempotency key,
@@ -77,6 +80,7 @@ internal static class RequestJson
     public static ReadOnlyMemory<byte> Begin(
         string database,
         DistDbTransactionOptions options,
+        TimeSpan? duration,
         long minIndex,
         IReadOnlyList<BoundStatement> statements,
         SessionCounters counters,
@@ -99,6 +103,11 @@ internal static class RequestJson
             if (options.Schema)
             {
                 json.WriteBoolean("schema", true);
+            }
+
+            if (duration is { } wanted)
+            {
+                json.WriteNumber("duration_ms", (long)wanted.TotalMilliseconds);
             }
 
             // Applications get ids only from queries.

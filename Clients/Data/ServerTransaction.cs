@@ -6,7 +6,7 @@ namespace DistDb.Data;
 /// A session's open transaction. It begins with its first statement, whose node manages it. Its statements are never repeated: after a lost
 /// response, it is rolled back, and all further statements fail.
 /// </summary>
-/// <param name="session">Has the counters, and the settings at the beginning.</param>
+/// <param name="session">Has the counters and the settings.</param>
 /// <param name="cluster">The nodes.</param>
 /// <param name="database">The database.</param>
 /// <param name="options">Its mode, and whether foreign keys are enforced.</param>
@@ -23,8 +23,8 @@ internal sealed class ServerTransaction(Session session, Cluster cluster, string
     /// <summary>Timeout for a rollback. If it expires, the node rolls back the idle transaction later.</summary>
     private static readonly TimeSpan _rollbackTimeout = TimeSpan.FromSeconds(2);
 
-    /// <summary>Changes of settings wait for the next write, because a node rejects one that no write follows.</summary>
-    private readonly List<BoundStatement> _settings = [.. session.Settings.Preamble.Select(sql => new BoundStatement(sql, []))];
+    /// <summary>A fifth of the time after which nodes roll back an idle transaction by default.</summary>
+    private static readonly TimeSpan _keepAliveInterval = TimeSpan.FromSeconds(1);
 
     private DistDbTransactionOptions _options = options;
 
@@ -33,15 +33,10 @@ internal sealed class ServerTransaction(Session session, Cluster cluster, string
     private TimeSpan _statementsTime;
     private bool _mayHaveWritten;
     private DistDbException? _loss;
+    private volatile bool _isOver;
 
     /// <summary>Whether it takes the write lock if its first statement writes, as a deferred transaction of SQLite does.</summary>
     public bool LocksForFirstWrite { get; init; }
-
-    /// <summary>The open savepoints if the first of them has begun the transaction; otherwise null.</summary>
-    public SavepointStack? Savepoints { get; init; }
-
-    /// <summary>Whether foreign keys are not enforced.</summary>
-    public bool WithoutForeignKeys { get; private set; } = !options.ForeignKeys;
 
     /// <summary>Whether it has ended on its node without a commit, or the outcome of its commit is unknown.</summary>
     public bool IsLost => _loss is not null;
@@ -49,52 +44,40 @@ internal sealed class ServerTransaction(Session session, Cluster cluster, string
     /// <summary>Whether a statement has ended it on purpose, with <c>OR ROLLBACK</c> or <c>RAISE(ROLLBACK)</c>.</summary>
     public bool HasRolledItselfBack => _loss is { Code: "constraint" };
 
-    /// <summary>Changes a setting for the rest of the transaction.</summary>
-    public void Change(BoundStatement setting)
-    {
-        ThrowIfLost();
-        _settings.Add(setting);
-        WithoutForeignKeys |= setting.Pragma!.Name == Pragma.ForeignKeys;
-    }
-
     /// <summary>Executes as many statements as can be sent together, at least one, up to the first that fails.</summary>
     /// <returns>The result of each executed statement.</returns>
     /// <exception cref="DistDbException">A statement failed, and the transaction continues without it; or it is lost.</exception>
     public async Task<IReadOnlyList<StatementResult>> RunAsync(
-        IEnumerable<BoundStatement> statements,
+        ArraySegment<BoundStatement> statements,
         TimeSpan timeout,
         CancellationToken cancellation
     )
     {
-        ThrowIfLost();
-        var first = statements.First();
+        var first = statements[0];
         if (_place is null && LocksForFirstWrite && !first.IsRead)
         {
             _options = _options with { Mode = DistDbTransactionMode.Immediate };
         }
 
-        if (_settings.Count > 0 && !first.IsRead)
+        if (session.Sql.Preamble is [_, ..] preamble && !first.IsRead)
         {
             try
             {
-                await SendAsync(_settings, timeout, cancellation).ConfigureAwait(false);
+                await SendAsync([.. preamble.Select(sql => new BoundStatement(sql, []))], timeout, cancellation).ConfigureAwait(false);
+                session.Sql.PreambleSent();
             }
             catch (DistDbException e)
             {
                 e.Statement = null;
                 throw;
             }
-            finally
-            {
-                _settings.Clear();
-            }
         }
 
-        // An error discards the results before it. So a statement that may need the master begins a request.
-        var request = statements
-            .Take(RequestStatementsMax)
-            .TakeWhile(next => (_place is null || first.MayChangeSchema || !next.MayChangeSchema) && (_settings.Count == 0 || next.IsRead));
-        return await SendAsync([.. request], timeout, cancellation).ConfigureAwait(false);
+        // An error discards the results before it. So a statement that may need the master begins a request, and a savepoint has its own.
+        var following = statements
+            .Take(first.Control is null ? 1..RequestStatementsMax : 0..0)
+            .TakeWhile(next => session.Sql.MayFollow(next) && (_place is null || first.MayChangeSchema || !next.MayChangeSchema));
+        return await SendAsync([first, .. following], timeout, cancellation).ConfigureAwait(false);
     }
 
     /// <summary>Commits it. If its node fails or does not respond, the result is requested from any node.</summary>
@@ -103,7 +86,6 @@ internal sealed class ServerTransaction(Session session, Cluster cluster, string
     /// <exception cref="DistDbException">The commit failed. Only after a violated foreign key does the transaction continue.</exception>
     public async Task CommitAsync(TimeSpan timeout, CancellationToken cancellation)
     {
-        ThrowIfLost();
         if (_place is not var (server, path))
         {
             return;
@@ -120,7 +102,7 @@ internal sealed class ServerTransaction(Session session, Cluster cluster, string
             session.Record(
                 counters ?? (_options.Mode == DistDbTransactionMode.Immediate ? null : session.Counters with { LastInsertRowid = null })
             );
-            session.ConflictCount = 0;
+            (session.ConflictCount, _isOver) = (0, true);
         }
         catch (DistDbException e) when (e.Code != "constraint")
         {
@@ -133,18 +115,9 @@ internal sealed class ServerTransaction(Session session, Cluster cluster, string
     /// <summary>Rolls it back, unless it is lost.</summary>
     public Task RollbackAsync(CancellationToken cancellation) => _loss is null ? SendRollbackAsync(cancellation) : Task.CompletedTask;
 
-    /// <exception cref="DistDbException">The transaction is lost.</exception>
-    public void ThrowIfLost()
-    {
-        if (_loss is { } loss)
-        {
-            throw new DistDbException(loss.Message, loss.Code, loss.IsTransient, loss.Outcome, loss)
-            {
-                Server = loss.Server,
-                HttpStatus = loss.HttpStatus,
-            };
-        }
-    }
+    /// <summary>The error for a later statement of a transaction that <see cref="IsLost"/>.</summary>
+    public DistDbException DescribeLoss() =>
+        new(_loss!.Message, _loss.Code, _loss.IsTransient, _loss.Outcome, _loss) { Server = _loss.Server, HttpStatus = _loss.HttpStatus };
 
     private async Task<IReadOnlyList<StatementResult>> SendAsync(
         IReadOnlyList<BoundStatement> statements,
@@ -269,7 +242,8 @@ internal sealed class ServerTransaction(Session session, Cluster cluster, string
         // Safe to repeat: if the response is lost, the node rolls back the idle transaction.
         var request = new ServerRequest("/transactions")
         {
-            Body = timeoutMs => RequestJson.Begin(database, _options, minIndex, statements, counters, timeoutMs),
+            Body = timeoutMs =>
+                RequestJson.Begin(database, _options, session.TransactionDuration, minIndex, statements, counters, timeoutMs),
             MayWrite = false,
             WaitsForTurn = true,
             Timeout = timeout,
@@ -280,7 +254,7 @@ internal sealed class ServerTransaction(Session session, Cluster cluster, string
         }
         catch (DistDbException e) when (e.OpenTransaction is { } path)
         {
-            _place = (e.Server!, path);
+            Opened(e.Server!, path);
             throw;
         }
         catch (DistDbException e) when (e is { Code: "too_large" or "bad_request", Statement: null })
@@ -311,12 +285,45 @@ internal sealed class ServerTransaction(Session session, Cluster cluster, string
 
     private Task<Answer> ReadBeginAsync(Uri node, HttpResponseMessage response, CancellationToken cancellation)
     {
-        _place = (node, response.Headers.Location?.OriginalString ?? throw new FormatException("The response names no transaction."));
+        Opened(node, response.Headers.Location?.OriginalString ?? throw new FormatException("The response names no transaction."));
         return AnswerReader.ReadAllAsync(node, response, cancellation);
+    }
+
+    private void Opened(Uri server, string path)
+    {
+        _place = (server, path);
+        if (session.TransactionDuration is not null)
+        {
+            _ = KeepAliveAsync(server, path);
+        }
+    }
+
+    /// <summary>Sends empty requests until the transaction has ended, so that its node does not take it for abandoned.</summary>
+    private async Task KeepAliveAsync(Uri server, string path)
+    {
+        var nothing = Step(path, RequestJson.KeepAlive, _keepAliveInterval);
+        using var timer = new PeriodicTimer(_keepAliveInterval);
+        while (await timer.WaitForNextTickAsync().ConfigureAwait(false) && !_isOver && !IsLost && _place == (server, path))
+        {
+            try
+            {
+                await TryAsync(server, nothing, CancellationToken.None).ConfigureAwait(false);
+            }
+            catch (Exception e) when (e is ObjectDisposedException or OperationCanceledException or NodeFailure { IsRetryable: false })
+            {
+                // The HTTP client or the transaction is gone. The next statement reports why.
+                return;
+            }
+            catch (NodeFailure)
+            {
+                // The node may be reachable again before the transaction expires.
+            }
+        }
     }
 
     private async Task SendRollbackAsync(CancellationToken cancellation)
     {
+        _isOver = true;
         if (_place is not var (server, path))
         {
             return;

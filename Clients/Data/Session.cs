@@ -1,10 +1,11 @@
+using System.Diagnostics;
 using DistDb.Data.Core;
 
 namespace DistDb.Data;
 
 /// <summary>
-/// What a SQLite connection keeps between statements: counters, settings and a transaction. Nodes keep only the transaction, so the rest is
-/// sent with each request. It executes the statements that change this state (ADR 20).
+/// Performs the steps of a connection's <see cref="SqlSession"/> with requests to the cluster. Nodes keep only the transaction, so the
+/// counters and settings are sent with each request (ADR 20).
 /// </summary>
 /// <param name="connection">Has the cluster and the database.</param>
 /// <param name="options">The connection string.</param>
@@ -13,13 +14,17 @@ internal sealed class Session(DistDbConnection connection, DistDbConnectionStrin
     /// <summary>After this many conflicts in a row, the next transaction is immediate, so that retries cannot starve.</summary>
     private const int ConflictsMax = 3;
 
+    private const int SqliteError = 1;
+    private const int SqliteReadOnly = 8;
+
+    // The open or lost transaction; after its end, the last one.
+    private ServerTransaction? _transaction;
+
+    /// <summary>The settings, and the state of the transaction.</summary>
+    public SqlSession Sql { get; } = new(options.ForeignKeys ? SessionSettings.None : SessionSettings.WithoutForeignKeys);
+
     /// <summary>The values of <c>last_insert_rowid()</c> and <c>changes()</c>.</summary>
     public SessionCounters Counters { get; private set; } = SessionCounters.Initial;
-
-    public SessionSettings Settings { get; set; } = new() { WithoutForeignKeys = !options.ForeignKeys };
-
-    /// <summary>The open transaction, or null. A lost one stays until its rollback, so that no statement runs outside of it.</summary>
-    public ServerTransaction? Transaction { get; private set; }
 
     /// <summary>The transactions that have failed with <c>busy</c> since the last commit.</summary>
     public int ConflictCount { get; set; }
@@ -27,182 +32,175 @@ internal sealed class Session(DistDbConnection connection, DistDbConnectionStrin
     /// <summary>Whether a statement has created a temporary table, which a later one may miss.</summary>
     public bool HadTemporaryTables { get; set; }
 
+    /// <summary>
+    /// How long transactions may last, for a person who types their statements. The session then shows their nodes that it is alive. Null
+    /// for the nodes' own limits.
+    /// </summary>
+    public TimeSpan? TransactionDuration { get; set; }
+
     /// <summary>Whether a write is a transaction of its own, and is sent without other statements before it.</summary>
-    public bool SendsWritesUnchanged => Transaction is null && Settings.Preamble.Count == 0;
+    public bool SendsWritesUnchanged => Sql is { IsAutocommit: true, Settings: SessionSettings.None or SessionSettings.WithoutForeignKeys };
 
     /// <summary>Stores the counters of a response, if it has any.</summary>
     public void Record(SessionCounters? counters) => Counters = counters ?? Counters;
 
     /// <summary>Begins a transaction. Nothing is sent until its first statement.</summary>
-    /// <exception cref="DistDbException">A transaction is open.</exception>
-    public void Begin(DistDbTransactionOptions wanted, bool locksForFirstWrite = false, SavepointStack? savepoints = null)
+    /// <exception cref="DistDbException">A transaction is open, or <c>PRAGMA query_only</c> forbids it.</exception>
+    public void Begin(DistDbTransactionOptions wanted)
     {
-        if (Transaction is { IsLost: false })
+        var mode = wanted.Mode == DistDbTransactionMode.Immediate ? TransactionMode.Immediate : TransactionMode.Deferred;
+        var step = Sql.Next(new TransactionControl(TransactionVerb.Begin, mode));
+        Begin(step as SessionStep.Begin ?? throw ErrorOf(step), wanted, locksForFirstWrite: false);
+    }
+
+    /// <inheritdoc cref="ServerTransaction.CommitAsync"/>
+    public Task CommitAsync(TimeSpan timeout, CancellationToken cancellation) =>
+        ExecuteAsync(new BoundStatement[] { new("COMMIT", []) }, timeout, cancellation);
+
+    /// <summary>Rolls back the transaction, if there is one.</summary>
+    public async Task RollbackAsync(CancellationToken cancellation)
+    {
+        if (!Sql.IsAutocommit)
         {
-            throw Error("cannot start a transaction within a transaction");
+            await _transaction!.RollbackAsync(cancellation).ConfigureAwait(false);
         }
 
+        if (Sql.State != SessionState.Autocommit)
+        {
+            Sql.Ended();
+        }
+    }
+
+    /// <summary>Executes the first of some statements. In a transaction, also those after it that can share its request.</summary>
+    /// <returns>The result of each executed statement; null if the caller must send the first one outside of a transaction.</returns>
+    /// <exception cref="DistDbException">A statement failed.</exception>
+    public async Task<IReadOnlyList<StatementResult>?> ExecuteAsync(
+        ArraySegment<BoundStatement> statements,
+        TimeSpan timeout,
+        CancellationToken cancellation
+    )
+    {
+        switch (Sql.Next(statements[0]))
+        {
+            case SessionStep.Send:
+                return Sql.IsAutocommit ? null : await RunInTransactionAsync(statements, timeout, cancellation).ConfigureAwait(false);
+            case SessionStep.Answer { Row: var (column, value) }:
+                return
+                [
+                    new()
+                    {
+                        Columns = [column],
+                        Types = ["INTEGER"],
+                        Rows = { new[] { SqlValue.From(value) } },
+                    },
+                ];
+            case SessionStep.Answer:
+                break;
+            case SessionStep.Begin begin:
+                var locks = begin.Mode == TransactionMode.Deferred && options.TransactionMode == DistDbTransactionMode.Immediate;
+                Begin(begin, new() { Mode = ModeOf(begin.Mode) }, locksForFirstWrite: locks);
+                break;
+            case SessionStep.Commit:
+                await SendCommitAsync(timeout, cancellation).ConfigureAwait(false);
+                break;
+            case SessionStep.RollBack:
+                await RollbackAsync(cancellation).ConfigureAwait(false);
+                connection.Transaction?.OnRolledBack();
+                break;
+            case var failure:
+                throw ErrorOf(failure);
+        }
+
+        return [StatementResult.Nothing];
+    }
+
+    private static DistDbTransactionMode ModeOf(TransactionMode mode) =>
+        mode switch
+        {
+            TransactionMode.Immediate => DistDbTransactionMode.Immediate,
+            TransactionMode.Concurrent => DistDbTransactionMode.Concurrent,
+            TransactionMode.ReadOnly => DistDbTransactionMode.ReadOnly,
+            _ => DistDbTransactionMode.Deferred,
+        };
+
+    private void Begin(SessionStep.Begin step, DistDbTransactionOptions wanted, bool locksForFirstWrite)
+    {
+        var cluster = connection.Cluster;
+        Sql.Began(step, withoutForeignKeys: !wanted.ForeignKeys);
         if (wanted.Mode != DistDbTransactionMode.ReadOnly)
         {
             wanted = wanted with
             {
                 Mode = ConflictCount >= ConflictsMax ? DistDbTransactionMode.Immediate : wanted.Mode,
-                ForeignKeys = wanted.ForeignKeys && !Settings.WithoutForeignKeys,
+                ForeignKeys = !Sql.WithoutForeignKeys,
             };
         }
 
-        Transaction = new(this, connection.Cluster, connection.Database, wanted)
-        {
-            LocksForFirstWrite = locksForFirstWrite,
-            Savepoints = savepoints,
-        };
+        _transaction = new(this, cluster, connection.Database, wanted) { LocksForFirstWrite = locksForFirstWrite };
     }
 
-    /// <inheritdoc cref="ServerTransaction.CommitAsync"/>
-    public async Task CommitAsync(TimeSpan timeout, CancellationToken cancellation)
+    private async Task SendCommitAsync(TimeSpan timeout, CancellationToken cancellation)
     {
-        var transaction = Transaction ?? throw Error("cannot commit - no transaction is active");
-        await transaction.CommitAsync(timeout, cancellation).ConfigureAwait(false);
-        End();
-    }
-
-    /// <summary>Rolls back the transaction, if there is one.</summary>
-    public async Task RollbackAsync(CancellationToken cancellation)
-    {
-        if (Transaction is { } transaction)
-        {
-            await transaction.RollbackAsync(cancellation).ConfigureAwait(false);
-            End();
-        }
-    }
-
-    /// <inheritdoc cref="ServerTransaction.RunAsync"/>
-    public async Task<IReadOnlyList<StatementResult>> RunInTransactionAsync(
-        IEnumerable<BoundStatement> statements,
-        TimeSpan timeout,
-        CancellationToken cancellation
-    )
-    {
-        var transaction = Transaction!;
         try
         {
-            return await transaction.RunAsync(statements, timeout, cancellation).ConfigureAwait(false);
+            await _transaction!.CommitAsync(timeout, cancellation).ConfigureAwait(false);
+            Sql.Ended();
         }
-        catch (DistDbException) when (transaction.HasRolledItselfBack)
+        catch (DistDbException) when (_transaction!.IsLost)
         {
-            End();
+            Sql.Ended(isFailedCommit: true);
             connection.Transaction?.OnRolledBack();
             throw;
         }
     }
 
-    /// <summary>Executes a statement that <see cref="BoundStatement.IsOfSession"/>.</summary>
-    /// <returns>Its result; null if a node must execute it, because it depends on the database.</returns>
-    /// <exception cref="DistDbException">It failed.</exception>
-    public async Task<StatementResult?> ExecuteAsync(BoundStatement statement, TimeSpan timeout, CancellationToken cancellation)
-    {
-        switch (statement.Control)
-        {
-            case null:
-                return Execute(statement.Pragma!, statement);
-            case { Verb: TransactionVerb.Begin, Mode: var mode }:
-                Begin(mode);
-                break;
-            case { Verb: TransactionVerb.Commit }:
-                await CommitAsync(timeout, cancellation).ConfigureAwait(false);
-                break;
-            case { Verb: TransactionVerb.Rollback }:
-                _ = Transaction ?? throw Error("cannot rollback - no transaction is active");
-                await RollbackAsync(cancellation).ConfigureAwait(false);
-                connection.Transaction?.OnRolledBack();
-                break;
-            case var savepoint:
-                await ExecuteSavepointAsync(savepoint, statement, timeout, cancellation).ConfigureAwait(false);
-                break;
-        }
-
-        return StatementResult.Nothing;
-    }
-
-    private void Begin(TransactionMode mode, SavepointStack? savepoints = null) =>
-        Begin(
-            new()
-            {
-                Mode = mode switch
-                {
-                    TransactionMode.Immediate => DistDbTransactionMode.Immediate,
-                    TransactionMode.Concurrent => DistDbTransactionMode.Concurrent,
-                    TransactionMode.ReadOnly => DistDbTransactionMode.ReadOnly,
-                    _ => DistDbTransactionMode.Deferred,
-                },
-            },
-            locksForFirstWrite: mode == TransactionMode.Deferred && options.TransactionMode == DistDbTransactionMode.Immediate,
-            savepoints
-        );
-
-    /// <summary>As in SQLite, a savepoint outside of a transaction begins one, and releasing it commits.</summary>
-    private async Task ExecuteSavepointAsync(
-        TransactionControl control,
-        BoundStatement statement,
+    private async Task<IReadOnlyList<StatementResult>> RunInTransactionAsync(
+        ArraySegment<BoundStatement> statements,
         TimeSpan timeout,
         CancellationToken cancellation
     )
     {
-        if (Transaction is null)
+        var transaction = _transaction!;
+        try
         {
-            Begin(
-                TransactionMode.Deferred,
-                control.Verb == TransactionVerb.Savepoint ? new() : throw Error($"no such savepoint: {control.Name}")
-            );
+            var results = await transaction.RunAsync(statements, timeout, cancellation).ConfigureAwait(false);
+            Sql.Executed(statements[0]);
+            return results;
         }
-
-        var savepoints = Transaction!.Savepoints;
-        if (control.Verb == TransactionVerb.Release && savepoints?.DepthOf(control.Name) == 0)
+        catch (DistDbException) when (transaction.HasRolledItselfBack)
         {
-            await CommitAsync(timeout, cancellation).ConfigureAwait(false);
-            return;
+            Sql.Ended();
+            connection.Transaction?.OnRolledBack();
+            throw;
         }
-
-        await RunInTransactionAsync([statement], timeout, cancellation).ConfigureAwait(false);
-        savepoints?.Apply(control, out _);
+        catch (Exception) when (transaction.IsLost)
+        {
+            Sql.Lose(isReported: true);
+            throw;
+        }
     }
 
-    private StatementResult? Execute(Pragma pragma, BoundStatement statement)
+    private DistDbException ErrorOf(SessionStep step)
     {
-        var isAboutForeignKeys = pragma.Name == Pragma.ForeignKeys;
-        if (pragma.Argument is null)
+        if (Sql.State == SessionState.MayRollBack)
         {
-            // Only a node knows whether the database has foreign keys at all.
-            return isAboutForeignKeys && !(Transaction?.WithoutForeignKeys ?? Settings.WithoutForeignKeys)
-                ? null
-                : new()
-                {
-                    Columns = [pragma.Name],
-                    Types = ["INTEGER"],
-                    Rows = { new[] { SqlValue.From(Settings.IsOn(pragma.Name, hasForeignKeys: false) ? 1 : 0) } },
-                };
+            // A COMMIT has ended a lost transaction. Further commands of its object must not run outside of it.
+            connection.Transaction?.OnRolledBack();
         }
 
-        if (Transaction is null || !isAboutForeignKeys)
+        return step switch
         {
-            Settings.Change(pragma);
-        }
-
-        // Foreign keys are enforced again only after the transaction. SQLite would forget the violations that are deferred so far.
-        if (pragma.Name == Pragma.LegacyAlterTable || pragma.IsOn != isAboutForeignKeys)
-        {
-            Transaction?.Change(statement);
-        }
-
-        return isAboutForeignKeys && pragma.IsOn && Transaction is null ? null : StatementResult.Nothing;
+            SessionStep.ReportLoss => _transaction!.DescribeLoss(),
+            SessionStep.Refuse(var message, var isReadOnly) => new(
+                message,
+                isReadOnly ? "forbidden" : "sql_error",
+                isTransient: false,
+                DistDbOutcome.NotDone
+            )
+            {
+                SqliteExtendedErrorCode = isReadOnly ? SqliteReadOnly : SqliteError,
+            },
+            _ => throw new UnreachableException(step.GetType().Name),
+        };
     }
-
-    private void End()
-    {
-        Transaction = null;
-        Settings.Used();
-    }
-
-    private static DistDbException Error(string message) =>
-        new(message, "sql_error", isTransient: false, DistDbOutcome.NotDone) { SqliteExtendedErrorCode = 1 };
 }

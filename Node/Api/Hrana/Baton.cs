@@ -6,22 +6,6 @@ using DistDb.Node.Raft;
 
 namespace DistDb.Node.Api.Hrana;
 
-/// <summary>What a stream's client knows about its transaction.</summary>
-internal enum BatonTransaction : byte
-{
-    /// <summary>There is none.</summary>
-    None,
-
-    /// <summary>There is none, but the client may want to roll back one that has failed, also on an earlier stream.</summary>
-    MayRollBack,
-
-    /// <summary>It has begun, and the client has received neither its end nor its loss.</summary>
-    Open,
-
-    /// <summary>The client has received its loss, and has not ended it yet.</summary>
-    Lost,
-}
-
 /// <summary>
 /// The state of a stream between two requests, which its client keeps. Any node can continue the stream from it at any time (ADR 18). It is
 /// signed for one database and one token.
@@ -36,16 +20,16 @@ internal enum BatonTransaction : byte
 /// 37  kept: 24 bytes
 /// </code>
 /// </summary>
-/// <param name="Settings">See <see cref="SessionSettings.Bits"/>.</param>
 /// <param name="Index">The stream has seen no later entry of the log, and must not see an earlier state.</param>
 /// <param name="Kept">Where the stream's open transaction and stored texts are; null if it has neither.</param>
-internal sealed record Baton(BatonTransaction Transaction, byte Settings, LogIndex Index, SessionCounters Counters, StreamId? Kept)
+internal sealed record Baton(SessionState Transaction, SessionSettings Settings, LogIndex Index, SessionCounters Counters, StreamId? Kept)
 {
     private const int KeptOffset = 37;
     private const int Bytes = KeptOffset + StreamId.Bytes;
 
-    /// <summary>The state of a new stream.</summary>
-    public static Baton Initial { get; } = new(BatonTransaction.MayRollBack, 0, LogIndex.Zero, SessionCounters.Initial, null);
+    /// <summary>The state of a new stream. After a network error, clients send their ROLLBACK on one.</summary>
+    public static Baton Initial { get; } =
+        new(SessionState.MayRollBack, SessionSettings.None, LogIndex.Zero, SessionCounters.Initial, null);
 
     /// <summary>The creation of the database that the stream has used; null if it has found none yet.</summary>
     public long? AsOf { get; init; }
@@ -61,8 +45,8 @@ internal sealed record Baton(BatonTransaction Transaction, byte Settings, LogInd
                     + "Nothing was done; open a new connection."
             );
         return new(
-            (BatonTransaction)bytes[0],
-            bytes[1],
+            (SessionState)bytes[0],
+            (SessionSettings)bytes[1],
             new(BinaryPrimitives.ReadInt64LittleEndian(bytes[5..])),
             new(
                 bytes[2] == 0 ? null : BinaryPrimitives.ReadInt64LittleEndian(bytes[13..]),
@@ -81,7 +65,7 @@ internal sealed record Baton(BatonTransaction Transaction, byte Settings, LogInd
     {
         Span<byte> bytes = stackalloc byte[Bytes];
         bytes[0] = (byte)Transaction;
-        bytes[1] = Settings;
+        bytes[1] = (byte)Settings;
         bytes[2] = Convert.ToByte(Counters.LastInsertRowid is not null);
         bytes[3] = Convert.ToByte(Counters.Changes is not null);
         bytes[4] = Convert.ToByte(Kept is not null);

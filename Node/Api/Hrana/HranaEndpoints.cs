@@ -170,7 +170,8 @@ internal static class HranaEndpoints
                 RejectUnintendedClose(items[0], exchange.Stream);
             }
 
-            results[i] = await RunAsync(items[i], types[i], exchange, request with { IsLast = i == lastStatement }).ConfigureAwait(false);
+            results[i] = await RunAsync(items[i], types[i], exchange, request with { EndsStream = i == lastStatement })
+                .ConfigureAwait(false);
         }
 
         var baton = exchange.End();

@@ -15,8 +15,11 @@ internal sealed record HranaRequest(
     CancellationToken Cancellation
 )
 {
-    /// <summary>Whether no further statement follows on the stream.</summary>
-    public bool IsLast { get; init; }
+    /// <summary>Whether the stream is closed after this request, which may be a batch or a sequence.</summary>
+    public bool EndsStream { get; init; }
+
+    /// <summary>Whether further statements of the same batch or sequence follow.</summary>
+    public bool HasMore { get; init; }
 
     /// <summary>Reserves memory for an error until the response, or omits its message. A request can have a million errors.</summary>
     public HranaFailure Keep(HranaFailure failure) =>

@@ -15,8 +15,8 @@ using DistDb.Node.Replication.Writes;
 namespace DistDb.Node.Api.Hrana;
 
 /// <summary>
-/// A client's stream, which corresponds to a SQLite connection. While it has a transaction or stored texts, it belongs to one node, and
-/// only one request uses it at a time. Otherwise each request creates it from its <see cref="Baton"/>.
+/// A client's stream, which performs the steps of a <see cref="SqlSession"/>. While it has a transaction or stored texts, it belongs to one
+/// node, and only one request uses it at a time. Otherwise each request creates it from its <see cref="Baton"/>.
 /// </summary>
 /// <param name="store">Limits the stored texts of all streams.</param>
 /// <param name="token">The client's token, or null.</param>
@@ -35,25 +35,14 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
     );
 
     private readonly Dictionary<int, string> _stored = [];
+    private readonly SqlSession _session = new(baton.Settings, baton.Transaction);
     private Transaction? _transaction;
 
-    // Whether a savepoint has begun the transaction, so that releasing it commits.
-    private bool _isSavepointOutermost;
-
-    // Why the client's transaction is lost. Statements fail until the client ends it, so that they do not run outside of it.
-    private Failure? _aborted = baton.Transaction is BatonTransaction.Open or BatonTransaction.Lost ? _ended : null;
-    private bool _isLossReported = baton.Transaction == BatonTransaction.Lost;
-
-    // Whether ROLLBACK succeeds without a transaction. Clients send it after a failed COMMIT, and on a new stream after a network error.
-    private bool _mayRollBack = baton.Transaction == BatonTransaction.MayRollBack;
+    // Why the client's transaction was lost, if it was.
+    private Failure _loss = _ended;
     private LogIndex _seen = baton.Index;
     private long? _asOf = baton.AsOf;
     private SessionCounters _counters = baton.Counters;
-
-    // The error for a commit if the last statement has changed a setting in vain.
-    private Failure? _unusedSetting;
-    private bool _isWithoutForeignKeys;
-    private readonly SessionSettings _settings = new(baton.Settings);
 
     public Guid Id { get; } = Guid.NewGuid();
 
@@ -68,7 +57,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
     public long UsedAtMs { get; set; } = Environment.TickCount64;
 
     /// <summary>Whether the client has no open transaction.</summary>
-    public bool IsAutocommit => _transaction is null && _aborted is null;
+    public bool IsAutocommit => _session.IsAutocommit;
 
     /// <summary>Whether a transaction is open and has not been lost. Only these count towards the node's limit of transactions.</summary>
     public bool HasLiveTransaction => _transaction is { IsOver: false };
@@ -85,14 +74,9 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
     public Baton Suspend()
     {
         var isKept = _transaction is not null || _stored.Count > 0;
-        var transaction =
-            _aborted is not null && _isLossReported ? BatonTransaction.Lost
-            : !IsAutocommit ? BatonTransaction.Open
-            : _mayRollBack ? BatonTransaction.MayRollBack
-            : BatonTransaction.None;
         var next = new Baton(
-            transaction,
-            _settings.Bits,
+            _session.State,
+            _session.Settings,
             LogIndex.Max(_seen, node.AcknowledgedOf(Database.Value)),
             Doubt is null ? _counters : SessionCounters.Unknown,
             isKept ? new(node.Id, Id, ++Sequence) : null
@@ -111,11 +95,11 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
     /// <summary>Ends the transaction. The stream can be used again.</summary>
     public void Reset()
     {
-        _transaction?.Dispose();
-        _transaction = null;
-        _isSavepointOutermost = false;
-        _aborted = null;
-        _unusedSetting = null;
+        DropTransaction();
+        if (!_session.IsAutocommit)
+        {
+            _session.Ended();
+        }
     }
 
     public void Dispose()
@@ -165,7 +149,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
     /// <summary>Returns a stored text; null if it is gone together with the transaction (<see cref="MissingText"/>).</summary>
     /// <exception cref="HranaException">The id is unknown.</exception>
     public string? FindSql(int id) =>
-        _stored.TryGetValue(id, out var sql) || _aborted is not null || Doubt is not null
+        _stored.TryGetValue(id, out var sql) || _session.IsLost || Doubt is not null
             ? sql
             : throw new HranaException(
                 $"Unknown sql_id {id}. Stored texts are lost if their node stops, or after 30 minutes without a request; store it again."
@@ -216,8 +200,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
             var holds = step.Condition?.Holds(outcomes, IsAutocommit) ?? true;
             if (
                 holds
-                && IsAutocommit
-                && BatchTransaction.Find(steps, outcomes.Count) is { } whole
+                && BatchTransaction.Find(steps, outcomes.Count, _session) is { } whole
                 && await ExecuteWholeAsync(whole, request).ConfigureAwait(false) is { } all
             )
             {
@@ -225,7 +208,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
                 continue;
             }
 
-            var next = request with { IsLast = request.IsLast && outcomes.Count == steps.Count - 1 };
+            var next = request with { HasMore = outcomes.Count < steps.Count - 1 };
             outcomes.Add(holds ? await ExecuteAsync(step.Statement, next).ConfigureAwait(false) : default);
         }
 
@@ -241,8 +224,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
         {
             var statement = new HranaStatement(new(statements.Current.Text, StatementParameters.None), false);
             hasNext = statements.MoveNext();
-            var isLast = request.IsLast && !hasNext;
-            if ((await ExecuteAsync(statement, request with { IsLast = isLast }).ConfigureAwait(false)).Failure is { } failure)
+            if ((await ExecuteAsync(statement, request with { HasMore = hasNext }).ConfigureAwait(false)).Failure is { } failure)
             {
                 return failure;
             }
@@ -254,16 +236,16 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
     /// <summary>Returns the parameters and columns of a statement without executing it.</summary>
     public async Task<ReadOutcome> DescribeAsync(string sql, HranaRequest request)
     {
-        var control = TransactionControl.Parse(sql);
-        if (control is not null || TransactionSettings.IsChange(Pragma.Parse(sql)))
+        if (new StatementShape(sql) is { IsOfSession: true, Pragma: null or { Argument: not null }, Control: var control })
         {
             return new ReadOutcome.Described(new([], [], IsExplain: false, IsReadOnly: control?.Mode != TransactionMode.Immediate));
         }
 
         NoticeLoss();
-        if (_aborted is not null)
+        if (_session.IsLost)
         {
-            return new ReadOutcome.Failed(ReportLoss()!);
+            _session.Lose(isReported: true);
+            return new ReadOutcome.Failed(Doubt ?? _loss);
         }
 
         if (await CatchUpAsync(request).ConfigureAwait(false) is { } behind)
@@ -282,10 +264,8 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
             : described;
     }
 
-    /// <summary>
-    /// Executes a complete transaction as a single write, which needs no turn. Returns null if it failed without any effect. Then executing
-    /// it step by step shows where.
-    /// </summary>
+    /// <summary>Sends a whole transaction as one write; see <see cref="SqlSession.FindWholeTransaction"/>.</summary>
+    /// <returns>Null if it has failed without any effect.</returns>
     private async Task<IReadOnlyList<HranaOutcome>?> ExecuteWholeAsync(BatchTransaction whole, HranaRequest request)
     {
         if (request.Access.Role < TokenRole.Write || Doubt is not null)
@@ -302,7 +282,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
         switch (await WriteAsync(write, request).ConfigureAwait(false))
         {
             case WriteResult.Done { Results: var results }:
-                _settings.Used();
+                _session.Ended();
                 var nothing = new HranaOutcome(new(0, 0, null), null);
                 return
                 [
@@ -316,6 +296,8 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
                 Failure:
                 { Code: FailureCode.OutcomeUnknown or FailureCode.NoQuorum or FailureCode.Overloaded or FailureCode.Timeout } failure
             }:
+                _session.Ended(isFailedCommit: true);
+
                 // The other steps are skipped. Clients that read the results in order see this error first.
                 return
                 [
@@ -329,98 +311,107 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
 
     private async Task<(StatementResult? Result, Failure? Failure)> RunAsync(Statement statement, HranaRequest request)
     {
-        var control = TransactionControl.Parse(statement.Sql);
         NoticeLoss();
-        if (_aborted is not null)
+        if (!_session.IsLost && await FindRefusalAsync(request).ConfigureAwait(false) is { } refusal)
         {
-            switch (control?.Verb)
-            {
-                case TransactionVerb.Rollback:
-                    _aborted = null;
-                    return Nothing;
-                case TransactionVerb.Commit:
-                    var loss = ReportLoss();
-                    (_aborted, _mayRollBack) = (null, true);
-                    return (null, loss);
-                case TransactionVerb.Begin when _isLossReported && Doubt is null:
-                    // The client's ROLLBACK may have failed while its node was down.
-                    break;
-                default:
-                    return (null, ReportLoss());
-            }
+            return (null, refusal);
         }
 
-        if ((Doubt ?? await CatchUpAsync(request).ConfigureAwait(false)) is { } refused)
+        var shape = new StatementShape(statement.Sql);
+        switch (_session.Next(shape))
         {
-            return (null, refused);
-        }
-
-        switch (control)
-        {
-            case { Verb: TransactionVerb.Begin, Mode: var mode }:
-                return _transaction is null
-                    ? await BeginAsync(mode, request).ConfigureAwait(false)
-                    : (null, SqliteErrors.Rejected("cannot start a transaction within a transaction"));
-            case { Verb: TransactionVerb.Commit }:
-                return _transaction is null
-                    ? (null, SqliteErrors.Rejected("cannot commit - no transaction is active"))
-                    : await CommitAsync(request).ConfigureAwait(false);
-            case { Verb: TransactionVerb.Rollback }:
-                if (_transaction is null && !_mayRollBack)
-                {
-                    return (null, SqliteErrors.Rejected("cannot rollback - no transaction is active"));
-                }
-
-                _mayRollBack = false;
-                Reset();
+            case SessionStep.Answer { Row: var (column, value) }:
+                return (
+                    new(
+                        0,
+                        0,
+                        new(
+                            [column],
+                            ["INTEGER"],
+                            [
+                                [SqlValue.From(value)],
+                            ]
+                        )
+                        {
+                            Declared = [null],
+                        }
+                    ),
+                    null
+                );
+            case SessionStep.Answer:
+                return request.HasMore || FindUnusedSetting(request) is not { } unused ? Nothing : (null, unused);
+            case SessionStep.Refuse(var message, var isReadOnly):
+                return (null, isReadOnly ? new(FailureCode.Forbidden, message, SqliteErrors.ReadOnly) : SqliteErrors.Rejected(message));
+            case SessionStep.ReportLoss:
+                return (null, Doubt ?? _loss);
+            case SessionStep.Begin begin:
+                return await BeginAsync(begin, request).ConfigureAwait(false);
+            case SessionStep.Commit:
+                return await CommitAsync(request).ConfigureAwait(false);
+            case SessionStep.RollBack:
+                DropTransaction();
+                _session.Ended();
                 return Nothing;
-            case { Verb: TransactionVerb.Savepoint } when _transaction is null:
-                // In SQLite, an outermost savepoint is a transaction, and releasing it commits.
-                if ((await BeginAsync(TransactionMode.Deferred, request).ConfigureAwait(false)).Failure is { } refusal)
+            case SessionStep.Send when _session.IsAutocommit:
+                var alone = await RunAloneAsync(statement, shape, request).ConfigureAwait(false);
+                _session.Executed(shape);
+                return alone;
+            default:
+                return await RunInTransactionAsync(statement, shape, request).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>
+    /// The error if the stream ends after a setting that no statement has used. libSQL's clients open a new stream for each call, so their
+    /// users would believe that a later call runs with this setting.
+    /// </summary>
+    private Failure? FindUnusedSetting(HranaRequest request) =>
+        request.EndsStream && _session.UnusedSetting is { } unused ? PragmaRules.SettingOutsideTransaction(unused) : null;
+
+    private async Task<(StatementResult? Result, Failure? Failure)> RunInTransactionAsync(
+        Statement statement,
+        StatementShape shape,
+        HranaRequest request
+    )
+    {
+        if (!shape.IsRead)
+        {
+            foreach (var earlier in Preamble)
+            {
+                if ((await SendAsync(earlier, request).ConfigureAwait(false)).Failure is { } refusal)
                 {
                     return (null, refusal);
                 }
+            }
 
-                _isSavepointOutermost = true;
-                break;
-            case not null when _transaction is null:
-                return (null, SqliteErrors.Rejected($"no such savepoint: {control.Name}"));
-            case { Verb: TransactionVerb.Release } when _isSavepointOutermost && _transaction!.DepthOfSavepoint(control.Name) == 0:
-                // It is not released first, because all savepoints must stay if a deferred foreign key makes the commit fail.
-                return await CommitAsync(request).ConfigureAwait(false);
-            case null when Pragma.Parse(statement.Sql) is { } pragma && PragmaRules.UseOf(pragma.Name) == PragmaUse.Transaction:
-                if (_transaction is null || pragma.Argument is null || pragma is { Name: Pragma.ForeignKeys, IsOn: true })
-                {
-                    return RunPragma(pragma, request);
-                }
-
-                // At the end of the transaction it is known whether a statement followed.
-                _unusedSetting = TransactionSettings.FindUnused([statement]) is null ? null : PragmaRules.SettingOutsideTransaction(pragma);
-                _isWithoutForeignKeys |= pragma.Name == Pragma.ForeignKeys;
-                break;
-            default:
-                _unusedSetting = null;
-                break;
+            _session.PreambleSent();
         }
 
-        if (_transaction is null)
+        var outcome = await SendAsync(statement, request).ConfigureAwait(false);
+        if (outcome.Failure is null)
         {
-            return await RunAloneAsync(statement, request).ConfigureAwait(false);
-        }
-
-        var outcome = await _transaction
-            .RunAsync(statement, node.RequestTimeout, request.Memory, request.Cancellation)
-            .ConfigureAwait(false);
-        if (outcome.IsOver)
-        {
-            Reset();
-
-            // If SQLite itself rolled back the transaction (ON CONFLICT ROLLBACK), the client is in autocommit mode, as with SQLite.
-            _aborted = outcome.Failure!.Code == FailureCode.Constraint ? null : outcome.Failure;
-            _isLossReported = true;
+            _session.Executed(shape);
         }
 
         return (outcome.Result, outcome.Failure);
+    }
+
+    private async Task<StepOutcome> SendAsync(Statement statement, HranaRequest request)
+    {
+        var outcome = await _transaction!
+            .RunAsync(statement, node.RequestTimeout, request.Memory, request.Cancellation)
+            .ConfigureAwait(false);
+        if (outcome is { IsOver: true, Failure.Code: FailureCode.Constraint })
+        {
+            // SQLite itself has rolled back the transaction (ON CONFLICT ROLLBACK), so the client is in autocommit mode.
+            Reset();
+        }
+        else if (outcome.IsOver)
+        {
+            Lose(outcome.Failure!, isReported: true);
+        }
+
+        return outcome;
     }
 
     /// <summary>Takes note if the transaction has ended between two requests.</summary>
@@ -428,17 +419,25 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
     {
         if (_transaction?.Loss is { } loss)
         {
-            Reset();
-            (_aborted, _isLossReported) = (loss, false);
+            Lose(loss, isReported: false);
         }
     }
 
-    /// <summary>Returns the error for a statement of the lost transaction.</summary>
-    private Failure? ReportLoss()
+    private void Lose(Failure loss, bool isReported)
     {
-        _isLossReported = true;
-        return Doubt ?? _aborted;
+        DropTransaction();
+        _loss = loss;
+        _session.Lose(isReported);
     }
+
+    private void DropTransaction()
+    {
+        _transaction?.Dispose();
+        _transaction = null;
+    }
+
+    /// <summary>Why this node cannot execute a statement of the stream now; or null.</summary>
+    private async ValueTask<Failure?> FindRefusalAsync(HranaRequest request) => Doubt ?? await CatchUpAsync(request).ConfigureAwait(false);
 
     /// <summary>Waits until this node has all that the stream has seen on other nodes, such as its own writes.</summary>
     /// <returns>Null, or why that is not possible.</returns>
@@ -468,17 +467,22 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
             : failure;
     }
 
-    private async Task<(StatementResult? Result, Failure? Failure)> BeginAsync(TransactionMode mode, HranaRequest request)
+    private async Task<(StatementResult? Result, Failure? Failure)> BeginAsync(SessionStep.Begin begin, HranaRequest request)
     {
+        if (await FindRefusalAsync(request).ConfigureAwait(false) is { } refusal)
+        {
+            return (null, refusal);
+        }
+
         var transaction = node.OpenTransaction(
             new()
             {
                 Database = Database.Value,
-                Mode = mode,
+                Mode = begin.Mode,
                 Client = request.Client,
                 Token = request.Access.Token,
                 AsOf = AsOf,
-                WithoutForeignKeys = _settings.WithoutForeignKeys,
+                WithoutForeignKeys = _session.Settings.HasFlag(SessionSettings.WithoutForeignKeys),
             },
             out var failure
         );
@@ -488,30 +492,17 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
             return (null, failure);
         }
 
-        (_transaction, _aborted, _mayRollBack) = (transaction, null, false);
-        _isWithoutForeignKeys = _settings.WithoutForeignKeys;
-        foreach (var setting in Preamble)
-        {
-            var outcome = await transaction!
-                .RunAsync(setting, node.RequestTimeout, request.Memory, request.Cancellation)
-                .ConfigureAwait(false);
-            if (outcome.Failure is { } refusal)
-            {
-                Reset();
-                return (null, refusal);
-            }
-        }
-
-        _settings.Used();
+        _transaction = transaction;
+        _session.Began(begin);
         return Nothing;
     }
 
     private async Task<(StatementResult? Result, Failure? Failure)> CommitAsync(HranaRequest request)
     {
-        if (_unusedSetting is { } unused)
+        if (FindUnusedSetting(request) is { } unused)
         {
-            Reset();
-            _mayRollBack = true;
+            DropTransaction();
+            _session.Ended(isFailedCommit: true);
             return (null, unused);
         }
 
@@ -528,15 +519,19 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
 
         if (_transaction.IsOver)
         {
-            Reset();
-            _mayRollBack = result is WriteResult.NotDone;
+            DropTransaction();
+            _session.Ended(isFailedCommit: result is WriteResult.NotDone);
         }
 
         return result is WriteResult.NotDone { Failure: var failure } ? (null, failure) : Nothing;
     }
 
     /// <summary>Executes a statement outside of a transaction.</summary>
-    private async Task<(StatementResult? Result, Failure? Failure)> RunAloneAsync(Statement statement, HranaRequest request)
+    private async Task<(StatementResult? Result, Failure? Failure)> RunAloneAsync(
+        Statement statement,
+        StatementShape shape,
+        HranaRequest request
+    )
     {
         var limits = new ReadLimits(node.RequestTimeout)
         {
@@ -556,8 +551,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
                 return (new(0, 0, rows), null);
             case QueryResult.NotDone { Failure: { Code: not (FailureCode.SqlError or FailureCode.NoSuchDatabase) } failure }:
                 return (null, failure);
-            case QueryResult.NotDone { Failure: var failure }
-                when BatchTransaction.LooksLikeRead(statement.Sql) && !WriteSyntax.IsWrite(statement.Sql):
+            case QueryResult.NotDone { Failure: var failure } when shape.IsRead:
                 return (null, failure);
         }
 
@@ -569,7 +563,6 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
 
         var preamble = Preamble;
         var write = NewWrite(request) with { Statements = [.. preamble, statement], IsTransaction = preamble.Count > 0 };
-        _settings.Used();
         return await WriteAsync(write, request).ConfigureAwait(false) switch
         {
             WriteResult.Done { Results: var results } => (results[^1], null),
@@ -590,7 +583,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
         return result;
     }
 
-    private IReadOnlyList<Statement> Preamble => [.. _settings.Preamble.Select(sql => new Statement(sql, StatementParameters.None))];
+    private IReadOnlyList<Statement> Preamble => [.. _session.Preamble.Select(sql => new Statement(sql, StatementParameters.None))];
 
     private WriteCommand NewWrite(HranaRequest request) =>
         new()
@@ -598,48 +591,8 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
             Database = Database.Value,
             Caller = request.Access.BeginChange(),
             AsOf = AsOf,
-            WithoutForeignKeys = _settings.WithoutForeignKeys,
+            WithoutForeignKeys = _session.WithoutForeignKeys,
         };
-
-    /// <summary>
-    /// Reads or changes a setting of the stream. Turning on foreign keys within a transaction takes effect after it: see
-    /// <see cref="TransactionSettings"/>.
-    /// </summary>
-    private (StatementResult? Result, Failure? Failure) RunPragma(Pragma pragma, HranaRequest request)
-    {
-        var hasForeignKeys = node.HasForeignKeys(Database.Value);
-        if (pragma.Argument is not null)
-        {
-            if (pragma is { Name: Pragma.ForeignKeys, IsOn: true } && !hasForeignKeys)
-            {
-                return (null, PragmaRules.WithoutForeignKeys);
-            }
-
-            return _settings.Change(pragma) && request.IsLast ? (null, PragmaRules.SettingOutsideTransaction(pragma)) : Nothing;
-        }
-
-        var value =
-            _transaction is not null && pragma.Name == Pragma.ForeignKeys
-                ? hasForeignKeys && !_isWithoutForeignKeys
-                : _settings.IsOn(pragma.Name, hasForeignKeys);
-        return (
-            new(
-                0,
-                0,
-                new(
-                    [pragma.Name],
-                    ["INTEGER"],
-                    [
-                        [SqlValue.From(value ? 1 : 0)],
-                    ]
-                )
-                {
-                    Declared = [null],
-                }
-            ),
-            null
-        );
-    }
 
     private static (StatementResult? Result, Failure? Failure) Nothing => (new(0, 0, null), null);
 }

@@ -89,7 +89,7 @@ internal static class StatelessEndpoints
                 )
             )
             {
-                write = await run(body, stream, request with { IsLast = true }).ConfigureAwait(false);
+                write = await run(body, stream, request with { EndsStream = true }).ConfigureAwait(false);
             }
 
             await HranaEndpoints
