@@ -207,6 +207,9 @@ internal sealed record TransactionRequest(
     /// <summary>Whether to describe the statement instead of executing it. The result contains the description as rows.</summary>
     public bool Describes { get; init; }
 
+    /// <summary>Whether it only says that the client is alive. Then it has no number and no statement, and gets no response.</summary>
+    public bool IsKeepAlive { get; init; }
+
     /// <summary>The node to which the client has sent the statement; null for the transaction's node.</summary>
     public NodeId? Via { get; init; }
 
@@ -228,6 +231,9 @@ internal sealed record TransactionStart(string Database, Caller Caller, bool Wit
 
     /// <summary>Whether only the time between its statements counts towards its time limit.</summary>
     public bool MayTakeLong { get; init; }
+
+    /// <summary>How long it may last, in milliseconds; 0 for the leader's limit.</summary>
+    public int DurationMs { get; init; }
 
     /// <summary>Whether it runs without a turn.</summary>
     public bool IsConcurrent { get; init; }

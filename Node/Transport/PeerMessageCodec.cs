@@ -32,8 +32,10 @@ namespace DistDb.Node.Transport;
 /// 25 SnapshotOffer          id:8 bytes database:text index term made-in byte-count origin:8 bytes count count x (name:text position)
 /// 26 SnapshotChunkRequest   id:8 bytes number
 /// 27 SnapshotChunk          id:8 bytes number bytes offset sha256:bytes
-/// 28 TransactionRequest     term id:16 bytes number remaining-ms flags:byte (1 start, 2 statement, 4 describe) via [start] [statement]
+/// 28 TransactionRequest     term id:16 bytes number remaining-ms flags:byte (1 start, 2 statement, 4 describe, 8 keep alive) via
+///                           [start] [statement]
 ///    start                  database caller without-foreign-keys:bool basis (-1 for none) as-of (-1 for none) may-take-long:bool
+///                           is-concurrent:bool hides-ids:bool hides-rowids:bool duration-ms reads-ms count count x (statement digest)
 ///    caller                 client token token-id (each an optional text) role:byte
 /// 29 TransactionReply       term id:16 bytes number is-over:bool flags:byte (1 result, 2 failure)
 ///                           [results with one result, scanned rows, declared type of each column] [failure]
@@ -241,7 +243,14 @@ internal static class PeerMessageCodec
         writer.WriteRaw(message.Transaction.ToByteArray());
         writer.WriteSigned(message.Number);
         writer.WriteSigned(message.RemainingMs);
-        writer.WriteByte((byte)((message.Start is null ? 0 : 1) | (message.Statement is null ? 0 : 2) | (message.Describes ? 4 : 0)));
+        writer.WriteByte(
+            (byte)(
+                (message.Start is null ? 0 : 1)
+                | (message.Statement is null ? 0 : 2)
+                | (message.Describes ? 4 : 0)
+                | (message.IsKeepAlive ? 8 : 0)
+            )
+        );
         writer.WriteSigned(message.Via?.Value ?? -1);
         if (message.Start is { } start)
         {
@@ -254,6 +263,7 @@ internal static class PeerMessageCodec
             writer.WriteBool(start.IsConcurrent);
             writer.WriteBool(start.HidesIds);
             writer.WriteBool(start.HidesRowids);
+            writer.WriteSigned(start.DurationMs);
             writer.WriteSigned(start.ReadsMs);
             writer.WriteUnsigned((ulong)start.Reads.Count);
             foreach (var (read, digest) in start.Reads)
@@ -287,6 +297,7 @@ internal static class PeerMessageCodec
                     IsConcurrent = reader.ReadBool(),
                     HidesIds = reader.ReadBool(),
                     HidesRowids = reader.ReadBool(),
+                    DurationMs = reader.ReadInt32(),
                     ReadsMs = reader.ReadInt32(),
                     Reads = ReadSeenResults(ref reader),
                 }
@@ -294,6 +305,7 @@ internal static class PeerMessageCodec
         return new(term, id, number, remainingMs, start, (has & 2) != 0 ? LogCommandCodec.ReadStatement(ref reader) : null)
         {
             Describes = (has & 4) != 0,
+            IsKeepAlive = (has & 8) != 0,
             Via = via is >= 0 and <= int.MaxValue ? new((int)via) : null,
         };
     }

@@ -167,6 +167,39 @@ public sealed class TransactionTests
         }
     }
 
+    [ScenarioTheory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Client_that_is_alive_keeps_its_transaction_for_the_time_that_it_has_asked_for(bool writes)
+    {
+        var limits = ScenarioCluster.Options.Transactions with { Idle = TimeSpan.FromMilliseconds(300), Timeout = TimeSpan.FromSeconds(1) };
+        await using var cluster = await ScenarioCluster.StartAsync(_ => ScenarioCluster.Options with { Transactions = limits });
+        var (mode, sql) = writes
+            ? (TransactionMode.Immediate, "INSERT INTO w(token) VALUES ('a')")
+            : (TransactionMode.ReadOnly, "SELECT 1");
+        using var overdue = await BeginAsync(cluster[1], mode, duration: TimeSpan.FromSeconds(4));
+        await KeepAliveAsync(overdue, seconds: 3);
+        await RunAsync(overdue, sql);
+        await KeepAliveAsync(overdue, seconds: 2);
+        overdue.Loss!.Detail.Should().Contain("longer than 4 s");
+
+        using var dead = await BeginAsync(cluster[1], mode, duration: TimeSpan.FromMinutes(10));
+        await KeepAliveAsync(dead, seconds: 2);
+        await RunAsync(dead, sql);
+        await Task.Delay(TimeSpan.FromSeconds(0.5), cluster.Time);
+        (await FailAsync(dead, sql)).Detail.Should().Contain("--transaction-idle");
+        (await cluster.TokensAsync(0)).Should().BeEmpty();
+
+        async Task KeepAliveAsync(Transaction transaction, int seconds)
+        {
+            for (var i = 0; i < 10 * seconds; i++)
+            {
+                await Task.Delay(TimeSpan.FromSeconds(0.1), cluster.Time);
+                transaction.KeepAlive();
+            }
+        }
+    }
+
     [Scenario]
     public async Task Idle_and_long_transactions_time_out()
     {
@@ -544,7 +577,12 @@ public sealed class TransactionTests
             },
         };
 
-    private static async Task<Transaction> BeginAsync(ClusterNode node, TransactionMode mode, string database = "main")
+    private static async Task<Transaction> BeginAsync(
+        ClusterNode node,
+        TransactionMode mode,
+        string database = "main",
+        TimeSpan? duration = null
+    )
     {
         var transaction = node.OpenTransaction(
             new()
@@ -552,6 +590,7 @@ public sealed class TransactionTests
                 Mode = mode,
                 Client = "127.0.0.1",
                 Database = database,
+                Duration = duration,
             },
             out var failure
         );

@@ -43,7 +43,7 @@ internal static class TransactionEndpoints
         var steps = await RequestBody
             .ReadAsync(context, node.RequestTimeout, memory, TransactionStepsParser.ParseBegin)
             .ConfigureAwait(false);
-        var options = OptionsOf(context, steps.Begin!);
+        var options = OptionsOf(context, node, steps.Begin!);
         if (steps.Begin!.Schema && !schema.IsOpenTo(options.Client!))
         {
             var detail =
@@ -93,7 +93,7 @@ internal static class TransactionEndpoints
         }
     }
 
-    private static TransactionOptions OptionsOf(HttpContext context, BeginTransactionRequest request)
+    private static TransactionOptions OptionsOf(HttpContext context, ClusterNode node, BeginTransactionRequest request)
     {
         var access = ClientAccess.Of(context);
         if (!DatabaseName.TryParse(request.Database ?? DatabaseName.Main.Value, out var database))
@@ -114,9 +114,12 @@ internal static class TransactionEndpoints
             );
         }
 
+        var duration = request.DurationMs is { } ms ? TimeSpan.FromMilliseconds(ms) : (TimeSpan?)null;
+        var durationMax = TimeSpan.FromTicks(Math.Max(node.TransactionTimeout.Ticks, node.TimeoutOf(duration, access.Token).Ticks));
         return new()
         {
             Database = database.Value,
+            Duration = duration > durationMax ? durationMax : duration,
             Mode = mode,
             WithoutForeignKeys = !request.ForeignKeys,
             HidesIds = !request.LastInsertId,
@@ -237,7 +240,17 @@ internal static class TransactionEndpoints
             return;
         }
 
-        if (!native.IsRolledBack && native.CommittedIndex is null)
+        if (steps.IsKeepAlive)
+        {
+            transaction.KeepAlive();
+            if (transaction.Loss is { } loss)
+            {
+                await FailAsync(context, schema, loss, loss.Code == FailureCode.OutcomeUnknown ? "unknown" : "rolled_back")
+                    .ConfigureAwait(false);
+                return;
+            }
+        }
+        else if (!native.IsRolledBack && native.CommittedIndex is null)
         {
             (native.Counters, transaction.Via) = (steps.Counters ?? native.Counters, steps.Via);
             foreach (var statement in steps.Statements)
@@ -335,7 +348,7 @@ internal static class TransactionEndpoints
             json.WriteString("database"u8, transaction.Options.Database);
             json.WriteString("mode"u8, begin.ModeName);
             json.WriteNumber("idle_ms"u8, (long)node.TransactionIdle.TotalMilliseconds);
-            json.WriteNumber("timeout_ms"u8, (long)node.TransactionTimeout.TotalMilliseconds);
+            json.WriteNumber("timeout_ms"u8, (long)transaction.Duration.TotalMilliseconds);
         }
 
         json.WritePropertyName("results"u8);

@@ -22,6 +22,9 @@ internal sealed record BeginTransactionRequest
     /// <summary>Its mode; null if the name is unknown.</summary>
     public TransactionMode? Mode => _modes.Where(m => m.Name == ModeName).Select(m => (TransactionMode?)m.Mode).FirstOrDefault();
 
+    /// <summary>How long it wants to last, in milliseconds; null for the node's limit.</summary>
+    public long? DurationMs { get; init; }
+
     /// <summary>Whether foreign keys are enforced.</summary>
     public bool ForeignKeys { get; init; } = true;
 

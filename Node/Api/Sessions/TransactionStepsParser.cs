@@ -26,6 +26,9 @@ internal sealed record TransactionSteps(
     /// <summary>The transaction's options if this request begins it; otherwise null.</summary>
     public BeginTransactionRequest? Begin { get; init; }
 
+    /// <summary>Whether it only shows that the client is alive.</summary>
+    public bool IsKeepAlive => this is { Begin: null, Statements.Count: 0, EndsWithCommit: false, EndsWithRollback: false };
+
     /// <summary>The node to which the client has sent this request; null if it begins the transaction.</summary>
     public NodeId? Via { get; init; }
 }
@@ -61,7 +64,8 @@ internal static class TransactionStepsParser
         long? timeoutMs = null;
         HashSet<string> names = [];
         bool? commit = null,
-            rollback = null;
+            rollback = null,
+            keepAlive = null;
         while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
         {
             var name = reader.GetString()!;
@@ -88,12 +92,15 @@ internal static class TransactionStepsParser
                 case "rollback":
                     rollback = StrictJson.ReadFlag(ref reader, name);
                     break;
+                case "keep_alive":
+                    keepAlive = StrictJson.ReadFlag(ref reader, name);
+                    break;
                 case "id":
                     id = StrictJson.ReadOptionalText(ref reader, name);
                     break;
                 default:
                     throw StrictJson.Bad(
-                        $"Unknown field \"{name}\". Known fields: statements, commit, rollback, id, counters, timeout_ms."
+                        $"Unknown field \"{name}\". Known fields: statements, commit, rollback, keep_alive, id, counters, timeout_ms."
                     );
             }
         }
@@ -102,8 +109,8 @@ internal static class TransactionStepsParser
         return (statements, commit, rollback) switch
         {
             (_, true, true) => throw StrictJson.Bad("\"commit\" and \"rollback\" cannot both be true."),
-            (null, not true, not true) when begin is null => throw StrictJson.Bad(
-                "The body must contain \"statements\", \"commit\": true or \"rollback\": true."
+            (null, not true, not true) when begin is null && keepAlive is not true => throw StrictJson.Bad(
+                "The body must contain \"statements\", \"commit\": true, \"rollback\": true or \"keep_alive\": true."
             ),
             (_, not true, _) when id is not null => throw StrictJson.Bad("\"id\" is valid only with \"commit\": true."),
             _ when id is { Length: 0 or > WriteCommand.IdempotencyKeyLengthMax } => throw StrictJson.Bad(
@@ -137,10 +144,11 @@ internal static class TransactionStepsParser
             "commit" => throw StrictJson.Bad(
                 "A transaction cannot begin and commit in one request here. Send its statements as \"transaction\" to /query."
             ),
+            "duration_ms" => begin with { DurationMs = StrictJson.ReadPositive(ref reader, name, int.MaxValue, "milliseconds") },
             "min_index" => begin with { MinIndex = StrictJson.ReadCount(ref reader, name, "a log index") ?? 0 },
             _ => throw StrictJson.Bad(
-                $"Unknown field \"{name}\". Known fields: database, mode, foreign_keys, last_insert_id, schema, min_index, statements, "
-                    + "counters, timeout_ms."
+                $"Unknown field \"{name}\". Known fields: database, mode, foreign_keys, last_insert_id, schema, min_index, duration_ms, "
+                    + "statements, counters, timeout_ms."
             ),
         };
 }

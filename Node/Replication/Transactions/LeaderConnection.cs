@@ -99,6 +99,9 @@ internal sealed class LeaderConnection(
         send(leader, rollback);
     }
 
+    /// <summary>Sends a request that gets no response, once.</summary>
+    public void Tell(NodeId leader, TransactionRequest request) => send(leader, request);
+
     /// <summary>Processes a response of the leader.</summary>
     public void Answered(TransactionReply reply)
     {

@@ -32,6 +32,8 @@ internal sealed class Transaction : IDisposable
 
     // Counts the savepoints and reads, which are dropped at the end: an ended transaction is kept for minutes. Also the lock for itself.
     private readonly MemoryReservation _memory;
+
+    // Only those of a read-only transaction. The leader has those of the others.
     private SavepointStack _savepoints = new();
 
     // The results that the snapshot has given, while they are within the limits, until the leader has them. It compares them.
@@ -78,6 +80,9 @@ internal sealed class Transaction : IDisposable
     /// schema from then on.
     /// </summary>
     public NodeId? Via { get; set; }
+
+    /// <summary>How long it may last.</summary>
+    public TimeSpan Duration => _options.Duration ?? _owner.Limits.Timeout;
 
     /// <summary>Why the transaction ended without the client's request; null if it did not.</summary>
     public Failure? Loss => _loss;
@@ -177,8 +182,23 @@ internal sealed class Transaction : IDisposable
         return outcome;
     }
 
-    /// <inheritdoc cref="SavepointStack.DepthOf"/>
-    public int DepthOfSavepoint(string name) => _savepoints.DepthOf(name);
+    /// <summary>Restarts the time after which it is rolled back as idle, here and at the leader. Not during a statement.</summary>
+    public void KeepAlive()
+    {
+        // The leader does not say when it has rolled a transaction back, so a client could otherwise keep this node's part for ever.
+        if (_owner.Time.GetElapsedTime(_begunAt) > Duration + _leaderTime + _readTime)
+        {
+            Lose(TransactionManager.TookTooLong(Duration));
+            return;
+        }
+
+        Touch();
+        Enter(ActivityItem.Idle, _progress.Sql);
+        if (_leader is var (leader, term))
+        {
+            _desk.Tell(leader, new(term, _id, 0, 0, null, null) { IsKeepAlive = true });
+        }
+    }
 
     /// <summary>Its id in the list of activities.</summary>
     public string ActivityIdOn(NodeId self) => ActivityId.OfTransaction(self.Value, _id);
@@ -267,10 +287,6 @@ internal sealed class Transaction : IDisposable
             // A client that creates a savepoint is about to write.
             : control is not null || IsFirstWrite(statement) ? await UpgradeAsync(statement, deadline, cancellationToken)
             : await ExecuteOnSnapshotAsync(statement, memory, deadline, cancellationToken);
-        if (control is not null && outcome.Failure is null)
-        {
-            _ = ApplySavepoint(control);
-        }
 
         // The rows of the snapshot were reserved while they were read.
         return _leader is null || memory.TryGrow(RowCollector.BytesOf(outcome.Result?.Rows))
@@ -562,7 +578,7 @@ internal sealed class Transaction : IDisposable
         }
 
         Touch();
-        End = _owner.Time.DeadlineAfter(_owner.Limits.Timeout);
+        End = _owner.Time.DeadlineAfter(Duration);
         Interlocked.Exchange(ref _reading, new(snapshot!, lease!));
         if (!IsOver && Authorize() is null)
         {
@@ -631,6 +647,7 @@ internal sealed class Transaction : IDisposable
                     {
                         AsOf = _asOf,
                         MayTakeLong = _options.MayTakeLong,
+                        DurationMs = (int)(_options.Duration?.TotalMilliseconds ?? 0),
                         IsConcurrent = _options.Mode != TransactionMode.Immediate,
                         HidesIds = _options.HidesIds,
                         HidesRowids = _options.HidesRowids,

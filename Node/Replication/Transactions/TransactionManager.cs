@@ -79,7 +79,11 @@ internal sealed class TransactionManager(
         var incarnation = OriginOf(from).Incarnation;
         Change(() =>
         {
-            if (request.Term == _term)
+            if (request.IsKeepAlive)
+            {
+                _all.GetValueOrDefault(request.Transaction)?.Idle = runtime.Time.DeadlineAfter(limits.Idle);
+            }
+            else if (request.Term == _term)
             {
                 Take(from, incarnation, request);
             }
@@ -602,9 +606,12 @@ internal sealed class TransactionManager(
             content.AddRead(read);
         }
 
-        transaction.End = runtime.Time.DeadlineAfter(limits.Timeout);
+        transaction.End = runtime.Time.DeadlineAfter(DurationOf(start));
         return transaction.Content = content;
     }
+
+    private TimeSpan DurationOf(TransactionStart start) =>
+        start.DurationMs > 0 ? TimeSpan.FromMilliseconds(start.DurationMs) : limits.Timeout;
 
     private void Answer(LeaderTransaction transaction, StatementResult? result, Failure? failure, bool isOver)
     {
@@ -699,17 +706,16 @@ internal sealed class TransactionManager(
             return;
         }
 
-        End(
-            transaction,
-            transaction.End.HasPassed
-                ? TimedOut($"it took longer than {limits.Timeout.TotalSeconds:0.###} s (--transaction-timeout)")
-                : IdleTooLong(limits)
-        );
+        End(transaction, transaction.End.HasPassed ? TookTooLong(DurationOf(transaction.Start)) : IdleTooLong(limits));
     }
 
     /// <summary>The error for a writing transaction whose client has sent nothing for too long.</summary>
     public static Failure IdleTooLong(TransactionLimits limits) =>
         TimedOut($"its client was idle for {limits.Idle.TotalSeconds:0.###} s (--transaction-idle)");
+
+    /// <summary>The error for a transaction that has reached its duration.</summary>
+    public static Failure TookTooLong(TimeSpan duration) =>
+        TimedOut($"it took longer than {duration.TotalSeconds:0.###} s (--transaction-timeout)");
 
     private static Failure TimedOut(string why) =>
         new(FailureCode.TransactionTimeout, $"The transaction was rolled back because {why}. Run it again from the beginning.");

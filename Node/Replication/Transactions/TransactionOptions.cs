@@ -32,6 +32,9 @@ internal sealed record TransactionOptions
     /// <inheritdoc cref="StoredToken.MayTakeLong"/>
     public bool MayTakeLong => Token?.MayTakeLong ?? true;
 
+    /// <summary>How long it may last, at most 24 days; null for <see cref="TransactionLimits.Timeout"/>.</summary>
+    public TimeSpan? Duration { get; init; }
+
     /// <summary>See <see cref="WriteCommand.AsOf"/>; null for the database that has the name when the transaction begins.</summary>
     public long? AsOf { get; init; }
 

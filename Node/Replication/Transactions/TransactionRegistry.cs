@@ -132,7 +132,7 @@ internal sealed class TransactionRegistry(
                     FailureCode.TransactionTimeout,
                     transaction.End.HasPassed
                         ? "The transaction was ended because it took longer than "
-                            + $"{limits.Timeout.TotalSeconds:0.###} s (--transaction-timeout). It wrote "
+                            + $"{transaction.Duration.TotalSeconds:0.###} s (--transaction-timeout). It wrote "
                             + "nothing; begin it again."
                         : "The transaction was ended because its client was idle for "
                             + $"{limits.Idle.TotalSeconds:0.###} s (--transaction-idle). It wrote nothing; "

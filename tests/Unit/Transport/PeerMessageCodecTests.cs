@@ -231,11 +231,15 @@ public sealed class PeerMessageCodecTests
                     {
                         AsOf = Bool() ? null : random.Next(1000),
                         MayTakeLong = Bool(),
+                        DurationMs = random.Next(1000),
                     },
                 Bool() ? null
                     : random.Command().Statements is [var statement, ..] ? statement
                     : null
-            ),
+            )
+            {
+                IsKeepAlive = Bool(),
+            },
             24 => new TransactionReply(
                 term,
                 new(random.Bytes(16)),
