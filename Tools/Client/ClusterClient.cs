@@ -56,6 +56,9 @@ internal sealed class ClusterClient : IDisposable
         };
     }
 
+    /// <summary>Sends requests with the token and the certificates of this client, and without a timeout.</summary>
+    public HttpClient Http => _http;
+
     /// <summary>Gets the status of a node.</summary>
     /// <exception cref="NodeException">The node did not respond, or the response is invalid.</exception>
     public Task<NodeStatus> GetStatusAsync(Uri node, CancellationToken cancellation) =>
@@ -229,24 +232,6 @@ internal sealed class ClusterClient : IDisposable
     /// repeat it.</exception>
     public Task<long> ExecAsync(Uri node, NodeRequest request, CancellationToken cancellation) =>
         SendAsync(node, Post(node, request), answer => answer.GetProperty("index").GetInt64(), cancellation);
-
-    /// <summary>Runs one statement and streams its rows, so the result may have any size.</summary>
-    /// <returns>The rest of the response.</returns>
-    /// <exception cref="NodeException">The statement failed, its outcome is unknown, or the stream broke after some rows.</exception>
-    internal Task<StatementAnswer> RunAsync(Uri node, NodeRequest request, IRowsSink rows, CancellationToken cancellation) =>
-        SendAsync(
-            node,
-            Post(node, request),
-            (_, stream, timeoutSource) =>
-                RowStream.ReadAsync(stream, rows, () => timeoutSource.CancelAfter(WaitFor(request)), timeoutSource.Token),
-            cancellation
-        );
-
-    /// <summary>Runs a transaction.</summary>
-    /// <returns>One result per statement.</returns>
-    /// <exception cref="NodeException">The transaction failed, or its outcome is unknown.</exception>
-    internal Task<IReadOnlyList<TransactionResult>> RunTransactionAsync(Uri node, NodeRequest request, CancellationToken cancellation) =>
-        SendAsync(node, Post(node, request), TransactionResult.ReadAll, cancellation);
 
     /// <summary>Gets all databases and their schemas.</summary>
     /// <exception cref="NodeException">The node did not respond, or the response is invalid.</exception>

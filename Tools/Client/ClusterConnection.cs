@@ -86,6 +86,16 @@ internal sealed class ClusterConnection : IDisposable
     /// <summary>Makes another node the current one.</summary>
     public void Use(Uri node) => Current = node;
 
+    /// <summary>Takes note of the node that has answered a request for the current one.</summary>
+    public void Responded(Uri node)
+    {
+        if (node != Current)
+        {
+            Current = node;
+            Moved?.Invoke(node);
+        }
+    }
+
     /// <summary>
     /// Sends a request to the current node and, if it fails, to the others; requests that require the master go to the master reported by a
     /// node. Only for requests that are safe to repeat (see <see cref="Failover"/>).
@@ -99,12 +109,7 @@ internal sealed class ClusterConnection : IDisposable
         {
             var first = Math.Max(0, _nodes.FindIndex(node => node.Authority == Current.Authority));
             var (node, answer) = await Failover.SendAsync(_nodes, first, timeout, send, cancellation);
-            if (node != Current)
-            {
-                Current = node;
-                Moved?.Invoke(node);
-            }
-
+            Responded(node);
             return answer;
         }
         catch (NodeProblemException e) when (e is { Code: "not_master", Master: not null })

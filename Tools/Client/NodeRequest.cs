@@ -5,7 +5,7 @@ using DistDb.Data.Core;
 namespace DistDb.Tools.Client;
 
 /// <summary>The body of <c>POST /query</c>, limited to the fields used by the tools.</summary>
-/// <param name="Command"><c>query</c> for reads, <c>exec</c> for writes, <c>run</c> for either.</param>
+/// <param name="Command"><c>query</c> for reads, <c>exec</c> for writes.</param>
 internal sealed record NodeRequest(string Command, string Sql)
 {
     /// <summary>Values for the <c>?</c> parameters, in order.</summary>
@@ -16,9 +16,6 @@ internal sealed record NodeRequest(string Command, string Sql)
 
     public string Database { get; init; } = "main";
 
-    /// <summary>Whether a write enforces foreign keys.</summary>
-    public bool ForeignKeys { get; init; } = true;
-
     /// <summary>Idempotency key: a repeated write is applied once.</summary>
     public string? Id { get; init; }
 
@@ -28,16 +25,10 @@ internal sealed record NodeRequest(string Command, string Sql)
     /// <summary>The node applies the log up to this index before it reads; 0 for no wait.</summary>
     public long MinIndex { get; init; }
 
-    /// <summary>The counters of the session; null if there is none.</summary>
-    public SessionCounters? Counters { get; init; }
-
     /// <summary>The time limit to ask for; null for the node's default.</summary>
     public TimeSpan? Timeout { get; init; }
 
     public static NodeRequest Query(string sql, params SqlValue[] parameters) => new("query", sql) { Parameters = parameters };
-
-    /// <summary>Creates a request for any statement, read or write.</summary>
-    public static NodeRequest Run(string sql) => new("run", sql);
 
     /// <summary>Creates a request for a transaction.</summary>
     public static NodeRequest All(IReadOnlyList<string> statements) => new("exec", "") { Transaction = statements };
@@ -84,11 +75,6 @@ internal sealed record NodeRequest(string Command, string Sql)
             json.WriteString("database", Database);
         }
 
-        if (!ForeignKeys)
-        {
-            json.WriteBoolean("foreign_keys", false);
-        }
-
         if (Id is not null)
         {
             json.WriteString("id", Id);
@@ -109,7 +95,6 @@ internal sealed record NodeRequest(string Command, string Sql)
             json.WriteNumber("timeout_ms", (long)timeout.TotalMilliseconds);
         }
 
-        SessionCountersJson.Write(json, Counters);
         json.WriteEndObject();
         json.Flush();
         return buffer.WrittenMemory;

@@ -18,15 +18,12 @@ internal sealed class CsvPrinter(TextWriter output) : RowsPrinter(output)
         Flush();
     }
 
-    protected override void Clear() { }
-
-    protected override bool Take(SqlValue[] row)
+    protected override void Take(SqlValue[] row)
     {
         var csv = new CsvRowsWriter(_buffer);
         ShowNames(csv);
         csv.Write(row);
         Flush();
-        return true;
     }
 
     private void ShowNames(CsvRowsWriter csv)

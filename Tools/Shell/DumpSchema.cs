@@ -78,11 +78,11 @@ internal sealed class DumpSchema
             cancellation
         );
         return new(
-            [.. objects.Rows.Select(Read)],
+            [.. objects.Select(Read)],
             columns
-                .Rows.GroupBy(row => row[0].Text)
+                .GroupBy(row => row[0].Text)
                 .ToDictionary(group => group.Key, group => group.ToArray(), StringComparer.OrdinalIgnoreCase),
-            [.. own.Rows.Select(row => row[0].Text)]
+            [.. own.Select(row => row[0].Text)]
         );
     }
 

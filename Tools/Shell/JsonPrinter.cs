@@ -13,14 +13,13 @@ internal sealed class JsonPrinter(TextWriter output) : RowsPrinter(output)
     private static readonly JsonWriterOptions _options = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
     private readonly ArrayBufferWriter<byte> _buffer = new();
-    private IReadOnlyList<string> _keys = [];
+    private IReadOnlyList<string>? _keys;
 
-    public override void End() => Output.WriteLine(HasShown ? "]" : "[]");
+    public override void End() => Output.WriteLine(Count > 0 ? "]" : "[]");
 
-    protected override void Clear() => _keys = ResultJson.KeysOf(Columns);
-
-    protected override bool Take(SqlValue[] row)
+    protected override void Take(SqlValue[] row)
     {
+        _keys ??= ResultJson.KeysOf(Columns);
         _buffer.ResetWrittenCount();
         using var json = new Utf8JsonWriter(_buffer, _options);
         json.WriteStartObject();
@@ -32,8 +31,7 @@ internal sealed class JsonPrinter(TextWriter output) : RowsPrinter(output)
 
         json.WriteEndObject();
         json.Flush();
-        Output.Write(HasShown ? ",\n" : "[");
+        Output.Write(Count > 1 ? ",\n" : "[");
         Output.Write(Encoding.UTF8.GetString(_buffer.WrittenSpan));
-        return true;
     }
 }

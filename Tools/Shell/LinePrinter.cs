@@ -7,11 +7,9 @@ internal sealed class LinePrinter(TextWriter output) : RowsPrinter(output)
 {
     public override void End() { }
 
-    protected override void Clear() { }
-
-    protected override bool Take(SqlValue[] row)
+    protected override void Take(SqlValue[] row)
     {
-        if (HasShown)
+        if (Count > 1)
         {
             Output.WriteLine();
         }
@@ -21,7 +19,5 @@ internal sealed class LinePrinter(TextWriter output) : RowsPrinter(output)
         {
             Output.WriteLine($"{ToolConsole.Printable(Columns[i]).PadLeft(width)} = {ToolConsole.Show(row[i], quoted: false, cut: false)}");
         }
-
-        return true;
     }
 }

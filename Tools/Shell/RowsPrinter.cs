@@ -1,5 +1,4 @@
 using DistDb.Data.Core;
-using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Shell;
 
@@ -20,13 +19,10 @@ internal enum OutputMode
 }
 
 /// <summary>Prints the rows of a result as they arrive. Call <see cref="End"/> after the last row.</summary>
-internal abstract class RowsPrinter(TextWriter output) : IRowsSink
+internal abstract class RowsPrinter(TextWriter output)
 {
     /// <summary>Number of rows received.</summary>
     public long Count { get; private set; }
-
-    /// <summary>Whether output has been written, so that the query cannot be repeated.</summary>
-    public bool HasShown { get; private set; }
 
     protected IReadOnlyList<string> Columns { get; private set; } = [];
 
@@ -43,26 +39,18 @@ internal abstract class RowsPrinter(TextWriter output) : IRowsSink
             _ => throw new ArgumentOutOfRangeException(nameof(mode), mode, null),
         };
 
-    public void Begin(IReadOnlyList<string> columns)
-    {
-        // Called again if the first attempt failed before any output.
-        Columns = columns;
-        Count = 0;
-        Clear();
-    }
+    /// <summary>Sets the columns, before the first row.</summary>
+    public void Begin(IReadOnlyList<string> columns) => Columns = columns;
 
     public void Add(SqlValue[] row)
     {
         Count++;
-        HasShown |= Take(row);
+        Take(row);
     }
 
     /// <summary>Completes the output after the last row.</summary>
     public abstract void End();
 
-    /// <summary>Discards rows that have not been printed.</summary>
-    protected abstract void Clear();
-
-    /// <returns>Whether output was written.</returns>
-    protected abstract bool Take(SqlValue[] row);
+    /// <summary>Prints a row, or keeps it for later.</summary>
+    protected abstract void Take(SqlValue[] row);
 }

@@ -135,13 +135,13 @@ internal sealed class ShellCommands
 
     private async Task ShowSchemaAsync(string[] arguments, CancellationToken cancellation)
     {
-        var answer = await _session.QueryAsync(
+        var definitions = await _session.QueryAsync(
             $"SELECT sql FROM sqlite_master WHERE sql IS NOT NULL AND {OwnObjects} AND tbl_name LIKE ? ORDER BY "
                 + "tbl_name, type <> 'table', type <> 'view', type, name",
             cancellation,
             Pattern(arguments)
         );
-        foreach (var row in answer.Rows)
+        foreach (var row in definitions)
         {
             await _session.Output.WriteLineAsync($"{StatementSplitter.CloseComment(row[0].Text)};");
         }
@@ -169,7 +169,7 @@ internal sealed class ShellCommands
 
     private async Task UseAsync(string[] arguments, CancellationToken cancellation)
     {
-        if (_session.IsCollecting)
+        if (_session.IsInTransaction)
         {
             throw new ShellException("The database cannot be changed within a transaction; COMMIT or ROLLBACK first.");
         }
@@ -311,9 +311,14 @@ internal sealed class ShellCommands
 
     private async Task ImportAsync(string[] arguments, CancellationToken cancellation)
     {
-        if (_session.IsCollecting)
+        if (_session.IsInTransaction)
         {
             throw new ShellException("An import cannot run within a transaction; COMMIT or ROLLBACK first.");
+        }
+
+        if (_session.IsQueryOnly)
+        {
+            throw new ShellException("Nothing was imported, because PRAGMA query_only is on.");
         }
 
         var (path, table) = (arguments[0], arguments[1]);
@@ -384,7 +389,7 @@ internal sealed class ShellCommands
         return Task.CompletedTask;
     }
 
-    private static SqlValue Pattern(string[] arguments) => SqlValue.From(arguments is [var pattern] ? pattern : "%");
+    private static string Pattern(string[] arguments) => arguments is [var pattern] ? pattern : "%";
 
     private static string NameOf(OutputMode mode) => mode.ToString().ToLowerInvariant();
 }

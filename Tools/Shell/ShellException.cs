@@ -3,7 +3,8 @@ namespace DistDb.Tools.Shell;
 /// <summary>A statement or command failed; an interactive shell continues.</summary>
 /// <param name="message">What happened and what to do, as a sentence.</param>
 /// <param name="line">The line of the error, from 1; null for the current statement.</param>
-internal sealed class ShellException(string message, int? line = null) : Exception(message)
+/// <param name="inner">The provider's error, or null.</param>
+internal sealed class ShellException(string message, int? line = null, Exception? inner = null) : Exception(message, inner)
 {
     public int? Line { get; } = line;
 

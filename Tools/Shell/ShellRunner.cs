@@ -8,6 +8,9 @@ namespace DistDb.Tools.Shell;
 /// <summary>Runs statements and commands from a prompt or a script, and reports errors.</summary>
 internal sealed class ShellRunner
 {
+    /// <summary>The most characters of a script that wait in memory. By default, a node accepts no larger transaction.</summary>
+    private const int GroupLengthMax = 16 << 20;
+
     private readonly ShellSession _session;
     private readonly ShellCommands _commands;
     private readonly SqlCompletion _completion;
@@ -124,7 +127,7 @@ internal sealed class ShellRunner
 
     private (EditorOutcome Outcome, string Text) Read(LineEditor editor)
     {
-        var prompt = $"{_session.Database}{(_session.IsCollecting ? "*" : "")}> ";
+        var prompt = $"{_session.Database}{(_session.IsInTransaction ? "*" : "")}> ";
         if (Environment.GetEnvironmentVariable("TERM") is null or "" or "dumb")
         {
             return ReadPlain(prompt);
@@ -169,7 +172,7 @@ internal sealed class ShellRunner
             using var reader = new StringReader(text);
             await foreach (var statement in ScriptReader.ReadAsync(reader))
             {
-                await DoAsync(statement, cancellation);
+                await DoAsync([statement], cancellation);
                 if (_commands.HasQuit)
                 {
                     return;
@@ -194,19 +197,19 @@ internal sealed class ShellRunner
 
     private async Task RunScriptAsync(TextReader reader, string name, CancellationToken cancellation)
     {
-        await foreach (var statement in ScriptReader.ReadAsync(reader))
+        await foreach (var group in GroupAsync(ScriptReader.ReadAsync(reader)))
         {
             try
             {
-                await DoAsync(statement, cancellation);
+                await DoAsync(group, cancellation);
             }
             catch (NodeProblemException e)
             {
-                throw new ShellException($"{name}:{statement.Line}: {e.Message}") { IsPlaced = true };
+                throw new ShellException($"{name}:{group[0].Line}: {e.Message}") { IsPlaced = true };
             }
             catch (ShellException e) when (!e.IsPlaced)
             {
-                throw new ShellException($"{name}:{e.Line ?? statement.Line}: {e.Message}") { IsPlaced = true };
+                throw new ShellException($"{name}:{e.Line ?? group[0].Line}: {e.Message}") { IsPlaced = true };
             }
 
             if (_commands.HasQuit)
@@ -216,12 +219,47 @@ internal sealed class ShellRunner
         }
     }
 
-    private Task DoAsync(ScriptStatement statement, CancellationToken cancellation)
+    /// <summary>
+    /// Joins the writes of a transaction with the statement after them, because a dump would otherwise need a round trip for each row. A
+    /// script stops at its first error, so that changes only when the error is reported.
+    /// </summary>
+    private async IAsyncEnumerable<IReadOnlyList<ScriptStatement>> GroupAsync(IAsyncEnumerable<ScriptStatement> statements)
+    {
+        var (group, length) = (new List<ScriptStatement>(), 0L);
+        await foreach (var statement in statements)
+        {
+            var isCommand = ScriptReader.IsCommand(statement.Text);
+            if (isCommand && group.Count > 0)
+            {
+                yield return group;
+                (group, length) = ([], 0);
+            }
+
+            var shape = new StatementShape(statement.Text);
+            var isSilent = shape is { Control: null } and ({ IsRead: false } or { Pragma: { IsOfSession: true, Argument: not null } });
+            var mayWait = shape.Control?.Verb == TransactionVerb.Begin || (isSilent && (group.Count > 0 || _session.IsInTransaction));
+            group.Add(statement);
+            length += statement.Text.Length;
+            if (isCommand || !mayWait || length > GroupLengthMax)
+            {
+                yield return group;
+                (group, length) = ([], 0);
+            }
+        }
+
+        if (group.Count > 0)
+        {
+            yield return group;
+        }
+    }
+
+    /// <param name="group">A shell command, or statements.</param>
+    private Task DoAsync(IReadOnlyList<ScriptStatement> group, CancellationToken cancellation)
     {
         cancellation.ThrowIfCancellationRequested();
-        return ScriptReader.IsCommand(statement.Text)
-            ? _commands.RunAsync(statement.Text, cancellation)
-            : _session.ExecuteAsync(statement, cancellation);
+        return ScriptReader.IsCommand(group[0].Text)
+            ? _commands.RunAsync(group[0].Text, cancellation)
+            : _session.ExecuteAsync(group, cancellation);
     }
 
     /// <summary>Loads table names for completion in the background. Until they arrive, only keywords are completed.</summary>

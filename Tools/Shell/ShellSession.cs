@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
-using System.Security.Cryptography;
+using DistDb.Data;
 using DistDb.Data.Core;
 using DistDb.Tools.Client;
 using Spectre.Console;
@@ -8,104 +8,170 @@ using Spectre.Console;
 namespace DistDb.Tools.Shell;
 
 /// <summary>
-/// The state of a shell between statements: cluster, database, output format and pending transaction. Statements after BEGIN are collected
-/// here and sent together at COMMIT.
+/// The state of a shell between statements: its connection and the output format. The connection is the provider's, so transactions and
+/// settings behave as in an application.
 /// </summary>
-/// <param name="notes">Output for all other messages.</param>
-/// <param name="isInteractive">Whether a user types at a prompt.</param>
-internal sealed class ShellSession(ClusterConnection cluster, TextWriter output, TextWriter notes, bool isInteractive)
+internal sealed class ShellSession : IAsyncDisposable
 {
     /// <summary>How long to retry a request; long enough for an election.</summary>
-    private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan _retryTime = TimeSpan.FromSeconds(10);
 
     /// <summary>Enough to migrate a large table. Not more, because a write cannot be cancelled, and blocks all others.</summary>
     private static readonly TimeSpan _statementTimeout = TimeSpan.FromMinutes(10);
 
     private static readonly Style _quiet = new(Color.Grey);
 
-    private readonly IAnsiConsole _notes = ToolConsole.Create(notes);
-    private readonly bool _isTerminal = ToolConsole.Create(output).Profile.Out.IsTerminal;
-    private List<ScriptStatement>? _transaction;
+    private readonly DistDbConnection _connection;
+    private readonly IAnsiConsole _notes;
+    private readonly bool _isTerminal;
+    private readonly bool _isInteractive;
 
-    // PRAGMA foreign_keys and defer_foreign_keys, which SQLite keeps per connection, and the value of foreign_keys at BEGIN.
-    private bool _hasForeignKeys = true;
-    private bool _defersForeignKeys;
-    private bool _transactionHasForeignKeys;
-    private long _index;
+    /// <param name="notes">Output for everything except results.</param>
+    /// <param name="isInteractive">Whether a user types at a prompt.</param>
+    public ShellSession(ClusterConnection cluster, ConnectionSettings settings, TextWriter output, TextWriter notes, bool isInteractive)
+    {
+        (Cluster, Settings, Output, Errors, _isInteractive) = (cluster, settings, output, notes, isInteractive);
+        (_notes, _isTerminal) = (ToolConsole.Create(notes), ToolConsole.Create(output).Profile.Out.IsTerminal);
 
-    // Unknown while a write is in progress, and so after it has failed.
-    private SessionCounters _counters = SessionCounters.Initial;
+        // A person who thinks after a plain BEGIN must not block the writes of applications. A script cannot be run again after a conflict.
+        var options = new DistDbConnectionStringBuilder
+        {
+            TransactionMode = isInteractive ? DistDbTransactionMode.Concurrent : DistDbTransactionMode.Immediate,
+            CommandTimeout = (int)Timeout.TotalSeconds,
+        };
+        _connection = new(options.ConnectionString, BeginAtCurrentNode()) { Session = { TransactionDuration = Timeout } };
+        _connection.Open();
+    }
 
-    public ClusterConnection Cluster => cluster;
+    public ClusterConnection Cluster { get; }
 
     /// <summary>Settings for commands that need their own connection.</summary>
-    public required ConnectionSettings Settings { get; init; }
+    public ConnectionSettings Settings { get; }
 
-    public TextWriter Output => output;
+    public TextWriter Output { get; }
 
     /// <summary>Output for everything except results.</summary>
-    public TextWriter Errors => notes;
+    public TextWriter Errors { get; }
 
-    public string Database { get; set; } = "main";
+    /// <summary>The database. It cannot be changed within a transaction.</summary>
+    public string Database
+    {
+        get => _connection.Database;
+        set => _connection.ChangeDatabase(value);
+    }
 
     public OutputMode Mode { get; set; } = OutputMode.Table;
 
     public bool HasTimer { get; set; }
 
-    /// <summary>Whether reads are linearizable.</summary>
-    public bool IsStrong { get; set; }
+    /// <summary>Whether reads outside of transactions are linearizable.</summary>
+    public bool IsStrong
+    {
+        get => _connection.Consistency == DistDbConsistency.Strong;
+        set => _connection.Consistency = value ? DistDbConsistency.Strong : DistDbConsistency.Local;
+    }
 
-    /// <summary>Whether a transaction is being collected.</summary>
-    public bool IsCollecting => _transaction is not null;
+    /// <summary>Whether a transaction is open, or is lost and not yet ended.</summary>
+    public bool IsInTransaction => !_connection.Session.Sql.IsAutocommit;
+
+    /// <summary>Whether <c>PRAGMA query_only</c> is on.</summary>
+    public bool IsQueryOnly => _connection.Session.Sql.Settings.HasFlag(SessionSettings.QueryOnly);
 
     /// <summary>Whether recent statements may have changed the schema.</summary>
     public bool HasChangedSchema { get; set; } = true;
 
-    /// <summary>Runs a statement.</summary>
-    /// <exception cref="ShellException">The statement failed; contains the line if another statement caused the error.</exception>
-    /// <exception cref="NodeException">The statement failed on the cluster.</exception>
-    public async Task ExecuteAsync(ScriptStatement statement, CancellationToken cancellation)
-    {
-        switch (TransactionControl.Parse(statement.Text), statement.FirstWords(4))
-        {
-            case ({ Verb: TransactionVerb.Begin, Mode: not TransactionMode.ReadOnly }, _):
-                Begin();
-                break;
-            case ({ Verb: TransactionVerb.Commit }, _):
-                await CommitAsync(cancellation);
-                break;
-            case ({ Verb: TransactionVerb.Rollback }, _):
-                Rollback();
-                break;
-            case (_, ["PRAGMA", "FOREIGN_KEYS", "=" or "(", var value]):
-                SetForeignKeys(IsOn(value));
-                break;
-            case (_, ["PRAGMA", "DEFER_FOREIGN_KEYS", "=" or "(", var value]) when _transaction is null:
-                _defersForeignKeys = IsOn(value);
-                break;
-            default:
-                if (_transaction is not null)
-                {
-                    _transaction.Add(statement);
-                    Note($"{_transaction.Count} pending until COMMIT.");
-                }
-                else
-                {
-                    await RunAsync(statement, cancellation);
-                }
+    /// <summary>Describes the work that is lost if the shell ends now; null if there is none.</summary>
+    public string? Unfinished => IsInTransaction ? "The transaction was not committed, so it has had no effect." : null;
 
-                break;
+    private TimeSpan Timeout => Settings.TimeoutOr(_statementTimeout);
+
+    /// <summary>Runs statements up to the first that fails, and prints their rows.</summary>
+    /// <param name="statements">One statement, or several of one transaction.</param>
+    /// <param name="cancellation">Cancels the statement. That also ends its transaction.</param>
+    /// <exception cref="ShellException">A statement failed; contains its line.</exception>
+    public async Task ExecuteAsync(IReadOnlyList<ScriptStatement> statements, CancellationToken cancellation)
+    {
+        // Names for completion are read outside of the transaction, so its changes appear with its commit.
+        HasChangedSchema |= IsInTransaction || statements.Any(statement => statement.Verb is "CREATE" or "ALTER" or "DROP");
+        var text = string.Join(
+            ";\n",
+            statements.SkipLast(1).Select(s => StatementSplitter.CloseComment(s.Text)).Append(statements[^1].Text)
+        );
+        try
+        {
+            await ShowAsync(text, cancellation);
+        }
+        catch (ShellException e) when (e.InnerException is DistDbException failure)
+        {
+            var advice =
+                failure.Code == "too_large" && statements.Count > 1 ? $" To load a large dump, use: distdb import {Database} FILE"
+                : _isInteractive && _connection.Session.Sql.IsLost ? " End it here with ROLLBACK."
+                : "";
+            throw new ShellException(e.Message + advice, statements[failure.Statement ?? statements.Count - 1].Line, failure);
         }
     }
 
-    /// <summary>Runs a query of the shell itself and prints its rows.</summary>
-    public Task ShowAsync(string sql, CancellationToken cancellation, params SqlValue[] parameters) =>
-        ExecuteAsync(NodeRequest.Query(sql, parameters), cancellation);
+    /// <summary>Runs SQL, and prints its rows.</summary>
+    /// <param name="parameters">The values of its <c>?</c> parameters.</param>
+    /// <exception cref="ShellException">It failed.</exception>
+    public async Task ShowAsync(string sql, CancellationToken cancellation, params string[] parameters)
+    {
+        var (start, wasInTransaction) = (Stopwatch.GetTimestamp(), IsInTransaction);
+        var (hasRows, changed) = await ReadAsync(sql, parameters, cancellation, async reader =>
+        {
+            var hasRows = reader.FieldCount > 0;
+            for (var hasResult = hasRows; hasResult; hasResult = await reader.NextResultAsync(cancellation))
+            {
+                await PrintAsync(reader, cancellation);
+            }
+
+            return (hasRows, reader.RecordsAffected);
+        });
+        if (changed >= 0)
+        {
+            Note(changed > 0 ? $"{Count(changed, "row")} changed." : "Done.");
+            if (Mode == OutputMode.Json && !hasRows && !wasInTransaction && !new StatementShape(sql).IsOfSession)
+            {
+                var (id, index) = (_connection.Session.Counters.LastInsertRowid ?? 0, _connection.Cluster.Index);
+                await Output.WriteLineAsync(
+                    FormattableString.Invariant($"{{\"rows_affected\":{changed},\"last_insert_id\":{id},\"index\":{index}}}")
+                );
+                await Output.FlushAsync(cancellation);
+            }
+        }
+
+        if (HasTimer)
+        {
+            await Errors.WriteLineAsync(FormattableString.Invariant($"Time: {Stopwatch.GetElapsedTime(start).TotalMilliseconds:0.0} ms."));
+        }
+    }
+
+    /// <summary>Runs a query, and hands its rows on as they arrive.</summary>
+    /// <inheritdoc cref="ShowAsync" path="/*[not(self::summary)]"/>
+    public Task StreamAsync(string sql, Action<SqlValue[]> add, CancellationToken cancellation, params string[] parameters) =>
+        ReadAsync(sql, parameters, cancellation, async reader =>
+        {
+            while (await reader.ReadAsync(cancellation))
+            {
+                add(reader.Row!);
+            }
+
+            return true;
+        });
+
+    /// <summary>Runs a query, and returns its rows.</summary>
+    /// <inheritdoc cref="ShowAsync" path="/*[not(self::summary)]"/>
+    public async Task<List<SqlValue[]>> QueryAsync(string sql, CancellationToken cancellation, params string[] parameters)
+    {
+        List<SqlValue[]> rows = [];
+        await StreamAsync(sql, rows.Add, cancellation, parameters);
+        return rows;
+    }
 
     /// <summary>Prints rows that do not come from a query.</summary>
     public void Show(IReadOnlyList<string> columns, IEnumerable<SqlValue[]> rows)
     {
-        var printer = RowsPrinter.Create(Mode, output, _isTerminal);
+        var printer = RowsPrinter.Create(Mode, Output, _isTerminal);
         printer.Begin(columns);
         foreach (var row in rows)
         {
@@ -113,235 +179,87 @@ internal sealed class ShellSession(ClusterConnection cluster, TextWriter output,
         }
 
         printer.End();
-        output.Flush();
+        Output.Flush();
     }
 
-    /// <summary>Runs a query without printing its rows.</summary>
-    public Task<RowsAnswer> QueryAsync(string sql, CancellationToken cancellation, params SqlValue[] parameters)
-    {
-        var request = Fill(NodeRequest.Query(sql, parameters));
-        return SendAsync(node => cluster.Client.QueryAsync(node, request, cancellation), cancellation);
-    }
-
-    /// <summary>
-    /// Adds the session's settings to a request: the database, the consistency, the time limit, and a minimum index so that reads include
-    /// the session's own writes.
-    /// </summary>
-    public NodeRequest Fill(NodeRequest request) =>
-        request with
-        {
-            Database = Database,
-            Consistency = IsStrong && request.Command != "exec" ? "strong" : null,
-            MinIndex = request.Command != "exec" ? _index : 0,
-            Timeout = Settings.TimeoutOr(_statementTimeout),
-        };
-
-    public Task<T> SendAsync<T>(Func<Uri, Task<T>> send, CancellationToken cancellation) => cluster.SendAsync(send, cancellation, _timeout);
+    /// <summary>Sends a request that is no SQL to the current node, or to another if that fails.</summary>
+    public Task<T> SendAsync<T>(Func<Uri, Task<T>> send, CancellationToken cancellation) =>
+        Cluster.SendAsync(send, cancellation, _retryTime);
 
     /// <summary>Prints a message, but only at an interactive prompt.</summary>
     public void Note(string text)
     {
-        if (isInteractive)
+        if (_isInteractive)
         {
             _notes.Line(text, _quiet);
         }
     }
 
     /// <summary>Prints a message, also when running a script.</summary>
-    public void Warn(string text) => notes.WriteLine($"distdb: {text}");
+    public void Warn(string text) => Errors.WriteLine($"distdb: {text}");
 
-    /// <summary>Describes the work that is lost if the shell ends now; null if there is none.</summary>
-    public string? Unfinished =>
-        _transaction is { Count: > 0 }
-            ? $"{Count(_transaction.Count, "statement")} since BEGIN {(_transaction.Count == 1 ? "was" : "were")} not "
-                + "committed and had no effect."
-            : null;
-
-    private void Begin()
-    {
-        if (_transaction is not null)
-        {
-            throw new ShellException("A transaction is already open; end it with COMMIT or ROLLBACK.");
-        }
-
-        _transaction = _defersForeignKeys ? [new("PRAGMA defer_foreign_keys = ON", 0)] : [];
-        _defersForeignKeys = false;
-        _transactionHasForeignKeys = _hasForeignKeys;
-        Note("Statements are now collected, and executed together at COMMIT, which then shows their rows. ROLLBACK discards them.");
-    }
-
-    private void SetForeignKeys(bool isOn)
-    {
-        if (_transaction is not null && !isOn && _transactionHasForeignKeys)
-        {
-            throw new ShellException("Foreign keys cannot be turned off within a transaction; move PRAGMA foreign_keys before BEGIN.");
-        }
-
-        _hasForeignKeys = isOn;
-    }
-
-    private static bool IsOn(string value) => value.ToUpperInvariant() is "ON" or "TRUE" or "YES" or "1";
-
-    private void Rollback()
-    {
-        var waiting = _transaction ?? throw new ShellException("No transaction is open.");
-        _transaction = null;
-        Note($"{Count(waiting.Count, "statement")} discarded; nothing was sent.");
-    }
-
-    private async Task CommitAsync(CancellationToken cancellation)
-    {
-        var statements = _transaction ?? throw new ShellException("No transaction is open.");
-        _transaction = null;
-        if (statements.Count == 0)
-        {
-            return;
-        }
-
-        var request = Fill(NodeRequest.All([.. statements.Select(statement => statement.Text)])) with
-        {
-            Id = NewId(),
-            ForeignKeys = _transactionHasForeignKeys,
-            Counters = _counters,
-        };
-        _counters = SessionCounters.Unknown;
-        var start = Stopwatch.GetTimestamp();
-        IReadOnlyList<TransactionResult> results;
-        try
-        {
-            results = await SendAsync(node => cluster.Client.RunTransactionAsync(node, request, cancellation), cancellation);
-        }
-        catch (NodeProblemException e) when (e.Statement is { } position && position < statements.Count)
-        {
-            throw new ShellException($"{e.Message.TrimEnd('.')}. The transaction was rolled back.", statements[position].Line);
-        }
-        catch (NodeProblemException e) when (e.Code == "too_large")
-        {
-            throw new ShellException($"{e.Message} To load a large dump, use: distdb import {Database} FILE");
-        }
-        finally
-        {
-            HasChangedSchema |= statements.Exists(IsSchema);
-        }
-
-        var elapsed = Stopwatch.GetElapsedTime(start);
-        foreach (var result in results)
-        {
-            if (result.Columns is { } columns)
-            {
-                Show(columns, result.Rows);
-            }
-
-            _index = result.Index;
-            _counters = result.Counters ?? _counters;
-        }
-
-        Note($"Committed {Count(results.Count, "statement")}, {Count(results.Sum(result => result.RowsAffected), "row")} changed.");
-        ShowTime(elapsed, null);
-    }
-
-    private async Task RunAsync(ScriptStatement statement, CancellationToken cancellation)
-    {
-        try
-        {
-            // Send known writes as "exec". "run" first parses the statement on the contacted node, whose schema may be older than the
-            // leader's.
-            var request =
-                statement.Verb is "INSERT" or "REPLACE" or "UPDATE" or "DELETE" or "REINDEX" or "ANALYZE" || IsSchema(statement)
-                    ? NodeRequest.Exec(statement.Text) with
-                    {
-                        ForeignKeys = _hasForeignKeys || IsOfDatabase(statement),
-                    }
-                    : NodeRequest.Run(statement.Text);
-            await ExecuteAsync(request with { Id = NewId() }, cancellation);
-        }
-        finally
-        {
-            HasChangedSchema |= IsSchema(statement);
-        }
-    }
-
-    private async Task ExecuteAsync(NodeRequest request, CancellationToken cancellation)
-    {
-        var counters = _counters;
-        request = Fill(request) with { Counters = counters };
-        _counters = request.Command == "exec" ? SessionCounters.Unknown : counters;
-        var printer = RowsPrinter.Create(Mode, output, _isTerminal);
-        var start = Stopwatch.GetTimestamp();
-        StatementAnswer answer;
-        try
-        {
-            answer = await SendAsync(node => RunOnAsync(node, request, printer, cancellation), cancellation);
-        }
-        finally
-        {
-            await output.FlushAsync(CancellationToken.None);
-        }
-
-        _counters = answer.Counters ?? counters;
-        var elapsed = Stopwatch.GetElapsedTime(start);
-        if (answer.HasRows)
-        {
-            printer.End();
-            await output.FlushAsync(cancellation);
-            if (answer.RowsAffected is null || printer.Count > 0)
-            {
-                Note(Count(printer.Count, "row") + ".");
-            }
-        }
-
-        if (answer.RowsAffected is { } changed)
-        {
-            _index = Math.Max(_index, answer.Index);
-            Note(changed > 0 ? $"{Count(changed, "row")} changed." : "Done.");
-            if (Mode == OutputMode.Json && !answer.HasRows)
-            {
-                await output.WriteLineAsync(
-                    string.Create(
-                        CultureInfo.InvariantCulture,
-                        $"{{\"rows_affected\":{changed},\"last_insert_id\":{answer.LastInsertId},\"index\":{answer.Index}}}"
-                    )
-                );
-                await output.FlushAsync(cancellation);
-            }
-        }
-
-        ShowTime(elapsed, answer);
-    }
-
-    private async Task<StatementAnswer> RunOnAsync(Uri node, NodeRequest request, RowsPrinter printer, CancellationToken cancellation)
-    {
-        try
-        {
-            return await cluster.Client.RunAsync(node, request, printer, cancellation);
-        }
-        catch (NodeUnreachableException e) when (printer.HasShown)
-        {
-            // Some rows have been printed, so repeating the query would print them twice.
-            throw new ShellException(
-                $"The connection was lost after {Count(printer.Count, "row")}: {e.Reason}. The result is "
-                    + "incomplete. Run the query again; if it timed out, limit the number of rows."
-            );
-        }
-    }
-
-    private void ShowTime(TimeSpan elapsed, StatementAnswer? answer)
-    {
-        if (HasTimer)
-        {
-            var atNode = answer is null
-                ? ""
-                : string.Create(CultureInfo.InvariantCulture, $", {answer.ElapsedMs:0.0} ms on node {answer.Node}");
-            notes.WriteLine(string.Create(CultureInfo.InvariantCulture, $"Time: {elapsed.TotalMilliseconds:0.0} ms{atNode}."));
-        }
-    }
-
-    private static bool IsSchema(ScriptStatement statement) => statement.Verb is "CREATE" or "ALTER" or "DROP";
-
-    private static bool IsOfDatabase(ScriptStatement statement) => statement.FirstWords(2) is [_, "DATABASE"];
+    /// <summary>Rolls back an open transaction.</summary>
+    public ValueTask DisposeAsync() => _connection.DisposeAsync();
 
     private static string Count(long count, string what) =>
         string.Create(CultureInfo.InvariantCulture, $"{count:N0} {what}{(count == 1 ? "" : "s")}");
 
-    private static string NewId() => RandomNumberGenerator.GetHexString(24, lowercase: true);
+    private Cluster BeginAtCurrentNode() =>
+        new([.. Cluster.Nodes.Prepend(Cluster.Current).DistinctBy(node => node.Authority)], token: null, Cluster.Client.Http)
+        {
+            RetryTimeMax = _retryTime,
+
+            // The shell has contacted a node already, and does not need the version.
+            ServerVersion = "",
+        };
+
+    private async Task<T> ReadAsync<T>(
+        string sql,
+        string[] parameters,
+        CancellationToken cancellation,
+        Func<DistDbDataReader, Task<T>> read
+    )
+    {
+        if (_connection.Cluster.Current != Cluster.Current)
+        {
+            // A shell command has chosen another node.
+            _connection.MoveTo(BeginAtCurrentNode());
+        }
+
+        await using var command = _connection.CreateCommand();
+        command.CommandText = sql;
+        command.Parameters.AddRange(Array.ConvertAll(parameters, value => new DistDbParameter { Value = value }));
+        try
+        {
+            await using var reader = (DistDbDataReader)await command.ExecuteReaderAsync(cancellation);
+            return await read(reader);
+        }
+        catch (Exception e) when (e is DistDbException or InvalidOperationException)
+        {
+            // The provider reports a parameter without a value with InvalidOperationException.
+            throw new ShellException(e.Message.EndsWith('.') ? e.Message : $"{e.Message}.", inner: e);
+        }
+        finally
+        {
+            Cluster.Responded(_connection.Cluster.Current);
+            await Output.FlushAsync(CancellationToken.None);
+        }
+    }
+
+    private async Task PrintAsync(DistDbDataReader reader, CancellationToken cancellation)
+    {
+        var printer = RowsPrinter.Create(Mode, Output, _isTerminal);
+        printer.Begin([.. Enumerable.Range(0, reader.FieldCount).Select(reader.GetName)]);
+        while (await reader.ReadAsync(cancellation))
+        {
+            printer.Add(reader.Row!);
+        }
+
+        printer.End();
+        await Output.FlushAsync(cancellation);
+        if (reader.RecordsAffected < 0 || printer.Count > 0)
+        {
+            Note(Count(printer.Count, "row") + ".");
+        }
+    }
 }

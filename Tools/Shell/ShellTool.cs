@@ -60,9 +60,8 @@ internal static class ShellTool
                     configuration.Output == Console.Out && !isInteractive
                         ? new StreamWriter(Console.OpenStandardOutput(), bufferSize: 65_536)
                         : configuration.Output;
-                var session = new ShellSession(cluster, output, configuration.Error, isInteractive)
+                await using var session = new ShellSession(cluster, settings, output, configuration.Error, isInteractive)
                 {
-                    Settings = settings,
                     IsStrong = parsed.GetValue(consistency) == "strong",
                     Database = parsed.GetValue(database)!,
                     Mode =

@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Text;
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
-using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Shell;
 
@@ -10,7 +9,7 @@ namespace DistDb.Tools.Shell;
 /// Writes a database as an SQL script for this shell and sqlite3. All rows come from a single SELECT, so that they belong to one commit,
 /// and are streamed. Objects follow the ones they depend on; indexes and triggers come last, so that inserts do not fire triggers.
 /// </summary>
-internal sealed class SqlDump(ShellSession session, TextWriter output) : IRowsSink
+internal sealed class SqlDump(ShellSession session, TextWriter output)
 {
     /// <summary>SQLite allows at most 500 tables in a compound SELECT.</summary>
     private const int TablesOfSelect = 480;
@@ -35,7 +34,6 @@ internal sealed class SqlDump(ShellSession session, TextWriter output) : IRowsSi
     private bool _hasBegun;
 
     /// <exception cref="ShellException">The dump failed; the output ends with a comment that says so.</exception>
-    /// <exception cref="NodeException">The request failed on the cluster.</exception>
     public async Task RunAsync(CancellationToken cancellation)
     {
         for (var attempt = 1; ; attempt++)
@@ -64,14 +62,7 @@ internal sealed class SqlDump(ShellSession session, TextWriter output) : IRowsSi
         }
     }
 
-    void IRowsSink.Begin(IReadOnlyList<string> columns)
-    {
-        // Called again if the node fails before the first row and another node takes over.
-        _seen = [];
-        _table = -1;
-    }
-
-    void IRowsSink.Add(SqlValue[] row)
+    private void Add(SqlValue[] row)
     {
         var table = (int)row[0].Integer;
         if (table < 0)
@@ -148,8 +139,8 @@ internal sealed class SqlDump(ShellSession session, TextWriter output) : IRowsSi
         var first = 0;
         do
         {
-            var request = session.Fill(NodeRequest.Query(Select(first)));
-            await session.SendAsync(node => RunOnAsync(node, request, cancellation), cancellation);
+            (_seen, _table) = ([], -1);
+            await session.StreamAsync(Select(first), Add, cancellation);
             Begin();
             EndInsert();
             first += TablesOfSelect;
@@ -160,7 +151,7 @@ internal sealed class SqlDump(ShellSession session, TextWriter output) : IRowsSi
             // Settings such as the ranking function, which are stored separately from the rows.
             var query = $"SELECT k, v FROM {SqlName.Quote(table + "_config")} WHERE k <> 'version'";
             var settings = await session.QueryAsync(query, cancellation);
-            foreach (var setting in settings.Rows)
+            foreach (var setting in settings)
             {
                 var name = SqlName.Quote(table);
                 WriteLine($"INSERT INTO {name} ({name}, rank) VALUES ({SqlLiteral.Of(setting[0])}, {SqlLiteral.Of(setting[1])});");
@@ -183,7 +174,7 @@ internal sealed class SqlDump(ShellSession session, TextWriter output) : IRowsSi
 
         foreach (var pragma in (string[])["user_version", "application_id"])
         {
-            if ((await session.QueryAsync($"PRAGMA {pragma}", cancellation)).Rows is [[{ Integer: not 0 } value]])
+            if (await session.QueryAsync($"PRAGMA {pragma}", cancellation) is [[{ Integer: not 0 } value]])
             {
                 WriteLine($"PRAGMA {pragma}={value};");
             }
@@ -195,21 +186,6 @@ internal sealed class SqlDump(ShellSession session, TextWriter output) : IRowsSi
         }
 
         WriteLine("PRAGMA foreign_keys=ON;");
-    }
-
-    private async Task<StatementAnswer> RunOnAsync(Uri node, NodeRequest request, CancellationToken cancellation)
-    {
-        try
-        {
-            return await session.Cluster.Client.RunAsync(node, request, this, cancellation);
-        }
-        catch (NodeUnreachableException e) when (_hasBegun)
-        {
-            // Some output has been written, so do not fail over to another node.
-            throw new ShellException(
-                $"The dump is incomplete, because the connection was lost: {e.Reason}. If it timed out, increase --timeout."
-            );
-        }
     }
 
     /// <summary>

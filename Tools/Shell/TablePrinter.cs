@@ -25,18 +25,13 @@ internal sealed class TablePrinter(TextWriter output, bool isTerminal) : RowsPri
         }
     }
 
-    protected override void Clear() => _rows.Clear();
-
-    protected override bool Take(SqlValue[] row)
+    protected override void Take(SqlValue[] row)
     {
         _rows.Add(row);
-        if (_rows.Count < RowsOfTable)
+        if (_rows.Count == RowsOfTable)
         {
-            return false;
+            Show();
         }
-
-        Show();
-        return true;
     }
 
     private void Show()

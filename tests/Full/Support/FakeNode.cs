@@ -220,7 +220,7 @@ internal sealed class FakeNode : IAsyncDisposable
                 return Encoding.UTF8.GetBytes(
                     string.Create(
                         CultureInfo.InvariantCulture,
-                        $"{{\"rows_affected\":1,\"last_insert_id\":1,\"index\":{Index},\"node\":{Id},\"elapsed_ms\":0.1}}"
+                        $$"""{"results":[{"rows_affected":1}],"rows_affected":1,"index":{{Index}},"node":{{Id}},"elapsed_ms":0.1}"""
                     )
                 );
             }
@@ -314,7 +314,7 @@ internal sealed class FakeNode : IAsyncDisposable
     private static FakeRequest Read(JsonElement json) =>
         new(
             json.GetProperty("command").GetString()!,
-            json.GetProperty("query").GetString()!,
+            (json.TryGetProperty("transaction", out var all) ? all.EnumerateArray().Single() : json).GetProperty("query").GetString()!,
             json.TryGetProperty("params", out var parameters) ? [.. parameters.EnumerateArray().Select(ReadValue)] : [],
             json.TryGetProperty("id", out var id) ? id.GetString() : null,
             json.TryGetProperty("min_index", out var index) ? index.GetInt64() : 0

@@ -58,24 +58,13 @@ public sealed class ShellTests : IDisposable
             .NotBeNull();
     }
 
-    [Fact]
-    public async Task Uncommitted_transactions_at_the_end_of_a_script_are_reported()
-    {
-        await using var cluster = await FakeCluster.StartAsync(1);
-
-        var result = await cluster.RunAsync("shell", "-c", "BEGIN; INSERT INTO t VALUES (1);");
-
-        result.ExitCode.Should().Be(ExitCode.Failure);
-        result.Error.Should().Be("distdb: 1 statement since BEGIN was not committed and had no effect.\n");
-        cluster.Nodes[0].Requests.Should().BeEmpty();
-    }
-
     [Theory]
     [InlineData(".nothing", "Unknown command .nothing")]
     [InlineData(".use", "Usage: .use DB")]
     [InlineData(".mode fancy", "\"fancy\" is not one of table, json, csv, line.")]
     [InlineData(".read /nowhere/at/all", "/nowhere/at/all cannot be read")]
-    [InlineData("COMMIT", "No transaction is open.")]
+    [InlineData("SELECT @a", "Values are missing for these parameters: @a.")]
+    [InlineData("COMMIT", "cannot commit - no transaction is active.")]
     public async Task Invalid_shell_commands_are_rejected_with_a_reason(string command, string message)
     {
         await using var cluster = await FakeCluster.StartAsync(1);
