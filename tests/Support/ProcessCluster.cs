@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Runtime.ExceptionServices;
 using System.Text;
 using System.Text.Json;
 using DistDb.Node.Tls;
@@ -240,6 +241,30 @@ internal sealed class ProcessCluster : IAsyncDisposable
             return leader is { IsRunning: true };
         });
         return leader!;
+    }
+
+    /// <summary>
+    /// Runs work that an election may rightly make fail, such as a transaction. A busy machine causes elections, so the work runs again if
+    /// it has failed and the term has changed meanwhile, at most twice.
+    /// </summary>
+    /// <param name="work">Gets the number of its attempt, from 0.</param>
+    public async Task WithinOneTermAsync(Func<int, Task> work)
+    {
+        for (var attempt = 0; ; attempt++)
+        {
+            var term = await TermAsync();
+            if (await Record.ExceptionAsync(() => work(attempt)) is not { } failure)
+            {
+                return;
+            }
+
+            if (attempt == 2 || await TermAsync() == term)
+            {
+                ExceptionDispatchInfo.Throw(failure);
+            }
+        }
+
+        async Task<long> TermAsync() => (await (await FindLeaderAsync()).StatusAsync())!.Value.GetProperty("term").GetInt64();
     }
 
     /// <summary>Waits until every running node reports these members, such as <c>0 1 (2)</c>, with learners in parentheses.</summary>

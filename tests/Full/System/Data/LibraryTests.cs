@@ -100,13 +100,16 @@ public sealed class LibraryTests(SharedCluster shared) : IClassFixture<SharedClu
             await cluster.RestartAsync(cluster.Master);
         }
 
-        using var fluent = await ProviderPair.OpenAsync(cluster, "fluent", cluster.Nodes.Reverse());
-        using var dbUp = await ProviderPair.OpenAsync(cluster, "dbup");
-        using var evolve = await ProviderPair.OpenAsync(cluster, "evolve");
+        await cluster.WithinOneTermAsync(async attempt =>
+        {
+            using var fluent = await ProviderPair.OpenAsync(cluster, $"fluent{attempt}", cluster.Nodes.Reverse());
+            using var dbUp = await ProviderPair.OpenAsync(cluster, $"dbup{attempt}");
+            using var evolve = await ProviderPair.OpenAsync(cluster, $"evolve{attempt}");
 
-        MigrateFluently(fluent.Ours).Should().Be("ann 7, 2 columns");
-        Upgrade(dbUp.Ours, "one").Should().Be("ANN 7, 2 0");
-        Evolve(evolve.Ours).Should().Be("ANN 7, 2 0");
+            MigrateFluently(fluent.Ours).Should().Be("ann 7, 2 columns");
+            Upgrade(dbUp.Ours, "one").Should().Be("ANN 7, 2 0");
+            Evolve(evolve.Ours).Should().Be("ANN 7, 2 0");
+        });
         await cluster.ConvergeAsync();
     }
 
