@@ -50,7 +50,7 @@ public sealed class DistDbTransaction : DbTransaction
                 .ConfigureAwait(false);
             End();
         }
-        catch (DistDbException) when (connection.Session.Sql.State == SessionState.MayRollBack)
+        catch (DistDbException) when (connection.Session.Sql.IsLost)
         {
             await RollbackAsync(CancellationToken.None).ConfigureAwait(false);
             _mayRollBack = true;

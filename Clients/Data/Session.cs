@@ -148,8 +148,7 @@ internal sealed class Session(DistDbConnection connection, DistDbConnectionStrin
         }
         catch (DistDbException) when (_transaction!.IsLost)
         {
-            Sql.Ended(isFailedCommit: true);
-            connection.Transaction?.OnRolledBack();
+            Sql.Lose(isReported: true);
             throw;
         }
     }
@@ -180,15 +179,8 @@ internal sealed class Session(DistDbConnection connection, DistDbConnectionStrin
         }
     }
 
-    private DistDbException ErrorOf(SessionStep step)
-    {
-        if (Sql.State == SessionState.MayRollBack)
-        {
-            // A COMMIT has ended a lost transaction. Further commands of its object must not run outside of it.
-            connection.Transaction?.OnRolledBack();
-        }
-
-        return step switch
+    private DistDbException ErrorOf(SessionStep step) =>
+        step switch
         {
             SessionStep.ReportLoss => _transaction!.DescribeLoss(),
             SessionStep.Refuse(var message, var isReadOnly) => new(
@@ -202,5 +194,4 @@ internal sealed class Session(DistDbConnection connection, DistDbConnectionStrin
             },
             _ => throw new UnreachableException(step.GetType().Name),
         };
-    }
 }

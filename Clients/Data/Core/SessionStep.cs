@@ -26,7 +26,10 @@ internal abstract record SessionStep
     /// </summary>
     public sealed record Send : SessionStep;
 
-    /// <summary>Commit the transaction. Call <see cref="SqlSession.Ended"/>, unless it stays open for a violated foreign key.</summary>
+    /// <summary>
+    /// Commit the transaction. Call <see cref="SqlSession.Ended"/> or <see cref="SqlSession.Lose"/>, unless it stays open because it
+    /// violates a deferred foreign key.
+    /// </summary>
     public sealed record Commit : SessionStep;
 
     /// <summary>Roll the transaction back if a node still has it, and call <see cref="SqlSession.Ended"/>.</summary>

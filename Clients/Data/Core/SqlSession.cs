@@ -23,6 +23,12 @@ internal sealed class SqlSession(SessionSettings settings, SessionState state = 
     private SavepointStack? _savepoints;
     private bool _isTransactionWithoutForeignKeys;
 
+    /// <summary>
+    /// Whether the <c>COMMIT</c> of a lost transaction ends it, as libSQL's clients assume. Otherwise it only fails, like one that gets
+    /// <c>SQLITE_BUSY</c>, because an application may then go on with statements that it means to be in the transaction.
+    /// </summary>
+    public bool CommitEndsLoss { get; init; }
+
     /// <summary>The settings outside of a transaction.</summary>
     public SessionSettings Settings { get; private set; } = settings;
 
@@ -210,8 +216,13 @@ internal sealed class SqlSession(SessionSettings settings, SessionState state = 
             return new SessionStep.Commit();
         }
 
-        Ended(isFailedCommit: true);
-        return new SessionStep.ReportLoss();
+        var step = ReportLoss();
+        if (CommitEndsLoss)
+        {
+            Ended(isFailedCommit: true);
+        }
+
+        return step;
     }
 
     private SessionStep Read(string name) =>

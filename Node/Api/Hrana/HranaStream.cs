@@ -35,7 +35,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
     );
 
     private readonly Dictionary<int, string> _stored = [];
-    private readonly SqlSession _session = new(baton.Settings, baton.Transaction);
+    private readonly SqlSession _session = new(baton.Settings, baton.Transaction) { CommitEndsLoss = true };
     private Transaction? _transaction;
 
     // Why the client's transaction was lost, if it was.

@@ -5,17 +5,24 @@ namespace DistDb.Tests.Unit.Data;
 /// <summary>The rules that SQLite cannot show, because it neither loses transactions nor sends them.</summary>
 public sealed class SqlSessionTests
 {
-    private readonly SqlSession _session = new(SessionSettings.None);
+    private SqlSession _session = new(SessionSettings.None);
 
     [Theory]
     [InlineData("BEGIN", "DELETE FROM t; PRAGMA query_only; BEGIN", "ReportLoss ReportLoss Begin")]
     [InlineData("BEGIN", "BEGIN; BEGIN", "ReportLoss Begin")]
     [InlineData("BEGIN", "ROLLBACK; DELETE FROM t; ROLLBACK", "RollBack Send Refuse")]
-    [InlineData("BEGIN", "COMMIT; COMMIT; ROLLBACK; ROLLBACK", "ReportLoss Refuse RollBack Refuse")]
-    [InlineData("BEGIN; SAVEPOINT a", "ROLLBACK TO a; RELEASE a; DELETE FROM t", "ReportLoss ReportLoss ReportLoss")]
-    [InlineData("SAVEPOINT a", "ROLLBACK TO a; RELEASE a; DELETE FROM t", "ReportLoss ReportLoss Send")]
-    public void Statements_of_a_lost_transaction_fail_until_the_client_has_ended_it(string before, string after, string steps)
+    [InlineData("BEGIN", "COMMIT; DELETE FROM t; ROLLBACK", "ReportLoss ReportLoss RollBack")]
+    [InlineData("BEGIN", "COMMIT; COMMIT; ROLLBACK; ROLLBACK", "ReportLoss Refuse RollBack Refuse", true)]
+    [InlineData("BEGIN; SAVEPOINT a", "ROLLBACK TO a; RELEASE a; DELETE FROM t", "ReportLoss ReportLoss ReportLoss", true)]
+    [InlineData("SAVEPOINT a", "ROLLBACK TO a; RELEASE a; DELETE FROM t", "ReportLoss ReportLoss Send", true)]
+    public void Statements_of_a_lost_transaction_fail_until_the_client_has_ended_it(
+        string before,
+        string after,
+        string steps,
+        bool isHrana = false
+    )
     {
+        _session = new(SessionSettings.None) { CommitEndsLoss = isHrana };
         Run(before);
 
         _session.Lose(isReported: false);
