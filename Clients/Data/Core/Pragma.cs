@@ -1,3 +1,5 @@
+using System.Globalization;
+
 namespace DistDb.Data.Core;
 
 /// <summary>A parsed <c>PRAGMA</c> statement.</summary>
@@ -20,8 +22,14 @@ internal sealed record Pragma(string? Schema, string Name, string? Argument)
     /// <summary>Whether it reads or changes a value that is stored in the database and replicated.</summary>
     public bool IsStored => Name is "application_id" or "user_version";
 
-    /// <summary>Whether SQLite interprets the argument as true.</summary>
-    public bool IsOn => Argument?.ToUpperInvariant() is "ON" or "TRUE" or "YES" || (int.TryParse(Argument, out var number) && number != 0);
+    /// <summary>Whether SQLite interprets the argument as true. Of a number, it takes the lowest byte of the leading integer.</summary>
+    public bool IsOn =>
+        Argument?.ToUpperInvariant() switch
+        {
+            ['0', 'X', .. var hex] => HasLowByte(hex.TakeWhile(char.IsAsciiHexDigit), NumberStyles.HexNumber),
+            [>= '0' and <= '9', ..] number => HasLowByte(number.TakeWhile(char.IsAsciiDigit), NumberStyles.None),
+            var word => word is "ON" or "TRUE" or "YES",
+        };
 
     /// <summary>Parses a statement. Returns null if it is not a valid PRAGMA.</summary>
     public static Pragma? Parse(string sql)
@@ -62,4 +70,7 @@ internal sealed record Pragma(string? Schema, string Name, string? Argument)
 
         return tokens.AtEnd ? new(schema, name.ToLowerInvariant(), argument) : null;
     }
+
+    private static bool HasLowByte(IEnumerable<char> digits, NumberStyles style) =>
+        int.TryParse(string.Concat(digits), style, CultureInfo.InvariantCulture, out var number) && number > 0 && (byte)number != 0;
 }

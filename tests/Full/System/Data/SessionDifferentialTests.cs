@@ -69,6 +69,9 @@ public sealed class SessionDifferentialTests(SharedCluster shared) : IClassFixtu
         "SAVEPOINT a; INSERT INTO late VALUES (2); RELEASE a; INSERT INTO parent VALUES (2); RELEASE a; ROLLBACK; SELECT * FROM late",
         "BEGIN; INSERT INTO late VALUES (3); SAVEPOINT b; COMMIT; INSERT INTO parent VALUES (3); ROLLBACK TO b; COMMIT; ROLLBACK",
         "BEGIN; PRAGMA legacy_alter_table=ON; COMMIT; PRAGMA legacy_alter_table",
+        .. "0x1 1.0 1e0 +2 0.5 -1 256 0x100 0x80000001 4294967297 '1x' 'x1' full"
+            .Split(' ')
+            .Select(value => $"PRAGMA query_only = {value}; PRAGMA query_only"),
         "PRAGMA query_only=ON; DELETE FROM child; BEGIN; DELETE FROM child; COMMIT; SELECT * FROM child",
     ];
 
@@ -161,6 +164,17 @@ public sealed class SessionDifferentialTests(SharedCluster shared) : IClassFixtu
 
         Task<ToolResult> RunAsync(string script) =>
             FakeCluster.RunToolAsync("shell", "--url", $"{shared.Cluster[1].Address}", "--database", "scripts", "--csv", "-c", script);
+    }
+
+    [Fact]
+    public async Task Hrana_reports_query_only_with_the_code_of_SQLite()
+    {
+        var client = new HranaClient(shared.Cluster.Master);
+        await client.ExecuteAsync("PRAGMA query_only = ON");
+
+        var result = await client.SendAsync(new { type = "execute", stmt = new { sql = "CREATE TABLE t (a)" } });
+
+        result.GetProperty("error").GetProperty("code").GetString().Should().Be("SQLITE_READONLY");
     }
 
     /// <param name="kind">The client.</param>
