@@ -188,7 +188,10 @@ internal sealed class ServerTransaction(Session session, Cluster cluster, string
         catch (Exception e) when (e is NodeFailure or OperationCanceledException)
         {
             // The node may have executed the statements. Do not retry; without a commit they have no effect.
-            var why = e is NodeFailure ? e.Message : $"{place.Server.GetLeftPart(UriPartial.Authority)} did not respond in time.";
+            var why =
+                e is NodeFailure ? e.Message
+                : cancellation.IsCancellationRequested ? "A command was cancelled."
+                : $"{place.Server.GetLeftPart(UriPartial.Authority)} did not respond in time.";
             _loss = new(
                 $"{why} The transaction was rolled back; run it again from the beginning.",
                 "transaction_lost",

@@ -38,6 +38,9 @@ internal sealed class Session(DistDbConnection connection, DistDbConnectionStrin
     /// </summary>
     public TimeSpan? TransactionDuration { get; set; }
 
+    /// <summary>Whether a plain <c>BEGIN</c> takes the write lock if its first statement writes, as in SQLite.</summary>
+    public bool LocksForFirstWrite { get; set; } = options.TransactionMode == DistDbTransactionMode.Immediate;
+
     /// <summary>Whether a write is a transaction of its own, and is sent without other statements before it.</summary>
     public bool SendsWritesUnchanged => Sql is { IsAutocommit: true, Settings: SessionSettings.None or SessionSettings.WithoutForeignKeys };
 
@@ -97,7 +100,7 @@ internal sealed class Session(DistDbConnection connection, DistDbConnectionStrin
             case SessionStep.Answer:
                 break;
             case SessionStep.Begin begin:
-                var locks = begin.Mode == TransactionMode.Deferred && options.TransactionMode == DistDbTransactionMode.Immediate;
+                var locks = begin.Mode == TransactionMode.Deferred && LocksForFirstWrite;
                 Begin(begin, new() { Mode = ModeOf(begin.Mode) }, locksForFirstWrite: locks);
                 break;
             case SessionStep.Commit:

@@ -38,7 +38,7 @@ internal static class SqlImport
         // A dump may contain DELETE FROM sqlite_sequence. SQLite creates that table with the first AUTOINCREMENT table.
         PlainSqlite.Run(connection, "CREATE TABLE counted (id INTEGER PRIMARY KEY AUTOINCREMENT)");
         PlainSqlite.Run(connection, "DROP TABLE counted");
-        await foreach (var statement in ScriptReader.ReadAsync(script).WithCancellation(cancellation))
+        await foreach (var statement in ScriptReader.ReadAsync(script, cancellation))
         {
             read += statement.Text.Length;
             onProgress(read);

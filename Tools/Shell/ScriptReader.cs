@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Text;
 using DistDb.Data.Core;
 
@@ -11,11 +12,14 @@ internal static class ScriptReader
 {
     /// <summary>Reads the statements and commands one by one; the last statement may lack its semicolon.</summary>
     /// <exception cref="InvalidDataException">The text is not valid UTF-8; the message contains the line number.</exception>
-    public static async IAsyncEnumerable<ScriptStatement> ReadAsync(TextReader reader)
+    public static async IAsyncEnumerable<ScriptStatement> ReadAsync(
+        TextReader reader,
+        [EnumeratorCancellation] CancellationToken cancellation = default
+    )
     {
         var splitter = new StatementSplitter();
         var number = 0;
-        await foreach (var line in ReadLinesAsync(reader))
+        await foreach (var line in ReadLinesAsync(reader, cancellation))
         {
             number++;
             if (splitter.IsBetween && IsCommand(line))
@@ -39,7 +43,7 @@ internal static class ScriptReader
     }
 
     /// <summary>Reads lines with their line breaks, which may be part of a value. <see cref="TextReader.ReadLine"/> removes them.</summary>
-    private static async IAsyncEnumerable<string> ReadLinesAsync(TextReader reader)
+    private static async IAsyncEnumerable<string> ReadLinesAsync(TextReader reader, [EnumeratorCancellation] CancellationToken cancellation)
     {
         var buffer = new char[4096];
         var line = new StringBuilder();
@@ -70,7 +74,8 @@ internal static class ScriptReader
         {
             try
             {
-                return await reader.ReadAsync(buffer.AsMemory());
+                // A read from a pipe ignores the token, and an interrupted script must not keep its transaction until more input comes.
+                return await reader.ReadAsync(buffer.AsMemory(), cancellation).AsTask().WaitAsync(cancellation);
             }
             catch (DecoderFallbackException)
             {

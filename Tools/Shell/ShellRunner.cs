@@ -170,9 +170,9 @@ internal sealed class ShellRunner
         try
         {
             using var reader = new StringReader(text);
-            await foreach (var statement in ScriptReader.ReadAsync(reader))
+            await foreach (var statement in ScriptReader.ReadAsync(reader, cancellation))
             {
-                await DoAsync([statement], cancellation);
+                await DoAsync([statement], isScript: false, cancellation);
                 if (_commands.HasQuit)
                 {
                     return;
@@ -197,11 +197,11 @@ internal sealed class ShellRunner
 
     private async Task RunScriptAsync(TextReader reader, string name, CancellationToken cancellation)
     {
-        await foreach (var group in GroupAsync(ScriptReader.ReadAsync(reader)))
+        await foreach (var group in GroupAsync(ScriptReader.ReadAsync(reader, cancellation)))
         {
             try
             {
-                await DoAsync(group, cancellation);
+                await DoAsync(group, isScript: true, cancellation);
             }
             catch (NodeProblemException e)
             {
@@ -254,12 +254,12 @@ internal sealed class ShellRunner
     }
 
     /// <param name="group">A shell command, or statements.</param>
-    private Task DoAsync(IReadOnlyList<ScriptStatement> group, CancellationToken cancellation)
+    private Task DoAsync(IReadOnlyList<ScriptStatement> group, bool isScript, CancellationToken cancellation)
     {
         cancellation.ThrowIfCancellationRequested();
         return ScriptReader.IsCommand(group[0].Text)
             ? _commands.RunAsync(group[0].Text, cancellation)
-            : _session.ExecuteAsync(group, cancellation);
+            : _session.ExecuteAsync(group, isScript, cancellation);
     }
 
     /// <summary>Loads table names for completion in the background. Until they arrive, only keywords are completed.</summary>

@@ -32,13 +32,7 @@ internal sealed class ShellSession : IAsyncDisposable
     {
         (Cluster, Settings, Output, Errors, _isInteractive) = (cluster, settings, output, notes, isInteractive);
         (_notes, _isTerminal) = (ToolConsole.Create(notes), ToolConsole.Create(output).Profile.Out.IsTerminal);
-
-        // A person who thinks after a plain BEGIN must not block the writes of applications. A script cannot be run again after a conflict.
-        var options = new DistDbConnectionStringBuilder
-        {
-            TransactionMode = isInteractive ? DistDbTransactionMode.Concurrent : DistDbTransactionMode.Immediate,
-            CommandTimeout = (int)Timeout.TotalSeconds,
-        };
+        var options = new DistDbConnectionStringBuilder { CommandTimeout = (int)Timeout.TotalSeconds };
         _connection = new(options.ConnectionString, BeginAtCurrentNode()) { Session = { TransactionDuration = Timeout } };
         _connection.Open();
     }
@@ -87,10 +81,21 @@ internal sealed class ShellSession : IAsyncDisposable
 
     /// <summary>Runs statements up to the first that fails, and prints their rows.</summary>
     /// <param name="statements">One statement, or several of one transaction.</param>
+    /// <param name="isScript">Whether they come from a script, and not from the prompt.</param>
     /// <param name="cancellation">Cancels the statement. That also ends its transaction.</param>
     /// <exception cref="ShellException">A statement failed; contains its line.</exception>
-    public async Task ExecuteAsync(IReadOnlyList<ScriptStatement> statements, CancellationToken cancellation)
+    public async Task ExecuteAsync(IReadOnlyList<ScriptStatement> statements, bool isScript, CancellationToken cancellation)
     {
+        // A person who thinks after a plain BEGIN must not block the writes of applications. A script cannot be run again after a conflict.
+        _connection.Session.LocksForFirstWrite = isScript;
+        if (statements.FirstOrDefault(statement => ParameterNames.Find(statement.Text).Count > 0) is { Line: > 0 and var line })
+        {
+            throw new ShellException(
+                "The statement has a parameter, but the shell has no values for those. Write the value in its place.",
+                line
+            );
+        }
+
         // Names for completion are read outside of the transaction, so its changes appear with its commit.
         HasChangedSchema |= IsInTransaction || statements.Any(statement => statement.Verb is "CREATE" or "ALTER" or "DROP");
         var text = string.Join(
@@ -103,11 +108,13 @@ internal sealed class ShellSession : IAsyncDisposable
         }
         catch (ShellException e) when (e.InnerException is DistDbException failure)
         {
+            var failed = statements[failure.Statement ?? statements.Count - 1];
             var advice =
-                failure.Code == "too_large" && statements.Count > 1 ? $" To load a large dump, use: distdb import {Database} FILE"
+                failure.Code == "too_large" && statements.Count > 1 && !new StatementShape(failed.Text).IsRead
+                    ? $" To load a large dump, use: distdb import {Database} FILE"
                 : _isInteractive && _connection.Session.Sql.IsLost ? " End it here with ROLLBACK."
                 : "";
-            throw new ShellException(e.Message + advice, statements[failure.Statement ?? statements.Count - 1].Line, failure);
+            throw new ShellException(e.Message + advice, failed.Line, failure);
         }
     }
 
@@ -234,9 +241,8 @@ internal sealed class ShellSession : IAsyncDisposable
             await using var reader = (DistDbDataReader)await command.ExecuteReaderAsync(cancellation);
             return await read(reader);
         }
-        catch (Exception e) when (e is DistDbException or InvalidOperationException)
+        catch (DistDbException e)
         {
-            // The provider reports a parameter without a value with InvalidOperationException.
             throw new ShellException(e.Message.EndsWith('.') ? e.Message : $"{e.Message}.", inner: e);
         }
         finally

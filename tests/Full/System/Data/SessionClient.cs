@@ -61,7 +61,7 @@ internal sealed class SessionClient(Func<string, Task<string>> execute, Func<Val
             try
             {
                 output.GetStringBuilder().Clear();
-                await shell.ExecuteAsync([new(sql, 1)], default);
+                await shell.ExecuteAsync([new(sql, 1)], isScript: false, default);
                 return string.Join(' ', output.ToString().Split("\r\n", StringSplitOptions.RemoveEmptyEntries).Skip(1)).Replace(',', ' ');
             }
             catch (ShellException e)

@@ -63,7 +63,7 @@ public sealed class ShellTests : IDisposable
     [InlineData(".use", "Usage: .use DB")]
     [InlineData(".mode fancy", "\"fancy\" is not one of table, json, csv, line.")]
     [InlineData(".read /nowhere/at/all", "/nowhere/at/all cannot be read")]
-    [InlineData("SELECT @a", "Values are missing for these parameters: @a.")]
+    [InlineData("SELECT @a", "The statement has a parameter")]
     [InlineData("COMMIT", "cannot commit - no transaction is active.")]
     public async Task Invalid_shell_commands_are_rejected_with_a_reason(string command, string message)
     {
