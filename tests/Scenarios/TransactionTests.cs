@@ -43,6 +43,24 @@ public sealed class TransactionTests
     }
 
     [Scenario]
+    public async Task Commit_passes_the_writes_that_wait_for_its_transaction_on_its_node()
+    {
+        var writes = ScenarioCluster.Options.Writes with { ForwardedBytesMax = 100 };
+        await using var cluster = await ScenarioCluster.StartAsync(_ => ScenarioCluster.Options with { Writes = writes });
+        using var transaction = await BeginAsync(cluster[1], TransactionMode.Immediate);
+        await RunAsync(transaction, "INSERT INTO w(token) VALUES ('first')");
+        var waiting = Task.WhenAll(cluster.InsertAsync(1, new('a', 200)), cluster.InsertAsync(1, new('b', 200)));
+        await cluster.UntilAsync(() => cluster[0].Queue.LeaderWrites == 1, "one write fills the way to the leader");
+        var started = cluster.Loop.Now;
+
+        Done(await transaction.CommitAsync(_limit, default));
+
+        (cluster.Loop.Now - started).Should().BeLessThan(TimeSpan.FromSeconds(1));
+        (await waiting).Should().AllBeOfType<WriteResult.Done>();
+        await cluster.CheckAsync();
+    }
+
+    [Scenario]
     public async Task Rollback_releases_the_write_lock()
     {
         await using var cluster = await ScenarioCluster.StartAsync();

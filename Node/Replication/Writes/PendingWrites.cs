@@ -439,10 +439,10 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     /// <summary>
     /// Whether the first copy for the current term must wait. Many writes and their repetitions would fill the connections to the leader
     /// and delay heartbeats; see also <see cref="Sweep"/>. Operations never wait, because they are small and all writes may depend on one
-    /// of them.
+    /// of them. Neither do commits: the writes before one may be waiting for its transaction, which would then time out as idle.
     /// </summary>
     private bool MustWait(Pending pending) =>
-        pending is { Command.Operation: null, Lane: var lane }
+        pending is { Command: { Operation: null, Interactive: null }, Lane: var lane }
         && (
             IsSlow(pending)
             || (lane.HeldBack.Count > 0 && lane.HeldBack.Min < pending.Command.Id.Sequence)
