@@ -435,7 +435,8 @@ internal sealed class Simulation
             _nemesis.Break(machine);
         }
 
-        await _nemesis.HealAsync(majority);
+        // One of two voters is rebuilt only if the read replicas confirm that it has not promoted them (ADR 8).
+        await _nemesis.HealAsync(majority.Contains(excluded) ? _cluster.Members : majority);
         await WithoutPauseAsync(WriteAllAsync(majority.Contains), "a bare majority has written each database");
         _cluster.Count(voters.Length > 2 ? "progress with a bare majority" : "progress with two voters");
     }
