@@ -56,16 +56,8 @@ internal abstract class Workload(RandomCluster cluster)
     /// <summary>The operator retries or discards the conflicts of a database on a random node.</summary>
     /// <param name="database">The database.</param>
     /// <param name="retries">Checks a conflict, and returns whether to retry it.</param>
-    protected async Task ResolveConflictsAsync(string database, Func<OfflineWrite, bool> retries)
-    {
-        var outbox = (await cluster.DrawProcessAsync()).Node!.Offline.Outbox;
-        foreach (var write in OfflineWritesOf(outbox, database).Where(write => write.Conflict is not null))
-        {
-            _ = retries(write)
-                ? outbox.Retry(database, write.Id, retried => retried)
-                : outbox.Discard(database, write.Id, withOrphans: true);
-        }
-    }
+    protected async Task ResolveConflictsAsync(string database, Func<OfflineWrite, bool> retries) =>
+        ResolveConflicts((await cluster.DrawProcessAsync()).Node!.Offline.Outbox, database, retries);
 
     /// <summary>Resolves conflicts until no node has an offline write of a database.</summary>
     /// <inheritdoc cref="ResolveConflictsAsync" path="/param"/>
@@ -73,8 +65,9 @@ internal abstract class Workload(RandomCluster cluster)
     {
         while (cluster.Running.Any(node => OfflineWritesOf(node.Offline.Outbox, database).Any()))
         {
-            await ResolveConflictsAsync(database, retries);
-            await cluster.PauseAsync(0.5);
+            // Hundreds of writes may wait behind a conflict, and become conflicts one after the other.
+            cluster.Running.ToList().ForEach(node => ResolveConflicts(node.Offline.Outbox, database, retries));
+            await cluster.PauseAsync(0.1);
         }
     }
 
@@ -102,6 +95,16 @@ internal abstract class Workload(RandomCluster cluster)
         }
 
         return null;
+    }
+
+    private static void ResolveConflicts(Outbox outbox, string database, Func<OfflineWrite, bool> retries)
+    {
+        foreach (var write in OfflineWritesOf(outbox, database).Where(write => write.Conflict is not null))
+        {
+            _ = retries(write)
+                ? outbox.Retry(database, write.Id, retried => retried)
+                : outbox.Discard(database, write.Id, withOrphans: true);
+        }
     }
 
     private static IEnumerable<OfflineWrite> OfflineWritesOf(Outbox outbox, string database) =>
