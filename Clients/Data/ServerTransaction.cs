@@ -1,5 +1,3 @@
-using DistDb.Data.Core;
-
 namespace DistDb.Data;
 
 /// <summary>

@@ -124,16 +124,21 @@ internal sealed class ShellSession : IAsyncDisposable
     public async Task ShowAsync(string sql, CancellationToken cancellation, params string[] parameters)
     {
         var (start, wasInTransaction) = (Stopwatch.GetTimestamp(), IsInTransaction);
-        var (hasRows, changed) = await ReadAsync(sql, parameters, cancellation, async reader =>
-        {
-            var hasRows = reader.FieldCount > 0;
-            for (var hasResult = hasRows; hasResult; hasResult = await reader.NextResultAsync(cancellation))
+        var (hasRows, changed) = await ReadAsync(
+            sql,
+            parameters,
+            async reader =>
             {
-                await PrintAsync(reader, cancellation);
-            }
+                var hasRows = reader.FieldCount > 0;
+                for (var hasResult = hasRows; hasResult; hasResult = await reader.NextResultAsync(cancellation))
+                {
+                    await PrintAsync(reader, cancellation);
+                }
 
-            return (hasRows, reader.RecordsAffected);
-        });
+                return (hasRows, reader.RecordsAffected);
+            },
+            cancellation
+        );
         if (changed >= 0)
         {
             Note(changed > 0 ? $"{Count(changed, "row")} changed." : "Done.");
@@ -156,15 +161,20 @@ internal sealed class ShellSession : IAsyncDisposable
     /// <summary>Runs a query, and hands its rows on as they arrive.</summary>
     /// <inheritdoc cref="ShowAsync" path="/*[not(self::summary)]"/>
     public Task StreamAsync(string sql, Action<SqlValue[]> add, CancellationToken cancellation, params string[] parameters) =>
-        ReadAsync(sql, parameters, cancellation, async reader =>
-        {
-            while (await reader.ReadAsync(cancellation))
+        ReadAsync(
+            sql,
+            parameters,
+            async reader =>
             {
-                add(reader.Row!);
-            }
+                while (await reader.ReadAsync(cancellation))
+                {
+                    add(reader.Row!);
+                }
 
-            return true;
-        });
+                return true;
+            },
+            cancellation
+        );
 
     /// <summary>Runs a query, and returns its rows.</summary>
     /// <inheritdoc cref="ShowAsync" path="/*[not(self::summary)]"/>
@@ -223,8 +233,8 @@ internal sealed class ShellSession : IAsyncDisposable
     private async Task<T> ReadAsync<T>(
         string sql,
         string[] parameters,
-        CancellationToken cancellation,
-        Func<DistDbDataReader, Task<T>> read
+        Func<DistDbDataReader, Task<T>> read,
+        CancellationToken cancellation
     )
     {
         if (_connection.Cluster.Current != Cluster.Current)
