@@ -28,16 +28,6 @@ public sealed class SimulationTests
     }
 
     [Fact]
-    public async Task A_seed_repeats_its_run_exactly()
-    {
-        var first = await RunAsync(new(TestSize.Seed) { IsDetailed = true });
-        var second = await RunAsync(new(TestSize.Seed) { IsDetailed = true });
-
-        second.Timeline.Lines.Should().Equal(first.Timeline.Lines);
-        second.Timeline.Hash.Should().Be(first.Timeline.Hash);
-    }
-
-    [Fact]
     public async Task Code_that_goes_around_the_runtime_fails_the_run()
     {
         var run = () => EventLoop.RunAsync(seed: 1, async () => await Task.Run(() => Thread.Sleep(50)));
@@ -45,7 +35,7 @@ public sealed class SimulationTests
         await run.Should().ThrowAsync<InvalidOperationException>();
     }
 
-    private static async Task<SimulationResult> RunAsync(SimulationOptions options)
+    internal static async Task<SimulationResult> RunAsync(SimulationOptions options)
     {
         var result = await Simulation.RunAsync(options);
         if (result.Failure is not null)
