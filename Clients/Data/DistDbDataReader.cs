@@ -1,6 +1,7 @@
 using System.Collections;
 using System.Data;
 using System.Data.Common;
+using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using DistDb.Data.Core;
 
@@ -13,6 +14,8 @@ namespace DistDb.Data;
 /// </summary>
 public sealed class DistDbDataReader : DbDataReader
 {
+    private const string OnlySimpleTypes = "The types are long, double, string and byte[], whose members no caller reads by reflection.";
+
     private static readonly Task<bool> _true = Task.FromResult(true);
     private static readonly Task<bool> _false = Task.FromResult(false);
 
@@ -191,6 +194,9 @@ public sealed class DistDbDataReader : DbDataReader
     /// Returns the type of the value in the current row or, before the first row, in the first row. For NULL, returns the type from the
     /// previous call or, without one, the type that the column's declaration suggests.
     /// </summary>
+    [return: DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicFields | DynamicallyAccessedMemberTypes.PublicProperties)]
+    [UnconditionalSuppressMessage("Trimming", "IL2063", Justification = OnlySimpleTypes)]
+    [UnconditionalSuppressMessage("Trimming", "IL2073", Justification = OnlySimpleTypes)]
     public override Type GetFieldType(int ordinal)
     {
         _ = Columns()[Checked(ordinal)];
