@@ -127,22 +127,21 @@ public sealed class ShellScriptTests(SharedNode shared) : IClassFixture<SharedNo
             exitCode: 1
         );
 
-        output.Should().Be("distdb: -:6: FOREIGN KEY constraint failed\n");
+        output.Should().Be("distdb: -:6: FOREIGN KEY constraint failed.\n");
         (await QueryAsync("SELECT id FROM child")).Should().Be("[[1],[2],[3],[4]]");
     }
 
     [Fact]
-    public async Task Foreign_keys_cannot_be_disabled_within_a_transaction()
+    public async Task Foreign_keys_that_are_disabled_within_a_transaction_delete_no_rows()
     {
         await CreateAsync();
 
         var output = await RunAsync(
             Parents + "BEGIN;\nPRAGMA foreign_keys=OFF;\n" + Rebuild + "COMMIT;",
-            "distdb shell --database $DB < script.sql",
-            exitCode: 1
+            "distdb shell --database $DB < script.sql"
         );
 
-        output.Should().Be("distdb: -:6: Foreign keys cannot be turned off within a transaction; move PRAGMA foreign_keys before BEGIN.\n");
+        output.Should().BeEmpty();
         (await QueryAsync("SELECT count(*) FROM child")).Should().Be("[[2]]");
     }
 
