@@ -194,6 +194,14 @@ internal sealed class Simulation
         Announce("A round with a donor that fails for good begins.");
         var voters = Random.Shuffled(_cluster.Voters);
         var (lagging, donor, away) = (voters[0], voters[1], voters[Quorum.Size(voters.Length)..]);
+        if (voters.Length == 2)
+        {
+            // The survivor goes on alone only if it knows that the two are the voters, and it stores what is committed once a second.
+            // Before that, it rightly asks for distdb recover.
+            await _cluster.Loop.DelayAsync(TimeSpan.FromSeconds(1));
+            await WithinAsync(WriteAllAsync(_ => true), "both voters have stored their commit index", _recoveryMax);
+        }
+
         _nemesis.Break(lagging);
         await _cluster.PauseAsync(6);
         using var copies = _cluster.Network.Drop(letter =>

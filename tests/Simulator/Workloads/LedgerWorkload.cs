@@ -172,6 +172,12 @@ internal sealed class LedgerWorkload : Workload
             return true;
         }
 
+        if (write.Conflict.Failure.SqliteCode == SQLitePCL.raw.SQLITE_CORRUPT && Cluster.HasDamagedFiles)
+        {
+            // The leader has kept its damaged file, because no majority had a better one yet. The error advises a retry.
+            return true;
+        }
+
         // A write that ran on a file with a second canary has told its client of a row that the cluster does not have.
         var sql = write.Command.Statements[0].Sql;
         var sawDamage = write.Command.Statements is [_, { Sql: FileDamage.Touch, ChangedRowsMin: > 1 }];

@@ -118,13 +118,19 @@ internal sealed class ShopWorkload(RandomCluster cluster) : Workload(cluster)
                 break;
             case WriteResult.Tentative tentative:
                 Cluster.Count("shop: offline write");
-                _understood.UnionWith(tentative.Results[1].RowsAffected == 0 ? [number] : []);
+                _understood.UnionWith(tentative.Results[1].RowsAffected == 0 && !MayHaveRunAtOnce() ? [number] : []);
                 Remember(tentative.Results);
                 break;
             case WriteResult.NotDone { Failure.Code: not (FailureCode.OutcomeUnknown or FailureCode.Conflict) }:
                 _refused.Add(number);
                 break;
         }
+
+        // A first attempt that reaches the leader is an ordinary write, which has not waited, and uses the schema there (docs/offline.md).
+        bool MayHaveRunAtOnce() =>
+            Cluster.Network.Sent.Any(letter =>
+                letter.Message is ForwardedWrite { Command: { Offline.TimeMs: null } sent } && sent.IdempotencyKey == write.IdempotencyKey
+            );
 
         void Remember(IReadOnlyList<StatementResult> results)
         {
