@@ -201,7 +201,11 @@ internal static class PointInTime
         catch (Exception e)
             when (e is StorageFailedException or IOException or UnauthorizedAccessException or SqliteException or InvalidDataException)
         {
-            throw new PointInTimeException($"The database could not be rebuilt: {e.Message}", e);
+            // The message of a damaged file advises an operator to restart a node, and no node has this file.
+            var cause = e is StorageFailedException { IsDamage: true } damage
+                ? $"its backup is damaged ({damage.Reason}). Use an earlier backup."
+                : e.Message;
+            throw new PointInTimeException($"The database could not be rebuilt: {cause}", e);
         }
         catch (ReplayMismatchException e)
         {
