@@ -181,7 +181,7 @@ internal sealed class Execution
         }
         finally
         {
-            _session.Sql.Executed(group[^1]);
+            Array.ForEach(group, _session.Sql.Executed);
         }
     }
 

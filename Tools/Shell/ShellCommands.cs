@@ -175,7 +175,9 @@ internal sealed class ShellCommands
         }
 
         var before = _session.Database;
-        _session.Database = arguments[0];
+        _session.Database = string.IsNullOrWhiteSpace(arguments[0])
+            ? throw new ShellException($"The name of the database is empty; the shell still uses {before}.")
+            : arguments[0];
         try
         {
             await _session.QueryAsync("SELECT 1", cancellation);
