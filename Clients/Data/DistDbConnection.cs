@@ -88,7 +88,7 @@ public sealed class DistDbConnection : DbConnection
                 value >= 0 ? value : throw new ArgumentOutOfRangeException(nameof(value), value, "The timeout must be at least 0 seconds.");
     } = -1;
 
-    /// <summary>The consistency of reads outside of transactions. Initially the value from the connection string.</summary>
+    /// <summary>The consistency of reads, and of the snapshots of transactions. Initially the value from the connection string.</summary>
     public DistDbConsistency Consistency
     {
         get => _consistency ?? _settings.Consistency;
@@ -212,7 +212,10 @@ public sealed class DistDbConnection : DbConnection
     public new DistDbTransaction BeginTransaction() => BeginTransaction(_settings.TransactionMode);
 
     /// <inheritdoc cref="BeginTransaction()"/>
-    /// <param name="isolationLevel">Ignored; transactions are always serializable.</param>
+    /// <param name="isolationLevel">
+    /// Transactions are always serializable. With <see cref="IsolationLevel.ReadUncommitted"/>, one takes the write lock only at its first
+    /// write, as in Microsoft.Data.Sqlite.
+    /// </param>
     public new DistDbTransaction BeginTransaction(IsolationLevel isolationLevel) =>
         isolationLevel is IsolationLevel.Chaos or IsolationLevel.Snapshot
             ? throw new ArgumentException(
@@ -220,7 +223,11 @@ public sealed class DistDbConnection : DbConnection
                     + $"use {nameof(DistDbTransactionMode)}.{nameof(DistDbTransactionMode.ReadOnly)}.",
                 nameof(isolationLevel)
             )
-            : BeginTransaction();
+        : isolationLevel is IsolationLevel.ReadUncommitted
+            ? BeginTransaction(
+                new DistDbTransactionOptions { Mode = DistDbTransactionMode.Deferred, LocksAtFirstWrite = Session.LocksAtFirstWrite }
+            )
+        : BeginTransaction();
 
     /// <inheritdoc cref="BeginTransaction(DistDbTransactionOptions)"/>
     /// <param name="deferred">True for <see cref="DistDbTransactionMode.Deferred"/>, false for

@@ -88,7 +88,7 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
         set => this[TokenKey] = value;
     }
 
-    /// <summary>The consistency of reads outside of transactions. Default: <see cref="DistDbConsistency.Local"/>.</summary>
+    /// <summary>The consistency of reads, and of the snapshots of transactions. Default: <see cref="DistDbConsistency.Local"/>.</summary>
     public DistDbConsistency Consistency
     {
         get => Text(ConsistencyKey) is { } text ? Enum.Parse<DistDbConsistency>(text, ignoreCase: true) : DistDbConsistency.Local;

@@ -7,8 +7,8 @@ namespace DistDb.Data;
 /// <summary>
 /// A transaction. It is committed when <see cref="CommitAsync"/> returns; otherwise it has no effect. It begins with its first command,
 /// whose node manages it. If that node fails or the leader changes, the transaction is lost, and commands throw a transient
-/// <see cref="DistDbException"/>: run the whole transaction again. Statements in a transaction are never retried. The node rolls the
-/// transaction back after five seconds without a request (<c>--transaction-idle</c>).
+/// <see cref="DistDbException"/>: run the whole transaction again. Statements in a transaction are never retried. A transaction can
+/// last for ten minutes (<c>--transaction-lifetime</c>); if this process ends, other writers wait for it for five seconds.
 /// </summary>
 public sealed class DistDbTransaction : DbTransaction
 {

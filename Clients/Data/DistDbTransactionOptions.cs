@@ -16,4 +16,13 @@ public sealed record DistDbTransactionOptions
     /// Whether the transaction begins at the master. Otherwise only its schema changes are sent there, and fail at once if it is down.
     /// </summary>
     public bool Schema { get; init; }
+
+    /// <summary>Whether a deferred transaction takes the write lock at its first write, as in SQLite.</summary>
+    internal bool LocksAtFirstWrite { get; init; }
+
+    /// <summary>Whether its snapshot has every write that was acknowledged before it began.</summary>
+    internal bool IsStrong { get; init; }
+
+    /// <summary>How long it may last; null for the nodes' limit.</summary>
+    internal TimeSpan? Duration { get; init; }
 }

@@ -80,7 +80,6 @@ internal static class RequestJson
     public static ReadOnlyMemory<byte> Begin(
         string database,
         DistDbTransactionOptions options,
-        TimeSpan? duration,
         long minIndex,
         IReadOnlyList<BoundStatement> statements,
         SessionCounters counters,
@@ -105,7 +104,18 @@ internal static class RequestJson
                 json.WriteBoolean("schema", true);
             }
 
-            if (duration is { } wanted)
+            if (options is { LocksAtFirstWrite: true, Mode: DistDbTransactionMode.Deferred })
+            {
+                json.WriteBoolean("lock_at_first_write", true);
+            }
+
+            if (options.IsStrong)
+            {
+                json.WriteString("consistency", "strong");
+            }
+
+            json.WriteBoolean("keep_alive", true);
+            if (options.Duration is { } wanted)
             {
                 json.WriteNumber("duration_ms", (long)wanted.TotalMilliseconds);
             }

@@ -1,3 +1,5 @@
+using System.Diagnostics.CodeAnalysis;
+
 namespace DistDb.Data;
 
 /// <summary>
@@ -8,6 +10,7 @@ namespace DistDb.Data;
 /// <param name="cluster">The nodes.</param>
 /// <param name="database">The database.</param>
 /// <param name="options">Its mode, and whether foreign keys are enforced.</param>
+[SuppressMessage("Design", "CA1001", Justification = "Each end of the transaction disposes its KeepAlive.")]
 internal sealed class ServerTransaction(Session session, Cluster cluster, string database, DistDbTransactionOptions options)
 {
     /// <summary>
@@ -21,9 +24,6 @@ internal sealed class ServerTransaction(Session session, Cluster cluster, string
     /// <summary>Timeout for a rollback. If it expires, the node rolls back the idle transaction later.</summary>
     private static readonly TimeSpan _rollbackTimeout = TimeSpan.FromSeconds(2);
 
-    /// <summary>A fifth of the time after which nodes roll back an idle transaction by default.</summary>
-    private static readonly TimeSpan _keepAliveInterval = TimeSpan.FromSeconds(1);
-
     private DistDbTransactionOptions _options = options;
 
     // Its node and its path there; null until its first statement.
@@ -31,10 +31,7 @@ internal sealed class ServerTransaction(Session session, Cluster cluster, string
     private TimeSpan _statementsTime;
     private bool _mayHaveWritten;
     private DistDbException? _loss;
-    private volatile bool _isOver;
-
-    /// <summary>Whether it takes the write lock if its first statement writes, as a deferred transaction of SQLite does.</summary>
-    public bool LocksForFirstWrite { get; init; }
+    private KeepAlive? _keepAlive;
 
     /// <summary>Whether it has ended on its node without a commit, or the outcome of its commit is unknown.</summary>
     public bool IsLost => _loss is not null;
@@ -52,7 +49,7 @@ internal sealed class ServerTransaction(Session session, Cluster cluster, string
     )
     {
         var first = statements[0];
-        if (_place is null && LocksForFirstWrite && !first.IsRead)
+        if (_place is null && _options.LocksAtFirstWrite && !first.IsRead)
         {
             _options = _options with { Mode = DistDbTransactionMode.Immediate };
         }
@@ -100,12 +97,13 @@ internal sealed class ServerTransaction(Session session, Cluster cluster, string
             session.Record(
                 counters ?? (_options.Mode == DistDbTransactionMode.Immediate ? null : session.Counters with { LastInsertRowid = null })
             );
-            (session.ConflictCount, _isOver) = (0, true);
+            session.ConflictCount = 0;
+            _keepAlive?.Dispose();
         }
         catch (DistDbException e) when (e.Code != "constraint")
         {
             session.ConflictCount += e.Code == "busy" ? 1 : 0;
-            _loss = e;
+            Lose(e);
             throw;
         }
     }
@@ -178,7 +176,7 @@ internal sealed class ServerTransaction(Session session, Cluster cluster, string
             var failure = Cluster.Explain(step, e, mayBeDone: false);
             if (e.TransactionState is not (null or "open") || e.Code is "no_such_transaction" or "internal")
             {
-                _loss = failure;
+                Lose(failure);
             }
 
             throw failure;
@@ -243,8 +241,7 @@ internal sealed class ServerTransaction(Session session, Cluster cluster, string
         // Safe to repeat: if the response is lost, the node rolls back the idle transaction.
         var request = new ServerRequest("/transactions")
         {
-            Body = timeoutMs =>
-                RequestJson.Begin(database, _options, session.TransactionDuration, minIndex, statements, counters, timeoutMs),
+            Body = timeoutMs => RequestJson.Begin(database, _options, minIndex, statements, counters, timeoutMs),
             MayWrite = false,
             WaitsForTurn = true,
             Timeout = timeout,
@@ -293,38 +290,19 @@ internal sealed class ServerTransaction(Session session, Cluster cluster, string
     private void Opened(Uri server, string path)
     {
         _place = (server, path);
-        if (session.TransactionDuration is not null)
-        {
-            _ = KeepAliveAsync(server, path);
-        }
+        _keepAlive?.Dispose();
+        _keepAlive = new(cluster, server, path);
     }
 
-    /// <summary>Sends empty requests until the transaction has ended, so that its node does not take it for abandoned.</summary>
-    private async Task KeepAliveAsync(Uri server, string path)
+    private void Lose(DistDbException reason)
     {
-        var nothing = Step(path, RequestJson.KeepAlive, _keepAliveInterval);
-        using var timer = new PeriodicTimer(_keepAliveInterval);
-        while (await timer.WaitForNextTickAsync().ConfigureAwait(false) && !_isOver && !IsLost && _place == (server, path))
-        {
-            try
-            {
-                await TryAsync(server, nothing, CancellationToken.None).ConfigureAwait(false);
-            }
-            catch (Exception e) when (e is ObjectDisposedException or OperationCanceledException or NodeFailure { IsRetryable: false })
-            {
-                // The HTTP client or the transaction is gone. The next statement reports why.
-                return;
-            }
-            catch (NodeFailure)
-            {
-                // The node may be reachable again before the transaction expires.
-            }
-        }
+        _loss = reason;
+        _keepAlive?.Dispose();
     }
 
     private async Task SendRollbackAsync(CancellationToken cancellation)
     {
-        _isOver = true;
+        _keepAlive?.Dispose();
         if (_place is not var (server, path))
         {
             return;

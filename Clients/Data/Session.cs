@@ -14,9 +14,6 @@ internal sealed class Session(DistDbConnection connection, DistDbConnectionStrin
     /// <summary>After this many conflicts in a row, the next transaction is immediate, so that retries cannot starve.</summary>
     private const int ConflictsMax = 3;
 
-    private const int SqliteError = 1;
-    private const int SqliteReadOnly = 8;
-
     // The open or lost transaction; after its end, the last one.
     private ServerTransaction? _transaction;
 
@@ -32,17 +29,17 @@ internal sealed class Session(DistDbConnection connection, DistDbConnectionStrin
     /// <summary>Whether a statement has created a temporary table, which a later one may miss.</summary>
     public bool HadTemporaryTables { get; set; }
 
-    /// <summary>
-    /// How long transactions may last, for a person who types their statements. The session then shows their nodes that it is alive. Null
-    /// for the nodes' own limits.
-    /// </summary>
+    /// <summary>How long transactions may last, for a person who types their statements; null for the nodes' limit.</summary>
     public TimeSpan? TransactionDuration { get; set; }
 
-    /// <summary>Whether a plain <c>BEGIN</c> takes the write lock if its first statement writes, as in SQLite.</summary>
-    public bool LocksForFirstWrite { get; set; } = options.TransactionMode == DistDbTransactionMode.Immediate;
+    /// <summary>Whether a plain <c>BEGIN</c> takes the write lock at its first write, as in SQLite.</summary>
+    public bool LocksAtFirstWrite { get; set; } = options.TransactionMode == DistDbTransactionMode.Immediate;
 
     /// <summary>Whether a write is a transaction of its own, and is sent without other statements before it.</summary>
     public bool SendsWritesUnchanged => Sql is { IsAutocommit: true, Settings: SessionSettings.None or SessionSettings.WithoutForeignKeys };
+
+    /// <summary>Whether the session's transaction is lost, but may have been committed.</summary>
+    public bool HasCommitInDoubt => Sql.IsLost && _transaction!.DescribeLoss().Outcome == DistDbOutcome.Unknown;
 
     /// <summary>Stores the counters of a response, if it has any.</summary>
     public void Record(SessionCounters? counters) => Counters = counters ?? Counters;
@@ -53,7 +50,7 @@ internal sealed class Session(DistDbConnection connection, DistDbConnectionStrin
     {
         var mode = wanted.Mode == DistDbTransactionMode.Immediate ? TransactionMode.Immediate : TransactionMode.Deferred;
         var step = Sql.Next(new TransactionControl(TransactionVerb.Begin, mode));
-        Begin(step as SessionStep.Begin ?? throw ErrorOf(step), wanted, locksForFirstWrite: false);
+        Begin(step as SessionStep.Begin ?? throw ErrorOf(step), wanted);
     }
 
     /// <inheritdoc cref="ServerTransaction.CommitAsync"/>
@@ -100,8 +97,8 @@ internal sealed class Session(DistDbConnection connection, DistDbConnectionStrin
             case SessionStep.Answer:
                 break;
             case SessionStep.Begin begin:
-                var locks = begin.Mode == TransactionMode.Deferred && LocksForFirstWrite;
-                Begin(begin, new() { Mode = ModeOf(begin.Mode) }, locksForFirstWrite: locks);
+                var locks = begin.Mode == TransactionMode.Deferred && LocksAtFirstWrite;
+                Begin(begin, new() { Mode = ModeOf(begin.Mode), LocksAtFirstWrite = locks });
                 break;
             case SessionStep.Commit:
                 await SendCommitAsync(timeout, cancellation).ConfigureAwait(false);
@@ -126,7 +123,7 @@ internal sealed class Session(DistDbConnection connection, DistDbConnectionStrin
             _ => DistDbTransactionMode.Deferred,
         };
 
-    private void Begin(SessionStep.Begin step, DistDbTransactionOptions wanted, bool locksForFirstWrite)
+    private void Begin(SessionStep.Begin step, DistDbTransactionOptions wanted)
     {
         var cluster = connection.Cluster;
         Sql.Began(step, withoutForeignKeys: !wanted.ForeignKeys);
@@ -139,7 +136,8 @@ internal sealed class Session(DistDbConnection connection, DistDbConnectionStrin
             };
         }
 
-        _transaction = new(this, cluster, connection.Database, wanted) { LocksForFirstWrite = locksForFirstWrite };
+        wanted = wanted with { IsStrong = connection.Consistency == DistDbConsistency.Strong, Duration = TransactionDuration };
+        _transaction = new(this, cluster, connection.Database, wanted);
     }
 
     private async Task SendCommitAsync(TimeSpan timeout, CancellationToken cancellation)
@@ -186,14 +184,14 @@ internal sealed class Session(DistDbConnection connection, DistDbConnectionStrin
         step switch
         {
             SessionStep.ReportLoss => _transaction!.DescribeLoss(),
-            SessionStep.Refuse(var message, var isReadOnly) => new(
+            SessionStep.Refuse(var message, var code) => new(
                 message,
-                isReadOnly ? "forbidden" : "sql_error",
+                code == SessionStep.Refuse.ReadOnly ? "forbidden" : "sql_error",
                 isTransient: false,
                 DistDbOutcome.NotDone
             )
             {
-                SqliteExtendedErrorCode = isReadOnly ? SqliteReadOnly : SqliteError,
+                SqliteExtendedErrorCode = code,
             },
             _ => throw new UnreachableException(step.GetType().Name),
         };

@@ -77,10 +77,13 @@ public sealed class DistDbOptions
     /// </summary>
     public TimeSpan RequestTimeout { get; set; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>Maximum duration of a transaction, without the time of its statements. Default: 30 s.</summary>
+    /// <summary>Maximum duration of a transaction of this application, without the time of its statements. Default: 10 minutes.</summary>
+    public TimeSpan TransactionLifetime { get; set; } = TimeSpan.FromMinutes(10);
+
+    /// <summary>How long writes wait for a transaction of a client that does not show that it is alive. Default: 30 s.</summary>
     public TimeSpan TransactionTimeout { get; set; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>A transaction is rolled back if it gets no command for this long, because other writes wait for it. Default: 5 s.</summary>
+    /// <summary>How long writes wait for a transaction whose client sends nothing, not even a sign of life. Default: 5 s.</summary>
     public TimeSpan TransactionIdle { get; set; } = TimeSpan.FromSeconds(5);
 
     /// <summary>A folder with SQLite extensions to load. All nodes need the same files. Default: none.</summary>
@@ -142,6 +145,7 @@ public sealed class DistDbOptions
         {
             DataFolder = folder,
             RequestTimeout = RequestTimeout,
+            TransactionLifetime = TransactionLifetime,
             TransactionTimeout = TransactionTimeout,
             TransactionIdle = TransactionIdle,
             Extensions = Extensions,

@@ -50,6 +50,7 @@ internal static class SettingsFactory
         }
 
         RequireTimeout(options.RequestTimeout, nameof(options.RequestTimeout));
+        RequireTimeout(options.TransactionLifetime, nameof(options.TransactionLifetime));
         RequireTimeout(options.TransactionTimeout, nameof(options.TransactionTimeout));
         RequireTimeout(options.TransactionIdle, nameof(options.TransactionIdle));
         if (options.MaxOutboxBytes < 1)
@@ -132,7 +133,12 @@ internal static class SettingsFactory
             {
                 SchemaPolicy = SchemaPolicy.Forward,
                 RequestTimeout = options.RequestTimeout,
-                Transactions = new() { Timeout = options.TransactionTimeout, Idle = options.TransactionIdle },
+                Transactions = new()
+                {
+                    Lifetime = options.TransactionLifetime,
+                    Timeout = options.TransactionTimeout,
+                    Idle = options.TransactionIdle,
+                },
                 Offline = new() { OutboxBytesMax = options.MaxOutboxBytes, ContinuesAfterConflict = options.ContinueAfterConflict },
                 Log = new() { Archive = ReadArchive(options, keys, location) },
                 StartsFromBackup = restore is not null,

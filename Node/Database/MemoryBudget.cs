@@ -26,6 +26,10 @@ internal sealed class MemoryBudget(long bytesMax, long freeBytes = 0)
     public static Failure ExhaustedInTransaction { get; } =
         ExhaustedBut("The transaction was rolled back; run it again in a moment, or with less data.");
 
+    /// <summary>The error if the rows of a statement in a transaction get no memory while they are collected.</summary>
+    public static Failure ExhaustedByResult { get; } =
+        ExhaustedBut("The statement had no effect; run it again in a moment, or let it return fewer rows.");
+
     /// <summary>The limit in bytes.</summary>
     public long BytesMax { get; } = bytesMax;
 

@@ -339,11 +339,8 @@ internal sealed class ClusterNode : IHostedService, IDisposable
     /// <inheritdoc cref="TokenDirectory.AwaitsFirst"/>
     public bool AwaitsFirstToken => _tokens.AwaitsFirst;
 
-    /// <summary>An interactive transaction is rolled back if its client sends nothing for this long.</summary>
-    public TimeSpan TransactionIdle => _options.Transactions.Idle;
-
-    /// <summary>The maximum duration of an interactive transaction.</summary>
-    public TimeSpan TransactionTimeout => _options.Transactions.Timeout;
+    /// <inheritdoc cref="Replication.TransactionLimits"/>
+    public TransactionLimits TransactionLimits => _options.Transactions;
 
     /// <summary>Backups of this node's databases, and restores.</summary>
     internal DatabaseTransfers Transfers { get; }

@@ -1,3 +1,4 @@
+using DistDb.Node.Commands;
 using DistDb.Node.Database;
 
 namespace DistDb.Node.Replication;
@@ -6,15 +7,21 @@ namespace DistDb.Node.Replication;
 internal sealed record TransactionLimits
 {
     /// <summary>
-    /// An interactive transaction is rolled back if its client sends nothing for this long. Default 5 s, because other clients wait for it.
+    /// An interactive transaction that other clients wait for is rolled back if its own client sends nothing for this long. Default 5 s.
     /// </summary>
     public TimeSpan Idle { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// Maximum duration of an interactive transaction, without the wait for its turn. For the roles <c>schema</c> and <c>admin</c>, the
-    /// time of its statements does not count. Default 30 s.
+    /// An interactive transaction that other clients wait for is rolled back at this age, unless it has asked for more. The wait for its
+    /// turn does not count, nor does the time of its statements for the roles <c>schema</c> and <c>admin</c>. Default 30 s.
     /// </summary>
     public TimeSpan Timeout { get; init; } = TimeSpan.FromSeconds(30);
+
+    /// <summary>
+    /// The age at which a transaction is rolled back even if no client waits for it, and the duration that every role may ask for. Default
+    /// 10 minutes: enough for the installer of a framework, and a transaction that its application has forgotten still ends.
+    /// </summary>
+    public TimeSpan Lifetime { get; init; } = TimeSpan.FromMinutes(10);
 
     /// <summary>
     /// An interactive transaction is rolled back if its client's node has not responded to the leader for this long while others wait for
@@ -38,11 +45,41 @@ internal sealed record TransactionLimits
     public long BytesMax { get; init; } = 16 << 20;
 
     /// <summary>
-    /// Maximum bytes of rows that a statement of an interactive transaction returns, because the leader sends them in one message. Default
-    /// 4 MiB, so that heartbeats are not delayed.
+    /// Maximum bytes of rows that a statement returns on the leader, which sends them in one message of at most 64 MiB. With the default
+    /// <see cref="Memory"/>, that account ends at about the same size.
     /// </summary>
-    public long ResultBytesMax { get; init; } = 4 << 20;
+    public long ResultBytesMax { get; init; } = 63 << 20;
 
     /// <summary>The memory for what transactions keep between their requests. A node uses the same as for its requests.</summary>
     internal MemoryBudget Memory { get; init; } = new(MemoryBudget.DefaultBytesMax);
+
+    /// <summary>
+    /// Whether a transaction uses what other clients may soon lack. Without this, the transactions of clients that have crashed would fill
+    /// a limit for their whole lifetime. A quarter is less than the share of a token, so a token cannot lock itself out either.
+    /// </summary>
+    /// <param name="count">The open transactions.</param>
+    /// <param name="bytes">The memory of this transaction.</param>
+    internal bool IsCrowded(int count, long bytes) =>
+        count > CountMax / 4 || (bytes > Memory.FreeBytes && Memory.Taken > Memory.BytesMax / 4);
+
+    /// <summary>Returns the error for a transaction that must end now, or null.</summary>
+    /// <param name="isIdle">Whether its client has sent nothing for <see cref="Idle"/>.</param>
+    /// <param name="age">The part of its time that counts; see <see cref="Timeout"/>.</param>
+    /// <param name="duration">The duration that it has asked for, or <see cref="Timeout"/>.</param>
+    /// <param name="isInTheWay">Says whether other clients wait for it, or need what it uses.</param>
+    internal Failure? FindTimeout(bool isIdle, TimeSpan age, TimeSpan duration, Func<bool> isInTheWay)
+    {
+        const string Others = ", and other clients needed its write lock or its resources";
+        var why =
+            age > duration && age > Lifetime
+                ? $"it took longer than {Seconds(duration > Lifetime ? duration : Lifetime)} (--transaction-lifetime)"
+            : !(isIdle || age > duration) || !isInTheWay() ? null
+            : isIdle ? $"its client was idle for {Seconds(Idle)} (--transaction-idle){Others}"
+            : $"it took longer than {Seconds(duration)} (--transaction-timeout){Others}";
+        return why is null
+            ? null
+            : new(FailureCode.TransactionTimeout, $"The transaction was rolled back because {why}. Run it again from the beginning.");
+
+        static string Seconds(TimeSpan time) => $"{time.TotalSeconds:0.###} s";
+    }
 }

@@ -238,6 +238,9 @@ internal sealed record TransactionStart(string Database, Caller Caller, bool Wit
     /// <summary>Whether it runs without a turn.</summary>
     public bool IsConcurrent { get; init; }
 
+    /// <summary>Whether it takes its turn although it <see cref="IsConcurrent"/>, so that only its <see cref="Reads"/> can conflict.</summary>
+    public bool LocksAtFirstWrite { get; init; }
+
     /// <summary>Whether its client does not learn the ids of inserted rows unless it selects them.</summary>
     public bool HidesIds { get; init; }
 
@@ -259,6 +262,9 @@ internal sealed record TransactionStart(string Database, Caller Caller, bool Wit
 internal sealed record TransactionReply(Term Term, Guid Transaction, int Number, bool IsOver, StatementResult? Result, Failure? Failure)
     : PeerMessage
 {
+    /// <summary>The number of the notice that a transaction has expired. Requests are numbered from 1.</summary>
+    public const int Unrequested = 0;
+
     /// <inheritdoc/>
     public override bool IsBulky => Result is not null && WriteSize.Of(Result) > BulkyBytes;
 

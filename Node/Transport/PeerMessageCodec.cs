@@ -35,7 +35,8 @@ namespace DistDb.Node.Transport;
 /// 28 TransactionRequest     term id:16 bytes number remaining-ms flags:byte (1 start, 2 statement, 4 describe, 8 keep alive) via
 ///                           [start] [statement]
 ///    start                  database caller without-foreign-keys:bool basis (-1 for none) as-of (-1 for none) may-take-long:bool
-///                           is-concurrent:bool hides-ids:bool hides-rowids:bool duration-ms reads-ms count count x (statement digest)
+///                           is-concurrent:bool locks-at-first-write:bool hides-ids:bool hides-rowids:bool duration-ms reads-ms
+///                           count count x (statement digest)
 ///    caller                 client token token-id (each an optional text) role:byte
 /// 29 TransactionReply       term id:16 bytes number is-over:bool flags:byte (1 result, 2 failure)
 ///                           [results with one result, scanned rows, declared type of each column] [failure]
@@ -261,6 +262,7 @@ internal static class PeerMessageCodec
             writer.WriteSigned(start.AsOf ?? -1);
             writer.WriteBool(start.MayTakeLong);
             writer.WriteBool(start.IsConcurrent);
+            writer.WriteBool(start.LocksAtFirstWrite);
             writer.WriteBool(start.HidesIds);
             writer.WriteBool(start.HidesRowids);
             writer.WriteSigned(start.DurationMs);
@@ -295,6 +297,7 @@ internal static class PeerMessageCodec
                     AsOf = ReadOptionalIndex(ref reader),
                     MayTakeLong = reader.ReadBool(),
                     IsConcurrent = reader.ReadBool(),
+                    LocksAtFirstWrite = reader.ReadBool(),
                     HidesIds = reader.ReadBool(),
                     HidesRowids = reader.ReadBool(),
                     DurationMs = reader.ReadInt32(),

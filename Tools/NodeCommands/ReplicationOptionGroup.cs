@@ -25,13 +25,19 @@ internal sealed class ReplicationOptionGroup
     private readonly Option<string> _transactionIdle = SettingOption.Create(
         "--transaction-idle",
         Duration.Format(_replication.Transactions.Idle),
-        "Roll back an interactive transaction if its client is idle for this long."
+        "Roll back a transaction that others wait for if its client is idle for this long."
     );
 
     private readonly Option<string> _transactionTimeout = SettingOption.Create(
         "--transaction-timeout",
         Duration.Format(_replication.Transactions.Timeout),
-        "Roll back an interactive transaction if its total duration exceeds this limit."
+        "Roll back a transaction that others wait for at this age, unless its client shows that it is alive."
+    );
+
+    private readonly Option<string> _transactionLifetime = SettingOption.Create(
+        "--transaction-lifetime",
+        Duration.Format(_replication.Transactions.Lifetime),
+        "Roll back a transaction at this age even if its client is alive, or no other client waits for it."
     );
 
     private readonly Option<string> _verifyEvery = SettingOption.Create(
@@ -78,6 +84,7 @@ internal sealed class ReplicationOptionGroup
             _logTailBytes,
             _transactionIdle,
             _transactionTimeout,
+            _transactionLifetime,
             _verifyEvery,
             _scrubEvery,
             _analyzeEvery,
@@ -103,6 +110,7 @@ internal sealed class ReplicationOptionGroup
             {
                 Idle = ReadTransactionTime(parsed, _transactionIdle),
                 Timeout = ReadTransactionTime(parsed, _transactionTimeout),
+                Lifetime = ReadTransactionTime(parsed, _transactionLifetime),
             },
             Maintenance = options.Maintenance with
             {

@@ -75,7 +75,10 @@ internal sealed class ShellSession : IAsyncDisposable
     public bool HasChangedSchema { get; set; } = true;
 
     /// <summary>Describes the work that is lost if the shell ends now; null if there is none.</summary>
-    public string? Unfinished => IsInTransaction ? "The transaction was not committed, so it has had no effect." : null;
+    public string? Unfinished =>
+        _connection.Session.HasCommitInDoubt ? "The last transaction may have been committed. Check before you run it again."
+        : IsInTransaction ? "The transaction was not committed, so it has had no effect."
+        : null;
 
     private TimeSpan Timeout => Settings.TimeoutOr(_statementTimeout);
 
@@ -87,7 +90,7 @@ internal sealed class ShellSession : IAsyncDisposable
     public async Task ExecuteAsync(IReadOnlyList<ScriptStatement> statements, bool isScript, CancellationToken cancellation)
     {
         // A person who thinks after a plain BEGIN must not block the writes of applications. A script cannot be run again after a conflict.
-        _connection.Session.LocksForFirstWrite = isScript;
+        _connection.Session.LocksAtFirstWrite = isScript;
         if (statements.FirstOrDefault(statement => ParameterNames.Find(statement.Text).Count > 0) is { Line: > 0 and var line })
         {
             throw new ShellException(

@@ -212,7 +212,7 @@ public sealed class IsolationTests : IScenarioSetting
 
     [ScenarioTheory]
     [InlineData("EXPLAIN SELECT 1", "only available outside of writes")]
-    [InlineData("SELECT zeroblob(5000000)", "too large")]
+    [InlineData("SELECT zeroblob(22100000) FROM (VALUES (1), (2), (3))", "too large")]
     public async Task A_read_that_the_leader_cannot_repeat_is_named_as_such(string read, string cause)
     {
         var transaction = Begin(nameof(TransactionMode.Deferred));

@@ -185,28 +185,27 @@ public sealed class TransactionTests
         }
     }
 
-    [ScenarioTheory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task Client_that_is_alive_keeps_its_transaction_for_the_time_that_it_has_asked_for(bool writes)
+    [Scenario]
+    public async Task Writers_wait_for_a_client_that_is_alive_for_the_time_that_it_has_asked_for()
     {
         var limits = ScenarioCluster.Options.Transactions with { Idle = TimeSpan.FromMilliseconds(300), Timeout = TimeSpan.FromSeconds(1) };
         await using var cluster = await ScenarioCluster.StartAsync(_ => ScenarioCluster.Options with { Transactions = limits });
-        var (mode, sql) = writes
-            ? (TransactionMode.Immediate, "INSERT INTO w(token) VALUES ('a')")
-            : (TransactionMode.ReadOnly, "SELECT 1");
-        using var overdue = await BeginAsync(cluster[1], mode, duration: TimeSpan.FromSeconds(4));
+        const string Insert = "INSERT INTO w(token) VALUES ('a')";
+        using var overdue = await BeginAsync(cluster[1], TransactionMode.Immediate, duration: TimeSpan.FromSeconds(4));
+        var waiting = cluster.InsertAsync(2, "waited");
         await KeepAliveAsync(overdue, seconds: 3);
-        await RunAsync(overdue, sql);
+        await RunAsync(overdue, Insert);
         await KeepAliveAsync(overdue, seconds: 2);
         overdue.Loss!.Detail.Should().Contain("longer than 4 s");
+        Done(await waiting);
 
-        using var dead = await BeginAsync(cluster[1], mode, duration: TimeSpan.FromMinutes(10));
+        using var dead = await BeginAsync(cluster[1], TransactionMode.Immediate, duration: TimeSpan.FromMinutes(10));
+        waiting = cluster.InsertAsync(2, "waited too");
         await KeepAliveAsync(dead, seconds: 2);
-        await RunAsync(dead, sql);
-        await Task.Delay(TimeSpan.FromSeconds(0.5), cluster.Time);
-        (await FailAsync(dead, sql)).Detail.Should().Contain("--transaction-idle");
-        (await cluster.TokensAsync(0)).Should().BeEmpty();
+        await RunAsync(dead, Insert);
+        Done(await waiting.WaitAsync(TimeSpan.FromSeconds(0.5), cluster.Time));
+        (await FailAsync(dead, Insert)).Detail.Should().Contain("--transaction-idle");
+        (await cluster.TokensAsync(2)).Should().Equal("waited", "waited too");
 
         async Task KeepAliveAsync(Transaction transaction, int seconds)
         {
@@ -218,8 +217,69 @@ public sealed class TransactionTests
         }
     }
 
+    [ScenarioTheory]
+    [InlineData("Immediate", "INSERT INTO w(token) VALUES ('paused')")]
+    [InlineData("Concurrent", "INSERT INTO w(rowid, token) VALUES (100, 'paused')")]
+    [InlineData("Deferred", "SELECT count(*) FROM w")]
+    public async Task Transaction_that_is_in_the_way_of_no_client_can_pause_until_the_end_of_its_lifetime(string mode, string sql)
+    {
+        var limits = ScenarioCluster.Options.Transactions with
+        {
+            Idle = TimeSpan.FromMilliseconds(300),
+            Timeout = TimeSpan.FromSeconds(1),
+            Lifetime = TimeSpan.FromSeconds(5),
+        };
+        await using var cluster = await ScenarioCluster.StartAsync(_ => ScenarioCluster.Options with { Transactions = limits });
+        using var paused = await BeginAsync(cluster[1], Enum.Parse<TransactionMode>(mode));
+        await RunAsync(paused, sql);
+        if (mode != "Immediate")
+        {
+            Done(await cluster.InsertAsync(2, "beside it"));
+        }
+
+        await Task.Delay(TimeSpan.FromSeconds(4), cluster.Time);
+        await RunAsync(paused, "SELECT 1");
+        await Task.Delay(TimeSpan.FromSeconds(1.5), cluster.Time);
+
+        paused.Loss!.Detail.Should().Contain("longer than 5 s (--transaction-lifetime)");
+        (await cluster.TokensAsync(0)).Should().NotContain("paused");
+    }
+
+    [ScenarioTheory]
+    [InlineData("Concurrent", 20)]
+    [InlineData("ReadOnly", 1000)]
+    public async Task Transactions_of_dead_clients_do_not_fill_a_limit(string mode, int countMax)
+    {
+        var limits = ScenarioCluster.Options.Transactions with { Idle = TimeSpan.FromMilliseconds(300), CountMax = countMax };
+        await using var cluster = await ScenarioCluster.StartAsync(_ => ScenarioCluster.Options with { Transactions = limits });
+        List<Transaction> dead = [];
+
+        // More than a node has for either kind. The leader's limit is filled from two nodes.
+        for (var i = 0; i < 80; i++)
+        {
+            dead.Add(await BeginAsync(cluster[mode == "ReadOnly" ? 1 : 1 + (i % 2)], Enum.Parse<TransactionMode>(mode)));
+            await RunAsync(dead[^1], "SELECT count(*) FROM w");
+            await Task.Delay(TimeSpan.FromSeconds(0.05), cluster.Time);
+        }
+
+        await Task.Delay(TimeSpan.FromSeconds(1), cluster.Time);
+        dead.Count(transaction => !transaction.IsOver).Should().Be(mode == "ReadOnly" ? 16 : 5, "a quarter of the limit may stay");
+        dead.ForEach(transaction => transaction.Dispose());
+    }
+
     [Scenario]
-    public async Task Idle_and_long_transactions_time_out()
+    public async Task Strong_snapshot_waits_for_a_write_that_another_node_has_acknowledged()
+    {
+        await using var cluster = await ScenarioCluster.StartAsync();
+        cluster.Network.CutOff(2);
+        Done(await cluster.InsertAsync(0, "acknowledged"));
+        using var transaction = cluster[2].OpenTransaction(new() { Mode = TransactionMode.ReadOnly, IsStrong = true }, out _)!;
+
+        (await transaction.BeginAsync(TimeSpan.FromSeconds(1), default))!.Code.Should().Be(FailureCode.NoQuorum);
+    }
+
+    [Scenario]
+    public async Task Idle_and_long_transactions_time_out_if_a_writer_waits()
     {
         await using var cluster = await ScenarioCluster.StartAsync(_ =>
             ScenarioCluster.Options with
@@ -246,9 +306,6 @@ public sealed class TransactionTests
         );
         end!.Should().Match<Failure>(f => f.Code == FailureCode.TransactionTimeout && f.Detail.Contains("--transaction-timeout"));
         Done(await next);
-        using var reader = await BeginAsync(cluster[2], TransactionMode.ReadOnly);
-        await cluster.UntilAsync(() => reader.IsOver, "a reader is ended as well");
-        (await FailAsync(reader, "SELECT 1")).Code.Should().Be(FailureCode.TransactionTimeout);
         (await cluster.TokensAsync(1, isStrong: true)).Should().Equal("waited", "waited too");
         await cluster.CheckAsync();
     }

@@ -39,7 +39,12 @@ internal sealed record SimulationSettings
                 InboxMessagesMax = random.Pick(16, 65_536, 65_536),
                 Raft = new() { AppendBytesMax = random.Pick(200, 256 << 10), InflightMessagesMax = random.Pick(1, 4, 64) },
                 Log = new() { TailEntriesMax = random.Pick(5, 5, 20, 100, 10_000), CheckpointEntries = random.Pick(10, 1000) },
-                Transactions = new() { Idle = TimeSpan.FromSeconds(random.Pick(1, 5)), CountMax = random.Pick(2, 1000, 1000) },
+                Transactions = new()
+                {
+                    Idle = TimeSpan.FromSeconds(random.Pick(1, 5)),
+                    CountMax = random.Pick(2, 1000, 1000),
+                    Lifetime = TimeSpan.FromSeconds(40),
+                },
                 Offline = new() { BatchWritesMax = random.Pick(2, 512), ContinuesAfterConflict = random.Next(2) == 0 },
                 Writes = new()
                 {

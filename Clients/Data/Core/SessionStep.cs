@@ -9,8 +9,15 @@ internal abstract record SessionStep
 
     /// <summary>Report SQLite's error. The session is unchanged.</summary>
     /// <param name="Message">SQLite's message.</param>
-    /// <param name="IsReadOnly">Whether the result code is <c>SQLITE_READONLY</c> instead of <c>SQLITE_ERROR</c>.</param>
-    public sealed record Refuse(string Message, bool IsReadOnly = false) : SessionStep;
+    /// <param name="SqliteCode">SQLite's result code.</param>
+    public sealed record Refuse(string Message, int SqliteCode = Refuse.Error) : SessionStep
+    {
+        /// <summary><c>SQLITE_ERROR</c>.</summary>
+        public const int Error = 1;
+
+        /// <summary><c>SQLITE_READONLY</c>.</summary>
+        public const int ReadOnly = 8;
+    }
 
     /// <summary>Report the error with which the transaction was lost.</summary>
     public sealed record ReportLoss : SessionStep;

@@ -10,10 +10,13 @@ namespace DistDb.Data.Core;
 /// <param name="state">The state at the beginning. A transaction that was open in an earlier session is lost.</param>
 internal sealed class SqlSession(SessionSettings settings, SessionState state = SessionState.Autocommit)
 {
+    private const string LegacyAlterTableOn = $"PRAGMA {Pragma.LegacyAlterTable} = ON";
+    private const string DeferForeignKeysOn = $"PRAGMA {Pragma.DeferForeignKeys} = ON";
+
     private static readonly SessionStep _send = new SessionStep.Send();
     private static readonly SessionStep _readOnly = new SessionStep.Refuse(
         "attempt to write a readonly database: PRAGMA query_only is on.",
-        IsReadOnly: true
+        SqliteCode: SessionStep.Refuse.ReadOnly
     );
 
     // What the transaction's node has not received yet.
@@ -195,11 +198,13 @@ internal sealed class SqlSession(SessionSettings settings, SessionState state = 
         };
 
     private static string[] PreambleOf(SessionSettings settings) =>
-        [
-            .. ((string[])[Pragma.LegacyAlterTable, Pragma.DeferForeignKeys])
-                .Where(name => settings.HasFlag(SettingOf(name)))
-                .Select(name => $"PRAGMA {name} = ON"),
-        ];
+        (settings.HasFlag(SessionSettings.LegacyAlterTable), settings.HasFlag(SessionSettings.DeferForeignKeys)) switch
+        {
+            (true, true) => [LegacyAlterTableOn, DeferForeignKeysOn],
+            (true, false) => [LegacyAlterTableOn],
+            (false, true) => [DeferForeignKeysOn],
+            _ => [],
+        };
 
     private bool IsForbidden(StatementShape statement) => Settings.HasFlag(SessionSettings.QueryOnly) && !statement.IsRead;
 

@@ -340,8 +340,8 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
                 );
             case SessionStep.Answer:
                 return request.HasMore || FindUnusedSetting(request) is not { } unused ? Nothing : (null, unused);
-            case SessionStep.Refuse(var message, var isReadOnly):
-                return (null, isReadOnly ? new(FailureCode.Forbidden, message, SqliteErrors.ReadOnly) : SqliteErrors.Rejected(message));
+            case SessionStep.Refuse(var message, var code):
+                return (null, new(code == SqliteErrors.ReadOnly ? FailureCode.Forbidden : FailureCode.SqlError, message, code));
             case SessionStep.ReportLoss:
                 return (null, Doubt ?? _loss);
             case SessionStep.Begin begin:

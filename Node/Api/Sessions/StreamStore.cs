@@ -94,14 +94,14 @@ internal sealed class StreamStore(ClusterNode node, int streamsMax = 10_000, lon
         }
     }
 
-    /// <summary>Removes what is too old or too much.</summary>
+    /// <summary>Removes what is too old or too much. Open transactions stay, because the node ends them by their own limits.</summary>
     internal void Sweep()
     {
         var now = Environment.TickCount64;
-        var transactionMax = node.TransactionTimeout + _endKept;
+        var transactionMax = node.TransactionLimits.Timeout + _endKept;
         foreach (
             var stream in _streams.Values.Where(s =>
-                now - s.UsedAtMs > (long)(s.IsAutocommit ? _idleMax : transactionMax).TotalMilliseconds
+                !s.HasLiveTransaction && now - s.UsedAtMs > (long)(s.IsAutocommit ? _idleMax : transactionMax).TotalMilliseconds
             )
         )
         {
@@ -111,7 +111,9 @@ internal sealed class StreamStore(ClusterNode node, int streamsMax = 10_000, lon
             }
         }
 
-        var expired = _transactions.Values.Where(t => !t.IsInUse && now - t.UsedAtMs > (long)transactionMax.TotalMilliseconds);
+        var expired = _transactions.Values.Where(t =>
+            t is { IsInUse: false, Transaction.IsOver: true } && now - t.UsedAtMs > (long)transactionMax.TotalMilliseconds
+        );
         var ended = _transactions.Values.Where(t => t.Transaction.IsOver).GroupBy(t => t.Transaction.Options.Token?.Id);
         var ranked = ended.SelectMany(own => Accumulate(own.OrderByDescending(t => t.UsedAtMs))).OrderBy(t => t.Weight);
         var surplus = Accumulate(ranked.Select(t => t.Transaction)).Where(t => t.Weight > endedMax).Select(t => t.Transaction);

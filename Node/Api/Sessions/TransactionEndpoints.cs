@@ -114,8 +114,17 @@ internal static class TransactionEndpoints
             );
         }
 
-        var duration = request.DurationMs is { } ms ? TimeSpan.FromMilliseconds(ms) : (TimeSpan?)null;
-        var durationMax = TimeSpan.FromTicks(Math.Max(node.TransactionTimeout.Ticks, node.TimeoutOf(duration, access.Token).Ticks));
+        if (request.LocksAtFirstWrite && mode != TransactionMode.Deferred)
+        {
+            throw StrictJson.Bad("\"lock_at_first_write\": true is valid only for the mode deferred. Nothing was done.");
+        }
+
+        var limits = node.TransactionLimits;
+        var duration =
+            request.DurationMs is { } ms ? TimeSpan.FromMilliseconds(ms)
+            : request.KeepsAlive ? new[] { limits.Lifetime, limits.Timeout }.Max()
+            : (TimeSpan?)null;
+        var durationMax = new[] { limits.Lifetime, limits.Timeout, node.TimeoutOf(duration, access.Token) }.Max();
         return new()
         {
             Database = database.Value,
@@ -123,7 +132,9 @@ internal static class TransactionEndpoints
             Mode = mode,
             WithoutForeignKeys = !request.ForeignKeys,
             HidesIds = !request.LastInsertId,
+            LocksAtFirstWrite = request.LocksAtFirstWrite,
             MinIndex = new(request.MinIndex),
+            IsStrong = request.IsStrong,
             Client = access.Client,
             Token = access.Token,
         };
@@ -347,7 +358,7 @@ internal static class TransactionEndpoints
             json.WriteString("id"u8, id);
             json.WriteString("database"u8, transaction.Options.Database);
             json.WriteString("mode"u8, begin.ModeName);
-            json.WriteNumber("idle_ms"u8, (long)node.TransactionIdle.TotalMilliseconds);
+            json.WriteNumber("idle_ms"u8, (long)node.TransactionLimits.Idle.TotalMilliseconds);
             json.WriteNumber("timeout_ms"u8, (long)transaction.Duration.TotalMilliseconds);
         }
 

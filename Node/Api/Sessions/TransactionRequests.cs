@@ -25,6 +25,15 @@ internal sealed record BeginTransactionRequest
     /// <summary>How long it wants to last, in milliseconds; null for the node's limit.</summary>
     public long? DurationMs { get; init; }
 
+    /// <summary>Whether its client will show that it is alive, and therefore wants the node's longer limit.</summary>
+    public bool KeepsAlive { get; init; }
+
+    /// <inheritdoc cref="Replication.Transactions.TransactionOptions.LocksAtFirstWrite"/>
+    public bool LocksAtFirstWrite { get; init; }
+
+    /// <inheritdoc cref="Replication.Transactions.TransactionOptions.IsStrong"/>
+    public bool IsStrong { get; init; }
+
     /// <summary>Whether foreign keys are enforced.</summary>
     public bool ForeignKeys { get; init; } = true;
 

@@ -145,10 +145,18 @@ internal static class TransactionStepsParser
                 "A transaction cannot begin and commit in one request here. Send its statements as \"transaction\" to /query."
             ),
             "duration_ms" => begin with { DurationMs = StrictJson.ReadPositive(ref reader, name, int.MaxValue, "milliseconds") },
+            "keep_alive" => begin with { KeepsAlive = StrictJson.ReadFlag(ref reader, name) },
+            "lock_at_first_write" => begin with { LocksAtFirstWrite = StrictJson.ReadFlag(ref reader, name) },
+            "consistency" => StrictJson.ReadOptionalText(ref reader, name) switch
+            {
+                null or "local" => begin,
+                "strong" => begin with { IsStrong = true },
+                var other => throw StrictJson.Bad($"Unknown consistency \"{other}\"; use local or strong. Nothing was done."),
+            },
             "min_index" => begin with { MinIndex = StrictJson.ReadCount(ref reader, name, "a log index") ?? 0 },
             _ => throw StrictJson.Bad(
-                $"Unknown field \"{name}\". Known fields: database, mode, foreign_keys, last_insert_id, schema, min_index, duration_ms, "
-                    + "statements, counters, timeout_ms."
+                $"Unknown field \"{name}\". Known fields: database, mode, foreign_keys, last_insert_id, schema, min_index, consistency, "
+                    + "lock_at_first_write, keep_alive, duration_ms, statements, counters, timeout_ms."
             ),
         };
 }

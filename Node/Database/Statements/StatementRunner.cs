@@ -15,6 +15,9 @@ internal sealed unsafe class StatementRunner(Connection connection)
     /// <summary>The result bytes that may be kept. After that, rows are only counted, and this is negative.</summary>
     public long KeptBytesLeft { get; set; } = long.MaxValue;
 
+    /// <summary>Counts the rows that <see cref="TryRun"/> collects, until it returns; or null.</summary>
+    public MemoryReservation? ResultMemory { get; set; }
+
     /// <summary>The bytes of a query's row at which its values are no longer read, because the caller rejects it.</summary>
     public long RowBytesMax { get; init; } = long.MaxValue;
 
@@ -59,6 +62,7 @@ internal sealed unsafe class StatementRunner(Connection connection)
         }
         finally
         {
+            ResultMemory?.Shrink(ResultMemory.Bytes);
             EndSteps(statement);
             connection.Counters.EndWrite(statement.Kind, hasFailed: failure is not null);
         }
@@ -146,7 +150,7 @@ internal sealed unsafe class StatementRunner(Connection connection)
             observer?.OnRow(statement);
             if (collectRows)
             {
-                collector ??= new(statement);
+                collector ??= new(statement, ResultMemory);
                 var bytes = KeptBytesLeft < 0 ? collector.Skip() : collector.Add(ResultBytesLeft);
                 ResultBytesLeft -= bytes;
                 KeptBytesLeft -= bytes;
@@ -158,6 +162,11 @@ internal sealed unsafe class StatementRunner(Connection connection)
                 if (ResultBytesLeft < 0)
                 {
                     return new(FailureCode.TooLarge, ResultTooLarge);
+                }
+
+                if (collector.LacksMemory)
+                {
+                    return MemoryBudget.ExhaustedByResult;
                 }
             }
         }

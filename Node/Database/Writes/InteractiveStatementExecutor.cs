@@ -170,19 +170,19 @@ internal sealed class InteractiveStatementExecutor(
     }
 
     private Failure? RunLimited(Statement statement, WriteRights rights, bool collectRows, out StatementResult? result) =>
-        statements.Run(statement, isTransaction: true, rights, collectRows, out result) ?? CheckSize(rights);
+        CheckSize(statements.Run(statement, isTransaction: true, rights, collectRows, out result), rights);
 
     private Failure? Describe(Statement statement, WriteRights rights, out StatementResult? result) =>
-        statements.ReadUnlogged(statement, out result) ?? CheckSize(rights);
+        CheckSize(statements.ReadUnlogged(statement, out result), rights);
 
-    private Failure? CheckSize(WriteRights rights) =>
+    private Failure? CheckSize(Failure? failure, WriteRights rights) =>
         statements.KeptBytesLeft < 0
             ? new(
                 FailureCode.TooLarge,
                 $"The result exceeds the limit of {rights.ResultBytesMax} bytes for a statement in an interactive "
                     + "transaction; narrow it with WHERE, LIMIT or fewer columns."
             )
-            : null;
+            : failure;
 
     /// <summary>Executes a savepoint statement. SQLite's savepoints get internal names that cannot conflict with the client's.</summary>
     private Failure? RunControl(TransactionControl control)

@@ -81,7 +81,7 @@ internal sealed class StatementExecutor(
     public void SetLimits(TimeSpan time, long resultBytes, WriteRights rights)
     {
         _runner.ResultBytesLeft = resultBytes;
-        _runner.KeptBytesLeft = rights.ResultBytesMax;
+        (_runner.KeptBytesLeft, _runner.ResultMemory) = (rights.ResultBytesMax, rights.ResultMemory);
         connection.Limit.Set(time, rights.Interruption, options);
     }
 
@@ -99,6 +99,7 @@ internal sealed class StatementExecutor(
     public void RemoveLimits(CancellationToken interruption = default)
     {
         _runner.ResultBytesLeft = _runner.KeptBytesLeft = long.MaxValue;
+        _runner.ResultMemory = null;
         connection.Limit.Clear();
         connection.Limit.Set(Timeout.InfiniteTimeSpan, interruption);
     }

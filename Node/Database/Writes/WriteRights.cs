@@ -13,6 +13,9 @@ internal readonly record struct WriteRights(bool MayChangeSchema, TokenRole Role
     /// </summary>
     public WriteEffect? Expected { get; init; }
 
+    /// <summary>Counts the rows of a statement while they are collected; null if <see cref="ResultBytesMax"/> is reserved.</summary>
+    public MemoryReservation? ResultMemory { get; init; }
+
     /// <summary>Whether it is executed on a tentative copy, where fences do not apply, and it leaves no receipt.</summary>
     public bool IsTentative { get; init; }
 

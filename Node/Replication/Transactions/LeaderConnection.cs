@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
@@ -25,6 +26,9 @@ internal sealed class LeaderConnection(
     private readonly Dictionary<Guid, Call> _calls = [];
     private TaskCompletionSource _leaderChanged = runtime.NewCompletion();
     private Leadership? _leadership;
+
+    /// <summary>The leader's notices of transactions that have expired. The <see cref="TransactionRegistry"/> takes them.</summary>
+    public ConcurrentQueue<TransactionReply> Expirations { get; } = [];
 
     /// <summary>Returns the leader; waits until it is known.</summary>
     /// <param name="deadline">The end of the wait.</param>
@@ -105,6 +109,12 @@ internal sealed class LeaderConnection(
     /// <summary>Processes a response of the leader.</summary>
     public void Answered(TransactionReply reply)
     {
+        if (reply.Number == TransactionReply.Unrequested)
+        {
+            Expirations.Enqueue(reply);
+            return;
+        }
+
         Call? call;
         lock (_lock)
         {

@@ -78,11 +78,11 @@ internal sealed class LeaderTransaction(Guid id, NodeId origin, TransactionStart
     /// <summary>The last response, which is sent again if the request arrives twice.</summary>
     public TransactionReply? Reply { get; set; }
 
-    /// <summary>When it is rolled back if its client sends nothing.</summary>
+    /// <summary>From when its client counts as idle.</summary>
     public Deadline Idle { get; set; }
 
-    /// <summary>When it is rolled back in any case.</summary>
-    public Deadline End { get; set; }
+    /// <summary>The timestamp at which it got its <see cref="Content"/>.</summary>
+    public long BegunAt { get; set; }
 
     /// <summary>Stops its request while its lane is executing that; otherwise null.</summary>
     public CancellationTokenSource? Execution { get; set; }
@@ -94,6 +94,10 @@ internal sealed class LeaderTransaction(Guid id, NodeId origin, TransactionStart
 
     /// <summary>Counts its statements, and its current request or last response.</summary>
     public MemoryReservation Memory { get; } = memory;
+
+    /// <summary>The time that counts towards its limits. Statements that may take long have their own limits.</summary>
+    public TimeSpan AgeAt(TimeProvider time) =>
+        time.GetElapsedTime(BegunAt) - (Start.MayTakeLong ? Spent - TimeSpan.FromMilliseconds(Start.ReadsMs) : TimeSpan.Zero);
 
     /// <summary>Reserves memory for its statements so far, and for a request or response of this size. False if there is none.</summary>
     public bool TryReserve(long messageBytes) =>

@@ -7,6 +7,7 @@ using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Monitoring;
+using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Transport;
 
@@ -15,7 +16,7 @@ namespace DistDb.Node.Replication.Transactions;
 /// <summary>
 /// An interactive transaction, on the client's node. It reads from a snapshot on this node until its first write. After that it runs on the
 /// leader (<see cref="TransactionManager"/>), and this class forwards the statements. Not thread safe, except for <see cref="Lose"/>,
-/// <see cref="Dispose"/>, <see cref="Describe"/>, <see cref="TryCancel"/> and the deadlines.
+/// <see cref="TryLose"/>, <see cref="Dispose"/>, <see cref="Describe"/> and <see cref="FindTimeout"/>.
 /// </summary>
 internal sealed class Transaction : IDisposable
 {
@@ -66,7 +67,7 @@ internal sealed class Transaction : IDisposable
         _asOf = options.AsOf;
         _memory = owner.Limits.Memory.Open(options.Token?.Share);
         _begunAt = owner.Time.GetTimestamp();
-        _progress = new("BEGIN", ActivityItem.Idle, _begunAt);
+        _progress = new("BEGIN", ActivityItem.Idle, _begunAt, TimeSpan.Zero);
     }
 
     /// <summary>Identifies it in the cluster.</summary>
@@ -81,7 +82,7 @@ internal sealed class Transaction : IDisposable
     /// </summary>
     public NodeId? Via { get; set; }
 
-    /// <summary>How long it may last.</summary>
+    /// <summary>How long other clients wait for it.</summary>
     public TimeSpan Duration => _options.Duration ?? _owner.Limits.Timeout;
 
     /// <summary>Why the transaction ended without the client's request; null if it did not.</summary>
@@ -90,17 +91,14 @@ internal sealed class Transaction : IDisposable
     /// <summary>Whether the transaction has ended.</summary>
     public bool IsOver => Volatile.Read(ref _isEnded) != 0;
 
-    /// <summary>
-    /// While the transaction only reads: when it is rolled back if its client sends nothing. The leader has its own deadlines.
-    /// </summary>
-    internal Deadline Idle { get; private set; }
-
-    internal Deadline End { get; private set; }
-
+    /// <summary>Whether it has a snapshot on this node.</summary>
     internal bool IsReading => _reading is not null;
 
-    /// <summary>Whether the leader has rolled it back because its client was idle, and this node still keeps memory for it.</summary>
-    internal bool IsAbandoned => _leader is not null && _memory.Bytes > 0 && IsIdleForTooLong(_progress);
+    /// <summary>The term of the leader that executes it; null until its first request there.</summary>
+    internal Term? Term => _leader?.Term;
+
+    /// <summary>The memory that it keeps on this node, in bytes.</summary>
+    internal long MemoryBytes => _memory.Bytes;
 
     /// <summary>
     /// Begins the transaction: waits for its turn or takes a snapshot. A deferred transaction takes it at its first statement.
@@ -131,13 +129,22 @@ internal sealed class Transaction : IDisposable
             return outcome.Failure;
         }
 
-        if (
-            _options.MinIndex > _owner.AppliedOf(_options.Database)
-            && await _owner.Barrier.WaitAsync(_options.Database, new(MinIndex: _options.MinIndex), deadline, cancellationToken)
-                is { } behind
-        )
+        if (_options.IsStrong || _options.MinIndex > _owner.AppliedOf(_options.Database))
         {
-            return Lose(behind);
+            Enter(ActivityItem.Running, "BEGIN");
+            var consistency = new ReadConsistency(_options.IsStrong, _options.MinIndex);
+            var behind = await _owner.Barrier.WaitAsync(_options.Database, consistency, deadline, cancellationToken);
+            Enter(ActivityItem.Idle, "BEGIN");
+            if (behind is not null)
+            {
+                return Lose(behind);
+            }
+        }
+
+        // Only after the wait, because the database may have been created a moment ago.
+        if (!_owner.Has(_options.Database))
+        {
+            return Lose(DatabaseSet.NoSuchDatabase(_options.Database));
         }
 
         Bind();
@@ -185,14 +192,6 @@ internal sealed class Transaction : IDisposable
     /// <summary>Restarts the time after which it is rolled back as idle, here and at the leader. Not during a statement.</summary>
     public void KeepAlive()
     {
-        // The leader does not say when it has rolled a transaction back, so a client could otherwise keep this node's part for ever.
-        if (_owner.Time.GetElapsedTime(_begunAt) > Duration + _leaderTime + _readTime)
-        {
-            Lose(TransactionManager.TookTooLong(Duration));
-            return;
-        }
-
-        Touch();
         Enter(ActivityItem.Idle, _progress.Sql);
         if (_leader is var (leader, term))
         {
@@ -203,44 +202,51 @@ internal sealed class Transaction : IDisposable
     /// <summary>Its id in the list of activities.</summary>
     public string ActivityIdOn(NodeId self) => ActivityId.OfTransaction(self.Value, _id);
 
-    /// <summary>Describes it for operators; null if the leader has rolled it back, because its client was idle.</summary>
+    /// <summary>Describes it for operators.</summary>
     /// <param name="self">This node.</param>
-    public ActivityItem? Describe(NodeId self)
+    public ActivityItem Describe(NodeId self)
     {
-        var progress = _progress;
-        var (sql, state, _) = progress;
-        return IsIdleForTooLong(progress)
-            ? null
-            : new(
-                ActivityIdOn(self),
-                "transaction",
-                _options.Database,
-                sql,
-                _options.Token?.Name,
-                _options.Client,
-                self.Value,
-                (long)_owner.Time.GetElapsedTime(_begunAt).TotalMilliseconds
-            )
+        var (sql, state, _, _) = _progress;
+        return new(
+            ActivityIdOn(self),
+            "transaction",
+            _options.Database,
+            sql,
+            _options.Token?.Name,
+            _options.Client,
+            self.Value,
+            (long)_owner.Time.GetElapsedTime(_begunAt).TotalMilliseconds
+        )
+        {
+            TokenId = _options.Token?.Id,
+            State = state,
+            WaitsFor = state switch
             {
-                TokenId = _options.Token?.Id,
-                State = state,
-                WaitsFor = state switch
-                {
-                    ActivityItem.Idle => "its client",
-                    ActivityItem.Committing => "a majority, and then its own node",
-                    _ => null,
-                },
-            };
+                ActivityItem.Idle => "its client",
+                ActivityItem.Committing => "a majority, and then its own node",
+                _ => null,
+            },
+        };
     }
 
     /// <summary>Rolls it back for an operator. False if its commit has begun.</summary>
-    public bool TryCancel()
+    public bool TryCancel() => TryLose(ActivityItem.Cancellation("transaction"))?.Code == FailureCode.Cancelled;
+
+    /// <summary>Like <see cref="Lose"/>; but returns null and does nothing if its commit has begun, because that may succeed.</summary>
+    internal Failure? TryLose(Failure reason)
     {
         lock (_commitLock)
         {
-            return _progress.State != ActivityItem.Committing
-                && Lose(ActivityItem.Cancellation("transaction")).Code == FailureCode.Cancelled;
+            return _progress.State == ActivityItem.Committing ? null : Lose(reason);
         }
+    }
+
+    /// <inheritdoc cref="TransactionLimits.FindTimeout"/>
+    internal Failure? FindTimeout(Func<bool> isInTheWay)
+    {
+        var (progress, now) = (_progress, _owner.Time.GetTimestamp());
+        var isIdle = progress.State == ActivityItem.Idle && _owner.Time.GetElapsedTime(progress.Since, now) > _owner.Limits.Idle;
+        return IsCounting(progress) ? _owner.Limits.FindTimeout(isIdle, AgeAt(progress, now), Duration, isInTheWay) : null;
     }
 
     /// <summary>The error for a transaction whose token or database has ended.</summary>
@@ -256,11 +262,19 @@ internal sealed class Transaction : IDisposable
         return _owner.Authority.Check(_options.Caller, _options.Database, _asOf) is { } refusal ? Lose(RolledBack(refusal)) : null;
     }
 
-    private bool IsIdleForTooLong(Progress progress) =>
-        progress.State == ActivityItem.Idle && _owner.Time.GetElapsedTime(progress.Since) > _owner.Limits.Idle;
+    /// <summary>Whether the current time counts towards its age. Statements on the leader, and long ones, have their own limits.</summary>
+    private bool IsCounting(Progress progress) => progress.State == ActivityItem.Idle || (IsReading && !_options.MayTakeLong);
+
+    private TimeSpan AgeAt(Progress progress, long now) =>
+        progress.Age + (IsCounting(progress) ? _owner.Time.GetElapsedTime(progress.Since, now) : TimeSpan.Zero);
 
     /// <summary>Changes what operators see, and returns the timestamp.</summary>
-    private long Enter(string state, string sql) => (_progress = new(sql, state, _owner.Time.GetTimestamp())).Since;
+    private long Enter(string state, string sql)
+    {
+        var now = _owner.Time.GetTimestamp();
+        _progress = new(sql, state, now, AgeAt(_progress, now));
+        return now;
+    }
 
     private async Task<StepOutcome> ExecuteAsync(
         Statement statement,
@@ -269,7 +283,6 @@ internal sealed class Transaction : IDisposable
         CancellationToken cancellationToken
     )
     {
-        Touch();
         var deadline = _owner.Time.DeadlineAfter(limit);
         var control = TransactionControl.Parse(statement.Sql);
         if (control?.Verb == TransactionVerb.Savepoint && !TryKeep(SavepointBytes + control.Name.Length))
@@ -342,7 +355,7 @@ internal sealed class Transaction : IDisposable
                 return new(null, Lose(lost), IsOver: true);
             case ReadOutcome.Failed { Failure.Code: FailureCode.SqlError }
                 when _options is { Mode: not TransactionMode.ReadOnly, Role: >= TokenRole.Write }
-                    && (_reads.Count == 0 || WriteSyntax.IsWrite(statement.Sql))
+                    && ((_reads.Count == 0 && !_options.IsStrong) || WriteSyntax.IsWrite(statement.Sql))
                     && _writeRefusal is null:
                 // The statement may use a table that this node does not have yet.
                 return await UpgradeAsync(statement, deadline, cancellationToken);
@@ -367,6 +380,7 @@ internal sealed class Transaction : IDisposable
             return new ReadOutcome.Failed(refusal);
         }
 
+        Enter(ActivityItem.Idle, _progress.Sql);
         var deadline = _owner.Time.DeadlineAfter(limit);
         if (_leader is not null && !IsOver)
         {
@@ -536,9 +550,7 @@ internal sealed class Transaction : IDisposable
         return outcome;
     }
 
-    private void Touch() => Idle = _owner.Time.DeadlineAfter(_owner.Limits.Idle);
-
-    /// <summary>Reads from the snapshot. The client is not idle meanwhile.</summary>
+    /// <summary>Reads from the snapshot.</summary>
     private async Task<ReadOutcome> ReadAsync(
         Reading reading,
         Statement statement,
@@ -548,18 +560,14 @@ internal sealed class Transaction : IDisposable
         CancellationToken cancellationToken
     )
     {
-        var (left, mayTakeLong, started) = (End.Remaining, _options.MayTakeLong, _owner.Time.GetTimestamp());
-        Idle = deadline.Plus(_owner.Limits.Idle);
-        End = mayTakeLong && left > TimeSpan.Zero ? deadline.Plus(left) : End;
+        var started = _owner.Time.GetTimestamp();
         try
         {
             return await _owner.Reads.ReadAsync(reading.Snapshot, reading.Lease, statement, describes, memory, deadline, cancellationToken);
         }
         finally
         {
-            Touch();
             _readTime += _owner.Time.GetElapsedTime(started);
-            End = mayTakeLong ? _owner.Time.DeadlineAfter(left) : End;
         }
     }
 
@@ -577,8 +585,6 @@ internal sealed class Transaction : IDisposable
             return Lose(refusal);
         }
 
-        Touch();
-        End = _owner.Time.DeadlineAfter(Duration);
         Interlocked.Exchange(ref _reading, new(snapshot!, lease!));
         if (!IsOver && Authorize() is null)
         {
@@ -649,6 +655,7 @@ internal sealed class Transaction : IDisposable
                         MayTakeLong = _options.MayTakeLong,
                         DurationMs = (int)(_options.Duration?.TotalMilliseconds ?? 0),
                         IsConcurrent = _options.Mode != TransactionMode.Immediate,
+                        LocksAtFirstWrite = _options.LocksAtFirstWrite,
                         HidesIds = _options.HidesIds,
                         HidesRowids = _options.HidesRowids,
                         Reads = _reads,
@@ -719,8 +726,8 @@ internal sealed class Transaction : IDisposable
                 + "transaction was rolled back; run it again from the beginning."
         );
 
-    /// <summary>Its current or last statement, and its state since a timestamp.</summary>
-    private sealed record Progress(string Sql, string State, long Since);
+    /// <summary>Its current or last statement, its state since a timestamp, and its age at that time.</summary>
+    private sealed record Progress(string Sql, string State, long Since, TimeSpan Age);
 
     /// <summary>The snapshot that is read until the first write.</summary>
     private sealed record Reading(ReadSnapshot Snapshot, DatabaseLease Lease) : IDisposable

@@ -137,7 +137,11 @@ internal sealed class TransactionManager(
 
             // A lane may also give up its entry without a step for that, for example before a repair.
             _all.Values.Where(t => t.Withheld is not null).ToList().ForEach(AnswerIfDecided);
-            _all.Values.Where(IsDue).ToList().ForEach(Expire);
+            foreach (var transaction in _all.Values.Where(t => t is { IsCommitting: false, Execution: null }).ToList())
+            {
+                ExpireIfDue(transaction);
+            }
+
             foreach (
                 var transaction in _all.Values.Where(t => t is { Request: not null, QueuedUntil: not null } && !_conflicts.MustWait(t))
             )
@@ -507,7 +511,7 @@ internal sealed class TransactionManager(
             return;
         }
 
-        if (!transaction.NeedsTurn && (!transaction.Start.IsConcurrent || transaction.IsLong))
+        if (!transaction.NeedsTurn && (transaction.Start is { IsConcurrent: false } or { LocksAtFirstWrite: true } || transaction.IsLong))
         {
             transaction.NeedsTurn = true;
             queue.AddTurn(transaction, request.Term);
@@ -567,26 +571,22 @@ internal sealed class TransactionManager(
         }
 
         content.Master = request.Via == applied.Rules.Master ? request.Via.Value.Value : content.Master;
+        using var rows = limits.Memory.Open(start.Caller.Share);
         var rights = new WriteRights(
             applied.Rules.MayChangeSchema(content.Master ?? transaction.Origin.Value, start.Caller.Client),
             start.Caller.Role,
             limits.ResultBytesMax
         )
         {
+            ResultMemory = rows,
             KeepsDamaged = KeepsDamaged,
             FollowerRoom = FollowerRoom,
             Interruption = interruption,
         };
-        var (left, limit) = (transaction.End.Remaining, transaction.RequestDeadline.Remaining);
+        var limit = transaction.RequestDeadline.Remaining;
         var outcome = request.Describes
             ? databases.Describe(start.Database, content, statement, rights, limit)
             : databases.Step(start.Database, content, statement, rights, limit);
-        if (start.MayTakeLong)
-        {
-            // Its statements have their own limits, so only the time between them counts.
-            transaction.End = runtime.Time.DeadlineAfter(left);
-        }
-
         return interruption.IsCancellationRequested ? new(null, Interrupted, IsOver: true) : outcome;
     }
 
@@ -606,7 +606,7 @@ internal sealed class TransactionManager(
             content.AddRead(read);
         }
 
-        transaction.End = runtime.Time.DeadlineAfter(DurationOf(start));
+        transaction.BegunAt = runtime.Time.GetTimestamp();
         return transaction.Content = content;
     }
 
@@ -642,17 +642,6 @@ internal sealed class TransactionManager(
         }
     }
 
-    private bool IsDue(LeaderTransaction transaction) =>
-        transaction is { IsCommitting: false, Execution: null }
-        && (
-            HasLostOrigin(transaction)
-            || (
-                transaction.Request is not null
-                    ? transaction.RequestDeadline.HasPassed
-                    : transaction.IsWaitingForClient && (transaction.Idle.HasPassed || transaction.End.HasPassed)
-            )
-        );
-
     /// <summary>
     /// Whether the client's node has failed. A restarted node no longer knows the transaction. A node that does not respond may come back,
     /// so it keeps the transaction until others wait for it.
@@ -669,11 +658,11 @@ internal sealed class TransactionManager(
         return wasRestarted || (origin.IsSilent && queue.IsAwaited(transaction));
     }
 
-    private void Expire(LeaderTransaction transaction)
+    private void ExpireIfDue(LeaderTransaction transaction)
     {
         if (HasLostOrigin(transaction))
         {
-            End(
+            Expire(
                 transaction,
                 new(
                     FailureCode.TransactionLost,
@@ -682,10 +671,8 @@ internal sealed class TransactionManager(
                         + "The transaction was rolled back; run it again from the beginning."
                 )
             );
-            return;
         }
-
-        if (transaction.Request is not null)
+        else if (transaction is { Request: not null, RequestDeadline.HasPassed: true })
         {
             Answer(
                 transaction,
@@ -703,22 +690,24 @@ internal sealed class TransactionManager(
                 ),
                 isOver: true
             );
-            return;
         }
-
-        End(transaction, transaction.End.HasPassed ? TookTooLong(DurationOf(transaction.Start)) : IdleTooLong(limits));
+        else if (transaction.IsWaitingForClient && FindTimeout(transaction) is { } timeout)
+        {
+            Expire(transaction, timeout);
+        }
     }
 
-    /// <summary>The error for a writing transaction whose client has sent nothing for too long.</summary>
-    public static Failure IdleTooLong(TransactionLimits limits) =>
-        TimedOut($"its client was idle for {limits.Idle.TotalSeconds:0.###} s (--transaction-idle)");
+    private Failure? FindTimeout(LeaderTransaction transaction) =>
+        limits.FindTimeout(transaction.Idle.HasPassed, transaction.AgeAt(runtime.Time), DurationOf(transaction.Start), () =>
+            queue.IsAwaited(transaction) || limits.IsCrowded(_all.Count, transaction.Memory.Bytes)
+        );
 
-    /// <summary>The error for a transaction that has reached its duration.</summary>
-    public static Failure TookTooLong(TimeSpan duration) =>
-        TimedOut($"it took longer than {duration.TotalSeconds:0.###} s (--transaction-timeout)");
-
-    private static Failure TimedOut(string why) =>
-        new(FailureCode.TransactionTimeout, $"The transaction was rolled back because {why}. Run it again from the beginning.");
+    /// <summary>Ends a transaction, and notifies its node. That would otherwise keep its part, and show it as open, for minutes.</summary>
+    private void Expire(LeaderTransaction transaction, Failure reason)
+    {
+        End(transaction, reason);
+        Reply(transaction.Origin, new(_term!.Value, transaction.Id, TransactionReply.Unrequested, IsOver: true, null, reason));
+    }
 
     private void End(LeaderTransaction transaction, Failure? reason)
     {

@@ -17,8 +17,17 @@ internal sealed record TransactionOptions
     /// <summary>Whether even its first read runs on the leader. A client that may only read needs no leader.</summary>
     public bool BeginsOnLeader => Mode == TransactionMode.Immediate || (Mode == TransactionMode.Concurrent && Role >= TokenRole.Write);
 
+    /// <summary>
+    /// Whether a deferred transaction takes the write lock at its first write, as in SQLite. No later statement conflicts then, and its
+    /// rows keep their ids.
+    /// </summary>
+    public bool LocksAtFirstWrite { get; init; }
+
     /// <summary>The minimum log index that its reads must see.</summary>
     public LogIndex MinIndex { get; init; }
+
+    /// <summary>Whether its snapshot must have every write that any node has acknowledged before it began.</summary>
+    public bool IsStrong { get; init; }
 
     /// <summary>The client's IP address.</summary>
     public string? Client { get; init; }
@@ -32,7 +41,7 @@ internal sealed record TransactionOptions
     /// <inheritdoc cref="StoredToken.MayTakeLong"/>
     public bool MayTakeLong => Token?.MayTakeLong ?? true;
 
-    /// <summary>How long it may last, at most 24 days; null for <see cref="TransactionLimits.Timeout"/>.</summary>
+    /// <summary>How long others wait for it, at most 24 days; null for <see cref="TransactionLimits.Timeout"/>.</summary>
     public TimeSpan? Duration { get; init; }
 
     /// <summary>See <see cref="WriteCommand.AsOf"/>; null for the database that has the name when the transaction begins.</summary>

@@ -47,7 +47,7 @@ internal sealed class TransactionRegistry(
     public Authority Authority => authority;
 
     /// <summary>The open transactions.</summary>
-    public IEnumerable<ActivityItem> List() => _transactions.Values.Select(t => t.Describe(self)).OfType<ActivityItem>();
+    public IEnumerable<ActivityItem> List() => _transactions.Values.Select(t => t.Describe(self));
 
     /// <summary>Rolls a transaction back. False if it has ended, or is being committed.</summary>
     public bool Cancel(string id) => _transactions.Values.FirstOrDefault(t => t.ActivityIdOn(self) == id)?.TryCancel() == true;
@@ -55,19 +55,16 @@ internal sealed class TransactionRegistry(
     /// <inheritdoc cref="ReplicaPosition.AppliedOf"/>
     public LogIndex AppliedOf(string database) => position.AppliedOf(database);
 
+    /// <summary>Whether this node has a database.</summary>
+    public bool Has(string database) => databases.Names.Contains(database);
+
     /// <summary>
     /// Creates a transaction, which uses nothing until it begins. The caller must dispose it.
     /// </summary>
     /// <returns>Null and the reason if this node accepts no more transactions.</returns>
     public Transaction? Open(TransactionOptions transaction, out Failure? failure)
     {
-        // Some begin at the leader, which knows new databases before this node does.
         failure = availability.Refusal(transaction.Database)
-            ?? (
-                !transaction.BeginsOnLeader && !databases.Names.Contains(transaction.Database)
-                    ? DatabaseSet.NoSuchDatabase(transaction.Database)
-                    : null
-            )
             ?? (
                 !_limit.TryTake(transaction.Token?.Share)
                     ? new(
@@ -120,25 +117,29 @@ internal sealed class TransactionRegistry(
             }
         }
 
-        foreach (var (_, transaction) in _transactions.Where(t => t.Value.IsAbandoned))
+        while (leaderCalls.Expirations.TryDequeue(out var notice))
         {
-            transaction.Lose(TransactionManager.IdleTooLong(limits));
+            if (_transactions.TryGetValue(notice.Transaction, out var transaction) && transaction.Term == notice.Term)
+            {
+                transaction.TryLose(notice.Failure!);
+            }
         }
 
-        foreach (var transaction in _transactions.Values.Where(t => t.IsReading && (t.Idle.HasPassed || t.End.HasPassed)))
+        foreach (var (_, transaction) in _transactions)
         {
-            transaction.Lose(
-                new(
-                    FailureCode.TransactionTimeout,
-                    transaction.End.HasPassed
-                        ? "The transaction was ended because it took longer than "
-                            + $"{transaction.Duration.TotalSeconds:0.###} s (--transaction-timeout). It wrote "
-                            + "nothing; begin it again."
-                        : "The transaction was ended because its client was idle for "
-                            + $"{limits.Idle.TotalSeconds:0.###} s (--transaction-idle). It wrote nothing; "
-                            + "begin it again."
-                )
-            );
+            if (transaction.FindTimeout(() => IsInTheWay(transaction)) is { } timeout)
+            {
+                transaction.TryLose(timeout);
+            }
         }
     }
+
+    /// <summary>Whether a transaction uses what other clients of this node may lack. Only the leader knows of waiting writers.</summary>
+    private bool IsInTheWay(Transaction transaction) =>
+        limits.IsCrowded(_transactions.Count, transaction.MemoryBytes)
+        || (
+            transaction.IsReading
+            && _transactions.Values.Count(other => other.IsReading && other.Options.Database == transaction.Options.Database)
+                > DatabaseOptions.SnapshotsMax / 4
+        );
 }

@@ -461,6 +461,7 @@ internal sealed class BatchExecutor(
     private WriteOutcome ExecuteCommit(ref QueuedWrite write, Run run, WriteRights rights, TimeSpan limit)
     {
         var (commit, entry, deadline) = (write.Command, run.Batch.Transaction, _time.DeadlineAfter(limit));
+        using var rows = options.Transactions.Memory.Open(commit.Caller.Share);
         var failure = transactions.Find(commit, out var content)
             ?? entry?.Writer.Confirm(
                 content!,
@@ -468,6 +469,7 @@ internal sealed class BatchExecutor(
                 {
                     MayChangeSchema = true,
                     ResultBytesMax = options.Transactions.ResultBytesMax,
+                    ResultMemory = rows,
                 },
                 limit
             );

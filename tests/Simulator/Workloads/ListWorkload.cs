@@ -107,8 +107,12 @@ internal sealed class ListWorkload(RandomCluster cluster) : Workload(cluster)
         // Without a write, no majority confirms that the snapshot was current. A killed process may have read files that no longer count.
         return result is null
             ? (Outcome.Unknown, new([.. steps.OfType<ListStep.Append>()]))
-            : (OutcomeOf(result), new(steps) { IsStrict = steps.Any(step => step is ListStep.Append) });
+            : (OutcomeOf(result), new(steps) { IsStrict = steps.Any(step => step is ListStep.Append) || IsLikeSqlite(mode, plan) });
     }
+
+    /// <summary>Whether a transaction is begun as DistDb.Sqlite does it: with a strong snapshot, and the lock from its first write.</summary>
+    private static bool IsLikeSqlite(TransactionMode mode, ListStep[] plan) =>
+        mode is TransactionMode.Deferred or TransactionMode.ReadOnly && plan.Length % 2 == 0;
 
     /// <summary>Runs a transaction, and adds its appends and the results of its reads to <paramref name="steps"/>.</summary>
     private async Task<WriteResult> RunAsync(ClusterNode node, TransactionMode mode, ListStep[] plan, List<ListStep> steps)
@@ -120,6 +124,8 @@ internal sealed class ListWorkload(RandomCluster cluster) : Workload(cluster)
             Mode = mode,
             Client = ClientAddress.Application,
             MinIndex = Cluster.SetUpAt,
+            IsStrong = IsLikeSqlite(mode, plan),
+            LocksAtFirstWrite = IsLikeSqlite(mode, plan) && mode == TransactionMode.Deferred,
         };
         using var transaction = node.OpenTransaction(options, out var refusal);
         if ((refusal ?? await transaction!.BeginAsync(limit, isStatementNext: Random.Next(2) == 0, default)) is { } failure)
@@ -131,7 +137,11 @@ internal sealed class ListWorkload(RandomCluster cluster) : Workload(cluster)
         {
             // Some clients forget their transaction for a while, and some undo a statement that would spoil the list.
             var pause = Cluster.Loop.Draw(TimeSpan.FromSeconds(Random.Next(50) == 0 ? 3 : 0.01));
-            if (mode == TransactionMode.Immediate && pause.TotalSeconds > 0.1 && Cluster.Loop.Now + pause > Cluster.HeldUntil)
+            if (
+                (mode == TransactionMode.Immediate || options.LocksAtFirstWrite)
+                && pause.TotalSeconds > 0.1
+                && Cluster.Loop.Now + pause > Cluster.HeldUntil
+            )
             {
                 Cluster.HeldUntil = Cluster.Loop.Now + pause;
             }

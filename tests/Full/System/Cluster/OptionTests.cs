@@ -41,6 +41,7 @@ public sealed class OptionTests : IDisposable
         ("--log-tail-bytes", "60000002", "60000002 bytes"),
         ("--transaction-idle", "4s", "after 00:00:04 idle"),
         ("--transaction-timeout", "29s", "or 00:00:29 in total"),
+        ("--transaction-lifetime", "9m", "after 00:09:00 in any case"),
         ("--verify-every", "50m", "every 00:50:00"),
         ("--scrub-every", "3d", "scrub every 3.00:00:00"),
         ("--analyze-every", "55m", "every 00:55:00"),
