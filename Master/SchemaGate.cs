@@ -26,6 +26,7 @@ internal sealed class SchemaGate(ClusterNode node)
         new(
             FailureCode.NotMaster,
             $"Only the master may change the schema: node {node.Master} at {MasterAddress}. "
-                + $"Nothing was done; {advice ?? "send the statement there"}."
+                + $"Nothing was done; {advice ?? "send the statement there"}. "
+                + "To let every node forward schema changes, run: distdb settings --schema-changes forward"
         );
 }

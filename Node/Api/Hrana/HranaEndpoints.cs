@@ -12,7 +12,7 @@ namespace DistDb.Node.Api.Hrana;
 
 /// <summary>
 /// Hrana over HTTP, libSQL's protocol, in JSON: <c>POST /v2/pipeline</c>, <c>/v3/pipeline</c> and <c>/v3/cursor</c> for <c>main</c>, and
-/// under <c>/db/{database}</c> for any database.
+/// under <c>/db/{database}</c> for any database. Reads are strong, except under <c>/db/{database}/local</c>.
 /// </summary>
 internal static class HranaEndpoints
 {
@@ -24,17 +24,24 @@ internal static class HranaEndpoints
     {
         foreach (var prefix in (string[])["", "/db/{database}"])
         {
-            foreach (var version in (string[])["v2", "v3"])
-            {
-                routes.MapGet($"{prefix}/{version}", GreetAsync).IsOpenToAll();
-                routes.MapPost($"{prefix}/{version}/pipeline", PipelineAsync).Needs(TokenRole.Read);
-            }
-
-            routes.MapPost($"{prefix}/v3/cursor", CursorAsync).Needs(TokenRole.Read);
+            MapStreams(routes, prefix);
             StatelessEndpoints.Map(routes, prefix);
         }
 
+        // libSQL's clients accept no options in a URL's query.
+        MapStreams(routes.MapGroup("/db/{database}/local").WithMetadata(new HranaRequest.LocalReads()), "");
         routes.MapPost("/db/{version}/{operation}", ExplainMissingSlashAsync).IsOpenToAll();
+    }
+
+    private static void MapStreams(IEndpointRouteBuilder routes, string prefix)
+    {
+        foreach (var version in (string[])["v2", "v3"])
+        {
+            routes.MapGet($"{prefix}/{version}", GreetAsync).IsOpenToAll();
+            routes.MapPost($"{prefix}/{version}/pipeline", PipelineAsync).Needs(TokenRole.Read);
+        }
+
+        routes.MapPost($"{prefix}/v3/cursor", CursorAsync).Needs(TokenRole.Read);
     }
 
     /// <summary>
@@ -105,7 +112,7 @@ internal static class HranaEndpoints
                 }
 
                 var detail = $"{unanswered.Why} It may have executed this request, also a COMMIT in it; check before you run it again.";
-                doubt = unanswered.MayHaveArrived ? new(FailureCode.OutcomeUnknown, detail) : null;
+                doubt = unanswered.MayHaveArrived && request.Key is null ? new(FailureCode.OutcomeUnknown, detail) : null;
             }
 
             if (kept is not null && kept.Token?.Id != request.Access.Token?.Id)
@@ -117,6 +124,11 @@ internal static class HranaEndpoints
 
             var stream = kept ?? new(node, store, database, request.Access.Token, baton) { Doubt = doubt };
             using var exchange = new Exchange(context, body, stream, request, seal);
+            if (kept is null && baton.Transaction == SessionState.InTransaction)
+            {
+                await stream.FindEarlierCommitAsync(request).ConfigureAwait(false);
+            }
+
             await run(exchange).ConfigureAwait(false);
         });
 
@@ -170,7 +182,7 @@ internal static class HranaEndpoints
                 RejectUnintendedClose(items[0], exchange.Stream);
             }
 
-            results[i] = await RunAsync(items[i], types[i], exchange, request with { EndsStream = i == lastStatement })
+            results[i] = await RunAsync(items[i], types[i], exchange, request.At(i) with { EndsStream = i == lastStatement })
                 .ConfigureAwait(false);
         }
 

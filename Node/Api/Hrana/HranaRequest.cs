@@ -15,11 +15,35 @@ internal sealed record HranaRequest(
     CancellationToken Cancellation
 )
 {
+    /// <summary>The header with a request's <see cref="Key"/>.</summary>
+    public const string KeyHeader = "Idempotency-Key";
+
+    /// <summary>Leaves room for a <see cref="Position"/> in the key of a write.</summary>
+    private const int KeyLengthMax = 64;
+
+    /// <summary>
+    /// The client's idempotency key for the whole request, or null. With one, the client may send the request again, also to another node:
+    /// each of its writes and commits is applied once.
+    /// </summary>
+    public string? Key { get; private init; }
+
+    /// <summary>The idempotency key for a write or transaction that begins at the current statement, or null.</summary>
+    public string? StatementKey => Key is null ? null : Key + Position;
+
+    /// <summary>Whether reads may miss writes that other nodes have acknowledged.</summary>
+    public bool ReadsLocally { get; private init; }
+
     /// <summary>Whether the stream is closed after this request, which may be a batch or a sequence.</summary>
     public bool EndsStream { get; init; }
 
     /// <summary>Whether further statements of the same batch or sequence follow.</summary>
     public bool HasMore { get; init; }
+
+    /// <summary>The place of the current statement in the request, such as <c>.2.0</c>. It is the same in each attempt.</summary>
+    private string Position { get; init; } = "";
+
+    /// <summary>The context of an item of a pipeline, a step of a batch, or a statement of a sequence.</summary>
+    public HranaRequest At(int index) => Key is null ? this : this with { Position = $"{Position}.{index}" };
 
     /// <summary>Reserves memory for an error until the response, or omits its message. A request can have a million errors.</summary>
     public HranaFailure Keep(HranaFailure failure) =>
@@ -31,6 +55,19 @@ internal sealed record HranaRequest(
             };
 
     /// <summary>The context of an authorized request.</summary>
+    /// <exception cref="HranaException">Its idempotency key is invalid.</exception>
     public static HranaRequest Of(HttpContext context, MemoryReservation memory) =>
-        new(ClientAccess.Of(context), ClientAccess.Of(context).Client, BearerToken.Of(context.Request), memory, context.RequestAborted);
+        new(ClientAccess.Of(context), ClientAccess.Of(context).Client, BearerToken.Of(context.Request), memory, context.RequestAborted)
+        {
+            Key = context.Request.Headers[KeyHeader] switch
+            {
+                [] => null,
+                [{ Length: > 0 and <= KeyLengthMax } key] => key,
+                _ => throw new HranaException($"A request can have one {KeyHeader} of 1 to {KeyLengthMax} characters. Nothing was done."),
+            },
+            ReadsLocally = context.GetEndpoint()?.Metadata.GetMetadata<LocalReads>() is not null,
+        };
+
+    /// <summary>Marks the routes whose requests read locally.</summary>
+    public sealed class LocalReads;
 }

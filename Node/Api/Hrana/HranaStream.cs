@@ -34,12 +34,20 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
             + "an earlier COMMIT got no response. This statement was not executed; send ROLLBACK, and run the transaction again."
     );
 
+    private static readonly Failure _committedEarlier = new(
+        FailureCode.OutcomeUnknown,
+        "An earlier attempt of this request has committed the transaction, and the results of its statements are lost. Do not run it again."
+    );
+
     private readonly Dictionary<int, string> _stored = [];
     private readonly SqlSession _session = new(baton.Settings, baton.Transaction) { CommitEndsLoss = true };
     private Transaction? _transaction;
 
     // Why the client's transaction was lost, if it was.
     private Failure _loss = _ended;
+
+    // The key for the commit of a transaction that has begun in the current request; otherwise null.
+    private string? _commitKey;
     private LogIndex _seen = baton.Index;
     private long? _asOf = baton.AsOf;
     private SessionCounters _counters = baton.Counters;
@@ -65,7 +73,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
     /// <summary>
     /// Set if another node may have executed the current request. Then no statement is executed, and all but ROLLBACK fail with this.
     /// </summary>
-    public Failure? Doubt { get; init; }
+    public Failure? Doubt { get; set; }
 
     /// <summary>The creation of its database. Like a SQLite connection, it never changes to a later database with the same name.</summary>
     private long? AsOf => _asOf ??= node.Authority.CreationOf(Database.Value);
@@ -73,6 +81,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
     /// <summary>Ends a request, and returns the next baton. The store keeps the stream if the baton is not sufficient.</summary>
     public Baton Suspend()
     {
+        _commitKey = null;
         var isKept = _transaction is not null || _stored.Count > 0;
         var next = new Baton(
             _session.State,
@@ -158,6 +167,38 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
     /// <summary>The error for a statement whose stored text is gone.</summary>
     public HranaFailure MissingText => HranaFailure.Of(Doubt ?? _ended);
 
+    /// <summary>
+    /// Finds out whether an earlier attempt of a request has committed the transaction that its baton continues. That commit had the
+    /// request's key, and the cluster accepts a key for only one write. So if a write with this key succeeds now, the commit never will.
+    /// </summary>
+    public async Task FindEarlierCommitAsync(HranaRequest request)
+    {
+        if (request.Key is null || request.Access.Role < TokenRole.Write)
+        {
+            return;
+        }
+
+        var probe = NewWrite(request) with { Statements = [new("SELECT 1", StatementParameters.None)], IsTransaction = true };
+        var result = await node.Writes.WriteAsync(probe, node.RequestTimeout, request.Memory, request.Cancellation).ConfigureAwait(false);
+        if (result is WriteResult.NotDone { Failure: var failure })
+        {
+            var isCommitted = failure.Code == FailureCode.IdReused;
+            if (isCommitted && await CatchUpAsync(request, isStrong: true).ConfigureAwait(false) is null)
+            {
+                (_loss, _counters) = (_committedEarlier, SessionCounters.Unknown);
+                return;
+            }
+
+            Doubt = isCommitted
+                ? _committedEarlier
+                : new(
+                    FailureCode.OutcomeUnknown,
+                    "The transaction has ended, and this node cannot find out whether an earlier attempt has committed it. Check before "
+                        + "you run it again."
+                );
+        }
+    }
+
     /// <summary>Executes a statement.</summary>
     public async Task<HranaOutcome> ExecuteAsync(HranaStatement statement, HranaRequest request)
     {
@@ -201,14 +242,14 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
             if (
                 holds
                 && BatchTransaction.Find(steps, outcomes.Count, _session) is { } whole
-                && await ExecuteWholeAsync(whole, request).ConfigureAwait(false) is { } all
+                && await ExecuteWholeAsync(whole, request.At(outcomes.Count)).ConfigureAwait(false) is { } all
             )
             {
                 outcomes.AddRange(all);
                 continue;
             }
 
-            var next = request with { HasMore = outcomes.Count < steps.Count - 1 };
+            var next = request.At(outcomes.Count) with { HasMore = outcomes.Count < steps.Count - 1 };
             outcomes.Add(holds ? await ExecuteAsync(step.Statement, next).ConfigureAwait(false) : default);
         }
 
@@ -220,11 +261,11 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
     {
         // One at a time, because a text can have millions of statements.
         using var statements = StatementSplitter.Split(sql).GetEnumerator();
-        for (var hasNext = statements.MoveNext(); hasNext; )
+        for (var (i, hasNext) = (0, statements.MoveNext()); hasNext; i++)
         {
             var statement = new HranaStatement(new(statements.Current.Text, StatementParameters.None), false);
             hasNext = statements.MoveNext();
-            if ((await ExecuteAsync(statement, request with { HasMore = hasNext }).ConfigureAwait(false)).Failure is { } failure)
+            if ((await ExecuteAsync(statement, request.At(i) with { HasMore = hasNext }).ConfigureAwait(false)).Failure is { } failure)
             {
                 return failure;
             }
@@ -248,7 +289,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
             return new ReadOutcome.Failed(Doubt ?? _loss);
         }
 
-        if (await CatchUpAsync(request).ConfigureAwait(false) is { } behind)
+        if (await CatchUpAsync(request, isStrong: IsAutocommit && !request.ReadsLocally).ConfigureAwait(false) is { } behind)
         {
             return new ReadOutcome.Failed(behind);
         }
@@ -294,7 +335,13 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
             case WriteResult.NotDone
             {
                 Failure:
-                { Code: FailureCode.OutcomeUnknown or FailureCode.NoQuorum or FailureCode.Overloaded or FailureCode.Timeout } failure
+                {
+                    Code: FailureCode.OutcomeUnknown
+                        or FailureCode.NoQuorum
+                        or FailureCode.Overloaded
+                        or FailureCode.Timeout
+                        or FailureCode.IdReused
+                } failure
             }:
                 _session.Ended(isFailedCommit: true);
 
@@ -312,12 +359,18 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
     private async Task<(StatementResult? Result, Failure? Failure)> RunAsync(Statement statement, HranaRequest request)
     {
         NoticeLoss();
-        if (!_session.IsLost && await FindRefusalAsync(request).ConfigureAwait(false) is { } refusal)
+        var shape = new StatementShape(statement.Sql);
+        if (!_session.IsLost && await FindRefusalAsync(shape, request).ConfigureAwait(false) is { } refusal)
         {
             return (null, refusal);
         }
 
-        var shape = new StatementShape(statement.Sql);
+        if (_session.IsLost && ReferenceEquals(_loss, _committedEarlier) && shape.Control?.Verb == TransactionVerb.Commit)
+        {
+            _session.Ended();
+            return Nothing;
+        }
+
         switch (_session.Next(shape))
         {
             case SessionStep.Answer { Row: var (column, value) }:
@@ -345,7 +398,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
             case SessionStep.ReportLoss:
                 return (null, Doubt ?? _loss);
             case SessionStep.Begin begin:
-                return await BeginAsync(begin, request).ConfigureAwait(false);
+                return await BeginAsync(begin, shape, request).ConfigureAwait(false);
             case SessionStep.Commit:
                 return await CommitAsync(request).ConfigureAwait(false);
             case SessionStep.RollBack:
@@ -437,13 +490,24 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
     }
 
     /// <summary>Why this node cannot execute a statement of the stream now; or null.</summary>
-    private async ValueTask<Failure?> FindRefusalAsync(HranaRequest request) => Doubt ?? await CatchUpAsync(request).ConfigureAwait(false);
+    private async ValueTask<Failure?> FindRefusalAsync(StatementShape statement, HranaRequest request)
+    {
+        // These clients open a new stream for each call, and a load balancer sends it to any node. So a baton cannot make them read their
+        // own writes. Writes and immediate transactions need no wait, because they run on the leader.
+        var readsHere = statement.Control is { } control
+            ? control is { Verb: TransactionVerb.Begin or TransactionVerb.Savepoint, Mode: not TransactionMode.Immediate }
+            : statement is { IsOfSession: false, IsRead: true };
+        var isStrong = readsHere && _transaction is null && !request.ReadsLocally;
+        return Doubt ?? await CatchUpAsync(request, isStrong).ConfigureAwait(false);
+    }
 
     /// <summary>Waits until this node has all that the stream has seen on other nodes, such as its own writes.</summary>
+    /// <param name="isStrong">Whether to wait also for the acknowledged writes of all other clients.</param>
     /// <returns>Null, or why that is not possible.</returns>
-    private async ValueTask<Failure?> CatchUpAsync(HranaRequest request)
+    private async ValueTask<Failure?> CatchUpAsync(HranaRequest request, bool isStrong)
     {
-        if (_seen <= node.AcknowledgedOf(Database.Value))
+        var isBehind = _seen > node.AcknowledgedOf(Database.Value);
+        if (!isBehind && !isStrong)
         {
             return null;
         }
@@ -460,16 +524,22 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
         return failure?.Code is FailureCode.NoQuorum or FailureCode.Timeout
             ? failure with
             {
-                Detail =
-                    $"This connection has seen newer data than node {node.Id} has, and the node did not catch up in time. "
-                    + "Nothing was done; try again, or use another node.",
+                Detail = isBehind
+                    ? $"This connection has seen newer data than node {node.Id} has, and the node did not catch up in time. "
+                        + "Nothing was done; try again, or use another node."
+                    : $"{failure.Detail} For local reads, end this client's URL with /db/{Database.Value}/local/",
             }
             : failure;
     }
 
-    private async Task<(StatementResult? Result, Failure? Failure)> BeginAsync(SessionStep.Begin begin, HranaRequest request)
+    private async Task<(StatementResult? Result, Failure? Failure)> BeginAsync(
+        SessionStep.Begin begin,
+        StatementShape shape,
+        HranaRequest request
+    )
     {
-        if (await FindRefusalAsync(request).ConfigureAwait(false) is { } refusal)
+        // For other statements of a lost transaction, this node's state does not matter, so it was not checked yet.
+        if (_session.IsLost && await FindRefusalAsync(shape, request).ConfigureAwait(false) is { } refusal)
         {
             return (null, refusal);
         }
@@ -492,7 +562,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
             return (null, failure);
         }
 
-        _transaction = transaction;
+        (_transaction, _commitKey) = (transaction, request.StatementKey);
         _session.Began(begin);
         return Nothing;
     }
@@ -507,7 +577,9 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
         }
 
         _ = request.Access.BeginChange();
-        var result = await _transaction!.CommitAsync(node.RequestTimeout, request.Cancellation).ConfigureAwait(false);
+        var result = await _transaction!
+            .CommitAsync(_commitKey ?? request.Key, node.RequestTimeout, request.Cancellation)
+            .ConfigureAwait(false);
         if (
             _transaction.Options.MayRenumberRows
             && result is WriteResult.Done done
@@ -591,6 +663,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
             Database = Database.Value,
             Caller = request.Access.BeginChange(),
             AsOf = AsOf,
+            IdempotencyKey = request.StatementKey,
             WithoutForeignKeys = _session.WithoutForeignKeys,
         };
 

@@ -17,7 +17,7 @@ namespace DistDb.Node.Api.Sessions;
 internal sealed class StreamOwnerProxy(ClusterNode node, TlsStore tls) : IDisposable
 {
     /// <summary>Request headers to send to the owner.</summary>
-    private static readonly string[] _forwarded = [HeaderNames.Authorization, TransactionEndpoints.ViaHeader];
+    private static readonly string[] _forwarded = [HeaderNames.Authorization, TransactionEndpoints.ViaHeader, Hrana.HranaRequest.KeyHeader];
 
     /// <summary>Response headers to return to the client.</summary>
     private static readonly string[] _passedOn = [AnswerHeaders.Index, AnswerHeaders.Node, HeaderNames.RetryAfter];

@@ -20,5 +20,5 @@ PATH=$(dirname "$program"):$PATH
 data=$(mktemp -d)
 trap 'rm -rf "$data"' EXIT
 ../../../run-cluster.sh 2 --base-port "$(free_port)" --data "$data" -- \
-  sh -c "node clients.mjs && node vectors.mjs '$data' && node migrations.mjs '$data'"
+  sh -c "node clients.mjs && node failover.mjs && node vectors.mjs '$data' && node migrations.mjs '$data'"
 node restarts.mjs "$data"

@@ -11,6 +11,9 @@ internal sealed class HranaClient(ProcessNode node, string database = "main")
     /// <summary>The baton for the next request. An earlier one simulates lost responses.</summary>
     public string? Baton { get; set; }
 
+    /// <summary>The idempotency key of the next requests, or null.</summary>
+    public string? Key { get; set; }
+
     /// <summary>Executes a statement. Returns the values of its rows, or "error: " and the message.</summary>
     public async Task<string> ExecuteAsync(string sql)
     {
@@ -33,7 +36,13 @@ internal sealed class HranaClient(ProcessNode node, string database = "main")
     public async Task<JsonElement> SendAsync(object request)
     {
         var body = JsonSerializer.Serialize(new { baton = Baton, requests = (object[])[request] });
-        var answer = await Node.PostAsync($"/db/{database}/v2/pipeline", body);
+        var message = new HttpRequestMessage(HttpMethod.Post, $"/db/{database}/v2/pipeline") { Content = new StringContent(body) };
+        if (Key is not null)
+        {
+            message.Headers.Add("Idempotency-Key", Key);
+        }
+
+        var answer = await Node.SendAsync(message);
         answer.IsOk.Should().BeTrue(answer.Text);
         Baton = answer.Json.GetProperty("baton").GetString();
         return answer.Json.GetProperty("results")[0];

@@ -58,6 +58,46 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
         (await stream.ExecuteAsync("SELECT count(*) FROM t")).Should().Be("1");
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Repeated_COMMIT_with_a_key_gets_the_outcome_although_its_node_has_failed(bool isCommitted)
+    {
+        await using var cluster = await ProcessCluster.StartAsync(2, "--timeout", "120s");
+        (await cluster.Master.ExecAsync("CREATE TABLE t (a)")).IsOk.Should().BeTrue();
+        var leader = await cluster.FindLeaderAsync();
+        var stream = new HranaClient(cluster.Nodes.First(node => node != leader));
+        await ExecuteAsync(stream, "BEGIN IMMEDIATE", "INSERT INTO t VALUES (1)");
+        (var baton, stream.Key) = (stream.Baton, "commit");
+        await ExecuteAsync(stream, isCommitted ? ["COMMIT"] : []);
+
+        stream.Node.Kill();
+
+        foreach (var node in cluster.Nodes.Where(node => node.IsRunning))
+        {
+            (stream.Node, stream.Baton) = (node, baton);
+            (await stream.ExecuteAsync("COMMIT")).Should().MatchRegex(isCommitted ? "^$" : Ended);
+        }
+
+        (await new HranaClient(leader).ExecuteAsync("SELECT count(*) FROM t")).Should().Be(isCommitted ? "1" : "0");
+    }
+
+    [Fact]
+    public async Task Node_without_a_majority_names_the_URL_for_local_reads()
+    {
+        await using var cluster = await ProcessCluster.StartAsync(1, "--timeout", "3s");
+        cluster.Master.Kill();
+
+        foreach (var sql in (string[])["SELECT 1", "BEGIN"])
+        {
+            (await new HranaClient(cluster[1]).ExecuteAsync(sql)).Should().Contain("end this client's URL with /db/main/local/");
+        }
+
+        var local = new HranaClient(cluster[1], "main/local");
+        (await local.ExecuteAsync("SELECT 1")).Should().Be("1");
+        await ExecuteAsync(local, "BEGIN", "COMMIT");
+    }
+
     [Fact]
     public async Task Stream_reads_its_writes_on_a_node_that_lags()
     {
@@ -65,14 +105,16 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
         (await cluster.Master.ExecAsync("CREATE TABLE t (a)")).IsOk.Should().BeTrue();
         await cluster.ConvergeAsync();
         var leader = await cluster.FindLeaderAsync();
-        var stream = new HranaClient(leader);
+        var stream = new HranaClient(leader, "main/local");
 
         // Followers begin the slow write when the leader has finished it.
         await ExecuteAsync(stream, $"INSERT INTO t SELECT 'own' WHERE ({HranaTests.Slow}) > 0");
 
         stream.Node = cluster.Nodes.First(node => node != leader);
 
+        var otherStream = new HranaClient(cluster.Nodes.Last(node => node != leader)).ExecuteAsync("SELECT a FROM t");
         (await stream.ExecuteAsync("SELECT a FROM t")).Should().Be("own");
+        (await otherStream).Should().Be("own", "reads are strong by default");
     }
 
     [Theory]
@@ -150,6 +192,7 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
     {
         var stream = await OpenAsync("cursor");
         var cursor = await stream.Node.PostAsync("/db/cursor/v3/cursor", """{"batch":{"steps":[{"stmt":{"sql":"BEGIN"}}]}}""");
+        cursor.Text.Should().Contain("step_end", "a new stream finds the database that another node has just created");
         var baton = JsonDocument.Parse(cursor.Text.Split('\n')[0]).RootElement.GetProperty("baton").GetString();
         stream.Baton = baton;
         await stream.SendAsync(new { type = "close" });

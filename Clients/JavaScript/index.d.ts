@@ -1,0 +1,27 @@
+export interface FailoverOptions {
+  /** The addresses of the nodes, such as `http://a:8080`. Requests begin at the first, so name the master first. */
+  servers: string[];
+  /** How long a request is repeated, in milliseconds. Default: 30,000. */
+  timeoutMs?: number;
+  /** How long one node may take, in milliseconds. Keep it above the nodes' `--timeout`. Default: 15,000. */
+  attemptTimeoutMs?: number;
+  /**
+   * Whether `error.code` is SQLite's extended code, such as `SQLITE_CONSTRAINT_UNIQUE`, as with a file in `@libsql/client` 0.14.
+   * Default: false, for the primary code, as with libSQL's server.
+   */
+  extendedCodes?: boolean;
+  /** Sends each attempt, for example with a private CA. Default: the global `fetch`. */
+  fetch?: typeof globalThis.fetch;
+}
+
+/** No node has given a final answer. */
+export class FailoverError extends Error {
+  /** `outcome_unknown` if a write of the request may have been applied; `unavailable` if none was. */
+  readonly code: 'outcome_unknown' | 'unavailable';
+}
+
+/**
+ * Returns a `fetch` for `createClient` of `@libsql/client`. It keeps the path of the client's `url`, and replaces its host.
+ * @throws {TypeError} There is no server, or an address is invalid.
+ */
+export function createFetch(options: FailoverOptions): (input: Request | string | URL, init?: RequestInit) => Promise<Response>;

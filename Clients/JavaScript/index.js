@@ -1,0 +1,113 @@
+// Each request gets an idempotency key. A node derives the key of each write and commit in the request from it, so the same request can be
+// sent to any node again, and nothing is applied twice. index.d.ts describes the options.
+
+/** Errors after which another node, or a later attempt, may succeed. */
+const transientCodes = new Set(['no_quorum', 'not_ready', 'overloaded', 'repairing', 'outcome_unknown']);
+
+/** Network errors that occur before anything is sent. */
+const unsentCodes = new Set(['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'UND_ERR_CONNECT_TIMEOUT']);
+
+/** The pause after all nodes have failed. An election takes about as long. */
+const pauseMs = 200;
+
+export class FailoverError extends Error {
+  name = 'FailoverError';
+
+  constructor(mayBeApplied, cause) {
+    const state = mayBeApplied
+      ? 'The outcome is unknown: each write of the request was applied once or not at all. Check before you repeat it.'
+      : 'Nothing was done; try again when the nodes are up.';
+    super(`No DistDb node gave a final answer (${cause.cause?.message ?? cause.message}). ${state}`, { cause });
+    this.code = mayBeApplied ? 'outcome_unknown' : 'unavailable';
+  }
+}
+
+export function createFetch({ servers, timeoutMs = 30_000, attemptTimeoutMs = 15_000, extendedCodes = false, fetch = globalThis.fetch }) {
+  const origins = [...(servers ?? [])].map(server => new URL(server).origin);
+  if (new Set(origins.map(origin => origin.split(':')[0])).size !== 1 || !origins[0].startsWith('http')) {
+    // With both schemes, a failover could send the token without TLS.
+    throw new TypeError('"servers" must be a list of addresses such as http://localhost:8080, either all with http or all with https.');
+  }
+
+  let current = 0;
+  return async (input, init) => {
+    // Some versions of the client pass the Request of another library, so only its common members are used.
+    const request = typeof input === 'string' || input instanceof URL ? new Request(input, init) : input;
+    const { pathname, search } = new URL(request.url);
+    const body = request.method === 'POST' ? await request.text() : undefined;
+    const headers = new Headers([...request.headers]);
+    headers.set('idempotency-key', crypto.randomUUID());
+    const [first, deadline] = [current, performance.now() + timeoutMs];
+
+    // Whether an attempt has ended without an answer, and whether one was answered only in part.
+    let [isInDoubt, hasBegun] = [false, false];
+    for (let attempt = 0; ; attempt++) {
+      const place = (first + attempt) % origins.length;
+      const signal = AbortSignal.any([AbortSignal.timeout(attemptTimeoutMs), ...(request.signal ? [request.signal] : [])]);
+      const answer = await send(fetch, origins[place] + pathname + search, { method: request.method, headers, body, signal });
+      request.signal?.throwIfAborted();
+      const failure = answer.failure ?? answer.errors.find(error => isWorthRepeating(error, answer.response, body));
+      if (failure === undefined) {
+        current = place;
+
+        // An earlier attempt can be the cause of an error, such as a duplicate key. Only of a lost transaction has the node checked that.
+        const suspect = isInDoubt && answer.errors.find(error => error.code !== 'STREAM_LOST');
+        if (suspect) {
+          throw new FailoverError(true, suspect);
+        }
+
+        const { status, headers: answerHeaders } = answer.response;
+        const text = extendedCodes ? answer.text.replace(/"code":"\w+"(?=,"extended_code":("\w+"))/g, '"code":$1') : answer.text;
+        return new Response(text, { status, headers: { 'content-type': answerHeaders.get('content-type') ?? 'text/plain' } });
+      }
+
+      isInDoubt ||= answer.failure ? !unsentCodes.has(failure.cause?.code) : failure.code === 'outcome_unknown';
+      hasBegun ||= answer.response?.ok === true;
+      const hasTriedAll = (attempt + 1) % origins.length === 0;
+      if (hasTriedAll && performance.now() + pauseMs >= deadline) {
+        if (hasBegun && !isInDoubt && answer.response) {
+          // The node's own answer says which statements have failed, and why.
+          return new Response(answer.text, { status: answer.response.status, headers: { 'content-type': 'application/json' } });
+        }
+
+        throw new FailoverError(isInDoubt || hasBegun, failure);
+      }
+
+      if (hasTriedAll) {
+        await new Promise(resolve => setTimeout(resolve, pauseMs));
+      }
+    }
+  };
+}
+
+/** Makes one attempt. Returns the response with its text and errors; or a failure if no node has answered, such as that of a proxy. */
+async function send(fetch, url, init) {
+  try {
+    const response = await fetch(url, init);
+    const text = await response.text();
+    const errors = response.headers.get('content-type')?.includes('json') && text.includes('"code"') ? findErrors(text) : [];
+    const isOfNode = response.status < 500 || errors.length > 0;
+    return isOfNode ? { response, text, errors } : { failure: new Error(`HTTP ${response.status}`) };
+  } catch (failure) {
+    return { failure };
+  }
+}
+
+/** The errors of a whole request, of the items of a pipeline, of the steps of a batch, and of the lines of a cursor. */
+function findErrors(text) {
+  return text
+    .trim()
+    .split('\n')
+    .map(line => JSON.parse(line))
+    .flatMap(answer => answer.results ?? [answer])
+    .flatMap(item => [item, item.error, ...(item.response?.result?.step_errors ?? [])])
+    .filter(error => typeof error?.code === 'string');
+}
+
+/**
+ * A node ends a transaction whose request arrives again after its answer. So with a baton, only an unknown outcome is worth that: the next
+ * node then finds out whether the transaction was committed.
+ */
+function isWorthRepeating(error, response, body) {
+  return transientCodes.has(error.code) && (!response.ok || error.code === 'outcome_unknown' || !JSON.parse(body).baton);
+}
