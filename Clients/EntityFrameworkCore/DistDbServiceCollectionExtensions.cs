@@ -20,7 +20,7 @@ public static class DistDbServiceCollectionExtensions
     {
         // The first registration counts, so EF's SQLite provider only adds what is missing here: SQL, types and the translation of LINQ.
         new EntityFrameworkRelationalServicesBuilder(services)
-            .TryAdd<IDatabaseProvider, DatabaseProvider<DistDbOptionsExtension>>()
+            .TryAdd<IDatabaseProvider, DistDbDatabaseProvider>()
             .TryAdd<IRelationalConnection>(provider => provider.GetRequiredService<DistDbRelationalConnection>())
             .TryAdd<IRelationalDatabaseCreator, DistDbDatabaseCreator>()
             .TryAdd<IExecutionStrategyFactory, DistDbExecutionStrategyFactory>()

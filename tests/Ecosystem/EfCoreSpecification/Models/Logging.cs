@@ -11,7 +11,7 @@ public sealed class Logging : LoggingTestBase
 {
     private static readonly Assembly _provider = Store.DesignTimeServices.GetType().Assembly;
 
-    protected override string ProviderName => _provider.GetName().Name!;
+    protected override string ProviderName => "Microsoft.EntityFrameworkCore.Sqlite";
 
     protected override string ProviderVersion =>
         _provider.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!.InformationalVersion;

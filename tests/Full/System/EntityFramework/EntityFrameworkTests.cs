@@ -20,6 +20,18 @@ public sealed class EntityFrameworkTests(SharedCluster shared) : IClassFixture<S
         string.Join(',', shared.Cluster.Nodes.Where(node => node != shared.Cluster.Master).Select(node => node.Address));
 
     [Fact]
+    public async Task Linq2db_finds_its_dialect_from_the_context()
+    {
+        await using var shop = Open("linq2db");
+        await shop.Database.EnsureCreatedAsync();
+        await using var connection = LinqToDB.EntityFrameworkCore.LinqToDBForEFTools.CreateLinqToDBConnection(shop);
+
+        LinqToDB.DataExtensions.Insert(connection, new Customer { Name = "Ann" });
+
+        (await shop.Customers.SingleAsync()).Name.Should().Be("Ann");
+    }
+
+    [Fact]
     public async Task Rows_with_relations_are_saved_queried_changed_and_deleted()
     {
         var placedAt = new DateTime(2026, 12, 21, 8, 30, 0, DateTimeKind.Unspecified).AddTicks(1234567);

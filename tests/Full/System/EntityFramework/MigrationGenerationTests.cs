@@ -76,6 +76,15 @@ public sealed class MigrationGenerationTests
     [Fact]
     public void A_key_gets_no_default() => Rebuild(m => m.AddColumn<int>("Id", "Posts", defaultValue: 0)).Should().NotContain("DEFAULT");
 
+    [Fact]
+    public void Migrations_and_libraries_recognize_the_provider_as_SQLite()
+    {
+        using var blog = Open();
+
+        blog.Database.IsSqlite().Should().BeTrue();
+        new MigrationBuilder(blog.GetService<Microsoft.EntityFrameworkCore.Storage.IDatabaseProvider>().Name).IsSqlite().Should().BeTrue();
+    }
+
     private static Blog Open() => new(new DbContextOptionsBuilder<Blog>().UseDistDb("Database=unused").Options);
 
     /// <summary>The new definition of the table after some operations, and one that requires a rebuild.</summary>
