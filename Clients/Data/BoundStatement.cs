@@ -39,6 +39,9 @@ internal sealed record BoundStatement(string Sql, IReadOnlyList<SqlValue> Values
         return statements;
     }
 
+    /// <summary>Returns this statement with a value for each of its parameters.</summary>
+    public BoundStatement WithValues(IReadOnlyList<SqlValue> values) => new(TextFor(Sql, values.Count), values);
+
     /// <summary>
     /// Returns a statement with the same columns but no rows; null if this is impossible without executing the statement.
     /// </summary>
@@ -57,6 +60,8 @@ internal sealed record BoundStatement(string Sql, IReadOnlyList<SqlValue> Values
     /// <summary>Returns a query for the origin of this statement's columns; null for a statement whose columns have none.</summary>
     public BoundStatement? DescribeColumns() =>
         Pragma is null && FirstWord != "EXPLAIN" ? new($"PRAGMA {Pragma.ResultInfo}('{(Described ?? Sql).Replace("'", "''")}')", []) : null;
+
+    private static string TextFor(string sql, int parameterCount) => parameterCount > NamesMax ? ParameterNames.Anonymize(sql) : sql;
 
     private static BoundStatement Bind(string sql, ParameterLookup parameters)
     {
@@ -81,7 +86,7 @@ internal sealed record BoundStatement(string Sql, IReadOnlyList<SqlValue> Values
         }
 
         return missing is null
-            ? new(names.Count > NamesMax ? ParameterNames.Anonymize(sql) : sql, values) { References = references }
+            ? new(TextFor(sql, names.Count), values) { References = references }
             : throw new InvalidOperationException(
                 $"Values are missing for these parameters: {string.Join(", ", missing)}. Nothing was sent."
             );

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using System.Text;
+using DistDb.Data.Core;
 using DistDb.Node.Disk;
 
 namespace DistDb.Node.Database.Native;
@@ -71,7 +72,7 @@ internal static unsafe class CountedVfs
 
     private static string Register(Sqlite3 sqlite, DiskAccount disk, bool forWrites)
     {
-        var name = $"distdb-{Interlocked.Increment(ref _count)}";
+        var name = $"{NodeFiles.VfsPrefix}{Interlocked.Increment(ref _count)}";
         var original = sqlite.sqlite3_vfs_find(null);
         var vfs = (Vfs*)NativeMemory.Alloc((nuint)sizeof(Vfs));
         *vfs = new()

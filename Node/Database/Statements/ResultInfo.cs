@@ -13,10 +13,10 @@ internal static unsafe class ResultInfo
 {
     private const string Columns = """
         column1 AS name, column2 AS "table", column3 AS "column", column4 AS "notnull", column5 AS pk, column6 AS "unique",
-        column7 AS "autoincrement"
+        column7 AS "autoincrement", column8 AS collation, column9 AS type
         """;
 
-    private const string Nothing = "NULL, NULL, NULL, NULL, NULL, NULL";
+    private const string Nothing = "NULL, NULL, NULL, NULL, NULL, NULL, NULL";
 
     private const string FindUniqueIndex = """
         SELECT 1 FROM temp.pragma_index_list(?1) AS i
@@ -42,12 +42,12 @@ internal static unsafe class ResultInfo
         }
 
         // First, because the queries about the tables may make SQLite read the schema again.
-        var origins = statement.Columns.Select((column, i) => (column.Name, Origin: OriginOf(statement, i))).ToList();
+        var origins = statement.Columns.Select((column, i) => (column.Name, column.Declared, Origin: OriginOf(statement, i))).ToList();
         statement.Release();
         var rows = origins.Select(c =>
-            $"({Text(c.Name)}, {(c.Origin is var (table, column) ? Values(connection, table, column) : Nothing)})"
+            $"({Text(c.Name)}, {(c.Origin is var (table, column) ? Values(connection, table, column) : Nothing)}, {Text(c.Declared)})"
         );
-        sql = $"SELECT {Columns} FROM (VALUES {(origins.Count > 0 ? $"{string.Join(", ", rows)})" : $"(NULL, {Nothing})) WHERE 0")}";
+        sql = $"SELECT {Columns} FROM (VALUES {(origins.Count > 0 ? $"{string.Join(", ", rows)})" : $"(NULL, {Nothing}, NULL)) WHERE 0")}";
         return null;
     }
 
@@ -65,6 +65,7 @@ internal static unsafe class ResultInfo
             isNotNull,
             isKey,
             isAutoincrement;
+        byte* collation;
         fixed (
             byte* tableName = Encoding.UTF8.GetBytes(table + "\0"),
                 columnName = Encoding.UTF8.GetBytes(column + "\0")
@@ -76,7 +77,7 @@ internal static unsafe class ResultInfo
                 tableName,
                 columnName,
                 null,
-                null,
+                &collation,
                 &isNotNull,
                 &isKey,
                 &isAutoincrement
@@ -89,9 +90,11 @@ internal static unsafe class ResultInfo
             return Nothing;
         }
 
+        // The text is valid only until the next statement.
+        var collationName = Text(Sqlite3.Text(collation));
         var isUnique = connection.ReadTexts(FindUniqueIndex, table, column).Count > 0 ? 1 : 0;
-        return $"{Text(table)}, {Text(column)}, {isNotNull}, {isKey}, {isUnique}, {isAutoincrement}";
+        return $"{Text(table)}, {Text(column)}, {isNotNull}, {isKey}, {isUnique}, {isAutoincrement}, {collationName}";
     }
 
-    private static string Text(string text) => $"'{text.Replace("'", "''", StringComparison.Ordinal)}'";
+    private static string Text(string? text) => text is null ? "NULL" : $"'{text.Replace("'", "''", StringComparison.Ordinal)}'";
 }

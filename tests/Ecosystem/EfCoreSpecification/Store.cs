@@ -2,6 +2,7 @@ using System.Data;
 using System.Data.Common;
 using DistDb.Data;
 using DistDb.EntityFrameworkCore;
+using DistDb.Sqlite;
 using Microsoft.Data.Sqlite;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Design;
@@ -15,15 +16,27 @@ namespace DistDb.EfCoreTests;
 
 /// <summary>
 /// A database for EF Core's tests: in the cluster whose addresses are in the environment variable DISTDB_SERVERS, or without it a file of
-/// EF's SQLite provider.
+/// EF's SQLite provider. With addresses in DISTDB_FILE_SERVERS, DistDb.Sqlite replicates those files.
 /// </summary>
 internal sealed class Store : RelationalTestStore
 {
     private const int CommandTimeout = 60;
 
     private static readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("distdb-ef-core-");
+    private static readonly string? _fileServers = Environment.GetEnvironmentVariable("DISTDB_FILE_SERVERS");
 
-    static Store() => AppDomain.CurrentDomain.ProcessExit += (_, _) => _folder.Delete(recursive: true);
+    static Store()
+    {
+        AppDomain.CurrentDomain.ProcessExit += (_, _) => _folder.Delete(recursive: true);
+        if (_fileServers is not null)
+        {
+            DistDbSqlite.Replicate(path =>
+                Path.GetDirectoryName(path) == _folder.FullName
+                    ? new DistDbDataSource($"Servers={_fileServers};Database={Path.GetFileNameWithoutExtension(path).ToLowerInvariant()}")
+                    : null
+            );
+        }
+    }
 
     public Store(string name, bool isShared)
         : base(name, isShared, Connect(name)) { }
@@ -98,7 +111,22 @@ internal sealed class Store : RelationalTestStore
         // SQLite would continue to use a deleted file.
         await context.Database.CloseConnectionAsync();
         CloseConnection();
-        await context.Database.EnsureDeletedAsync();
+        if (_fileServers is null)
+        {
+            await context.Database.EnsureDeletedAsync();
+        }
+        else
+        {
+            // EnsureDeleted works only for a file.
+            var database = Path.GetFileNameWithoutExtension(
+                new SqliteConnectionStringBuilder(context.Database.GetConnectionString()).DataSource
+            );
+            SqliteConnection.ClearPool((SqliteConnection)context.Database.GetDbConnection());
+            await using var cluster = new DistDbDataSource($"Servers={_fileServers}");
+            await using var drop = cluster.CreateCommand($"DROP DATABASE IF EXISTS \"{database.ToLowerInvariant()}\"");
+            await drop.ExecuteNonQueryAsync();
+        }
+
         await context.Database.EnsureCreatedAsync();
     }
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Runs EF Core's official tests with its SQLite provider, and with DistDb's provider on a cluster of three nodes. Fails if a test passes
-# only with SQLite, unless tests/Ecosystem/EfCoreSpecification/differences.txt lists it.
+# Runs EF Core's official tests with its SQLite provider on files, and then on a cluster of three nodes: with DistDb's provider, and with
+# UseSqlite and DistDb.Sqlite. Fails if a test passes only on files, unless differences.txt or file-differences.txt lists it.
 # Usage: tests/run.sh efcore [--quick | FILTER]
 #   --quick  only a few test classes
 #   FILTER   only these tests, such as FullyQualifiedName~Northwind
@@ -33,18 +33,26 @@ run() { # name command...
   echo "$name: $(grep -c '^Passed' "$work/$name") passed, $(grep -c '^Failed' "$work/$name" || true) failed"
 }
 
-run SQLite env -u DISTDB_SERVERS
-port=$(free_port)
-servers="http://127.0.0.1:$port,http://127.0.0.1:$((port + 1)),http://127.0.0.1:$((port + 2))"
-run DistDb ./run-cluster.sh 2 --base-port "$port" --data "$work/cluster" -- env "DISTDB_SERVERS=$servers"
-
 passed() { sed -n 's/^Passed //p' "$work/$1"; }
-grep -v -e '^#' -e '^$' tests/Ecosystem/EfCoreSpecification/differences.txt >"$work/differences" || true
-comm -23 <(passed SQLite) <(passed DistDb) | grep -vxFf "$work/differences" >"$work/failed" || true
+
+# Runs the tests on a new cluster, and prints those that fail there without being listed.
+compare() { # name variable differences
+  local port servers
+  port=$(free_port)
+  servers="http://127.0.0.1:$port,http://127.0.0.1:$((port + 1)),http://127.0.0.1:$((port + 2))"
+  run "$1" ./run-cluster.sh 2 --base-port "$port" --data "$work/$1-cluster" -- env "$2=$servers"
+  grep -v -e '^#' -e '^$' "tests/Ecosystem/EfCoreSpecification/$3" >"$work/differences" || true
+  comm -23 <(passed SQLite) <(passed "$1") | grep -vxFf "$work/differences" | sed "s/^/$1: /" >>"$work/failed" || true
+}
+
+unset DISTDB_SERVERS DISTDB_FILE_SERVERS
+run SQLite env
+compare DistDb.Sqlite DISTDB_FILE_SERVERS file-differences.txt
+compare DistDb.EntityFrameworkCore DISTDB_SERVERS differences.txt
 if [[ -s $work/failed ]]; then
-  echo "These tests pass only with SQLite:" >&2
+  echo "These tests pass only on files:" >&2
   cat "$work/failed" >&2
   trap - EXIT
-  echo "The errors are in $work/DistDb.log." >&2
+  echo "The errors are in the logs in $work." >&2
   exit 1
 fi

@@ -94,6 +94,24 @@ public sealed class DifferentialTests(SharedCluster shared) : IClassFixture<Shar
         theirs.Count(call => call.Contains("Exception", StringComparison.Ordinal)).Should().BeInRange(CallCount / 20, CallCount / 2);
     }
 
+    [Theory]
+    [MemberData(nameof(Seeds))]
+    public void Random_calls_have_the_same_results_with_a_replicated_file(int seed)
+    {
+        using var file = new Sqlite.ReplicatedFile([shared.Cluster[1 + (seed % 2)]]);
+        file.Compare(
+            (connection, log) =>
+            {
+                connection.Execute(Schema);
+                var caller = new Caller(connection, new(seed));
+                for (var i = 0; i < CallCount; i++)
+                {
+                    log(caller.CallNext());
+                }
+            }
+        );
+    }
+
     /// <summary>Makes the calls of one seed, and describes what each one returns or throws.</summary>
     private sealed class Caller(DbConnection connection, Random random)
     {

@@ -1,6 +1,7 @@
 using Dapper;
 using DistDb.Data;
 using DistDb.Hosting;
+using DistDb.Sqlite;
 using DistDb.Tests.Support;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
@@ -53,6 +54,38 @@ public sealed class DocumentedCodeTests : IClassFixture<SharedCluster>, IDisposa
         await connection.ExecuteAsync("INSERT INTO users (username) VALUES (@name)", new { name = "ann" });
 
         (await _cluster[2].StrongQueryAsync("SELECT username FROM users")).Rows.Should().Be("""[["ann"]]""");
+    }
+
+    [Fact]
+    public async Task Examples_for_existing_applications_work()
+    {
+        DistDbSqlite.Replicate("app.db", Here("Servers=http://localhost:8080,http://localhost:8081;Database=app"));
+        await CreateTableAsync("app.db");
+
+        DistDbSqlite.Replicate(path =>
+            Path.GetFileNameWithoutExtension(path) is var name && name.StartsWith("tenant_", StringComparison.Ordinal)
+                ? new DistDbDataSource(Here("Servers=http://localhost:8080,http://localhost:8081") + $";Database={name}")
+                : null
+        );
+        await CreateTableAsync("tenant_7.db");
+
+        foreach (var database in (string[])["app", "tenant_7"])
+        {
+            await using var connection = new DistDbConnection($"Servers={_cluster[2].Address};Database={database};Consistency=Strong");
+            (await connection.ExecuteScalarAsync<string>("SELECT name FROM sqlite_master")).Should().Be("t");
+        }
+
+        var builder = WebApplication.CreateBuilder();
+        builder.Services.AddDistDb(options => options.Temporary = true);
+        await using var app = builder.Build();
+        DistDbSqlite.Replicate("app.db", app.Services.GetRequiredService<DistDbDataSource>());
+        await CreateTableAsync("app.db");
+
+        async Task CreateTableAsync(string file)
+        {
+            await using var connection = Sqlite.ReplicatedFile.Open(Path.Combine(_folder.FullName, file));
+            await connection.ExecuteAsync("CREATE TABLE t (a)");
+        }
     }
 
     [Fact]

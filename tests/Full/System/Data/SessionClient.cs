@@ -6,13 +6,13 @@ using DistDb.Tools.Shell;
 
 namespace DistDb.Tests.System.Data;
 
-/// <summary>One of the three clients that have a session, or SQLite itself. Its database is empty at first.</summary>
+/// <summary>One of the clients that have a session, or SQLite itself. Its database is empty at first.</summary>
 internal sealed class SessionClient(Func<string, Task<string>> execute, Func<ValueTask> dispose) : IAsyncDisposable
 {
     /// <summary>The result of a failed statement begins with this, and continues with the message.</summary>
     public const string Error = "error: ";
 
-    public static IReadOnlyList<string> Kinds { get; } = ["provider", "hrana", "shell"];
+    public static IReadOnlyList<string> Kinds { get; } = ["provider", "hrana", "shell", "sqlite"];
 
     /// <summary>Uses an open connection, and disposes it.</summary>
     public static SessionClient Of(DbConnection connection) => new(sql => ExecuteAsync(connection, sql), connection.DisposeAsync);
@@ -37,6 +37,12 @@ internal sealed class SessionClient(Func<string, Task<string>> execute, Func<Val
         }
 
         await connection.DisposeAsync();
+        if (kind == "sqlite")
+        {
+            using var file = new Sqlite.ReplicatedFile([node], database: database);
+            return Of(file.Open());
+        }
+
         return kind == "hrana" ? new(new HranaClient(node, database).ExecuteAsync, () => default) : await OpenShellAsync(node, database);
     }
 

@@ -4,7 +4,7 @@ using Microsoft.Data.Sqlite;
 
 namespace DistDb.Tests.System.Data;
 
-/// <summary>The provider, Hrana and the shell give the same answers as SQLite to statements about transactions and settings.</summary>
+/// <summary>All clients with a session give the same answers as SQLite to statements about transactions and settings.</summary>
 public sealed class SessionDifferentialTests(SharedCluster shared) : IClassFixture<SharedCluster>
 {
     private const int StatementCount = 500;
@@ -164,6 +164,26 @@ public sealed class SessionDifferentialTests(SharedCluster shared) : IClassFixtu
 
         Task<ToolResult> RunAsync(string script) =>
             FakeCluster.RunToolAsync("shell", "--url", $"{shared.Cluster[1].Address}", "--database", "scripts", "--csv", "-c", script);
+    }
+
+    [Fact]
+    public async Task Write_before_a_stored_PRAGMA_ends_defer_foreign_keys()
+    {
+        await using var client = await SessionClient.OpenAsync("provider", shared.Cluster, "deferring");
+
+        await client.ExecuteAsync("PRAGMA defer_foreign_keys = ON; CREATE TABLE t (a); PRAGMA user_version = 1");
+
+        (await client.ExecuteAsync("PRAGMA defer_foreign_keys")).Should().Be("0");
+    }
+
+    [Fact]
+    public async Task Shell_rejects_an_empty_name_of_a_database()
+    {
+        var result = await FakeCluster.RunToolAsync("shell", "--url", $"{shared.Cluster[1].Address}", "-c", ".use \"\"");
+
+        result
+            .Should()
+            .Be(new ToolResult(ExitCode.Failure, "", "distdb: -c:1: The name of the database is empty; the shell still uses main.\n"));
     }
 
     [Fact]

@@ -1,0 +1,180 @@
+using DistDb.Data;
+using DistDb.Data.Core;
+using SQLitePCL;
+using static SQLitePCL.raw;
+
+namespace DistDb.Sqlite;
+
+/// <summary>
+/// The functions, collations and hooks that an application has registered on a connection. Nodes cannot call them, so each statement that
+/// needs one is refused. Otherwise a node would use its own <c>upper()</c> instead of the application's, and store another value. The lock
+/// of the connection guards it.
+/// </summary>
+/// <param name="query">Executes a query on the connection, and returns its rows.</param>
+internal sealed class Callbacks(Func<string, List<SqlValue[]>> query)
+{
+    private const string Regexp = "regexp";
+
+    /// <summary>Whether a <c>regexp</c> has the results of EF's, in the points where applications choose differently.</summary>
+    private const string RegexpProbe = """
+        SELECT regexp('a+', 'bab') IS 1 AND regexp('bab', 'a') IS 0 AND regexp('A', 'a') IS 0 AND regexp('a b', 'ab') IS 0
+        AND regexp('^b|a.b', 'a' || char(10) || 'b') IS 0 AND regexp('^\w\d$', 'é1') IS 1
+        AND regexp(NULL, 'a') IS NULL AND regexp('a', NULL) IS NULL
+        """;
+
+    /// <summary>What EF Core registers and nodes have too, except for <c>regexp</c>, which applications also define.</summary>
+    private static readonly HashSet<string> _ofEf = new(
+        "ef_add ef_avg ef_compare ef_decimal ef_divide ef_max ef_min ef_mod ef_multiply ef_negate ef_sum".Split(' '),
+        StringComparer.OrdinalIgnoreCase
+    );
+
+    /// <summary>The functions that SQL calls with a keyword.</summary>
+    private static readonly string[] _keywords = ["like", "glob", Regexp, "match", "current_date", "current_time", "current_timestamp"];
+
+    private readonly HashSet<Definition> _own = [];
+
+    // Whether each hook is needed only by writes.
+    private readonly Dictionary<string, bool> _hooks = [];
+    private HashSet<string>? _ofNodes;
+    private bool _isUsedByEf;
+    private Lazy<bool>? _isRegexpOfEf;
+
+    /// <summary>Registers or removes a function or a collation.</summary>
+    /// <param name="name">Its name.</param>
+    /// <param name="arity">The number of a function's arguments, or -1 for any; null for a collation.</param>
+    /// <param name="callback">Its code; null to remove it.</param>
+    /// <param name="state">The first argument of that code.</param>
+    /// <exception cref="DistDbException">Nearly all statements would need it, or no node responded.</exception>
+    public void Define(string name, int? arity, Delegate? callback, object? state)
+    {
+        var definition = new Definition(name.ToLowerInvariant(), arity);
+        if (_ofEf.Contains(name))
+        {
+            _isUsedByEf = callback is not null;
+        }
+        else if (callback is null)
+        {
+            _own.Remove(definition);
+        }
+        else if (definition is ("binary", null) or ("->" or "->>", not null))
+        {
+            throw Refusal($"its own {definition}", "It was not registered");
+        }
+        else if (definition is (Regexp, 2) && callback is delegate_function_scalar function)
+        {
+            _own.Add(definition);
+            _isRegexpOfEf = new(() => HasResultsOfEf(function, state));
+        }
+        else
+        {
+            _ofNodes ??= new(
+                query("SELECT name FROM pragma_function_list UNION SELECT name FROM pragma_collation_list").Select(row => row[0].Text),
+                StringComparer.OrdinalIgnoreCase
+            );
+            _own.Add(definition);
+        }
+    }
+
+    /// <summary>Registers or removes a hook.</summary>
+    /// <param name="name">The function of SQLite that registers it.</param>
+    /// <param name="callback">Its code; null to remove it.</param>
+    /// <param name="isOnlyForWrites">Whether queries do not call it.</param>
+    public void SetHook(string name, Delegate? callback, bool isOnlyForWrites)
+    {
+        _hooks.Remove(name);
+        if (callback is not null)
+        {
+            _hooks[name] = isOnlyForWrites;
+        }
+    }
+
+    /// <summary>Refuses a statement that needs a callback. A transaction can always be rolled back.</summary>
+    /// <param name="statement">The statement.</param>
+    /// <param name="hasWritten">Whether the open transaction has written, so that its commit would call a hook.</param>
+    /// <exception cref="DistDbException">It needs one, or no node responded.</exception>
+    public void Check(StatementShape statement, bool hasWritten = false)
+    {
+        if (statement.Control is { Verb: var verb })
+        {
+            if (hasWritten && verb is TransactionVerb.Commit or TransactionVerb.Release && _hooks.ContainsKey(nameof(sqlite3_commit_hook)))
+            {
+                throw Refusal($"a callback with {nameof(sqlite3_commit_hook)}, and this statement may call it");
+            }
+
+            return;
+        }
+
+        foreach (var (hook, _) in _hooks.Where(hook => !hook.Value || !statement.IsRead))
+        {
+            throw Refusal($"a callback with {hook}, and this statement would call it");
+        }
+
+        foreach (var definition in _own)
+        {
+            if (definition.IsUsedBy(statement.Sql) && !(definition is (Regexp, 2) && _isUsedByEf && _isRegexpOfEf is { Value: true }))
+            {
+                throw Refusal($"its own {definition}, and this statement uses it");
+            }
+
+            // A node reports an unknown name in a view or trigger itself. DROP is the way out.
+            if (_ofNodes?.Contains(definition.Name) == true && definition.Name != Regexp && statement.FirstWord != "DROP")
+            {
+                var objects = query($"SELECT name, sql FROM sqlite_schema WHERE instr(lower(sql), '{definition.Name.Replace("'", "''")}')");
+                if (objects.Find(row => definition.IsUsedBy(row[1].Text)) is [var user, _])
+                {
+                    throw Refusal($"its own {definition}, and \"{user.Text}\" in the database's schema uses it");
+                }
+            }
+        }
+    }
+
+    private static DistDbException Refusal(string what, string state = "The statement was not executed") =>
+        ResultCodes.Unsupported(
+            $"The application has registered {what}. DistDb's nodes cannot run an application's code. {state}; remove the registration, "
+                + "or do that work outside of SQL."
+        );
+
+    /// <summary>Calls the function in a local database. Nothing else shows whether an application has replaced EF's with its own.</summary>
+    private static bool HasResultsOfEf(delegate_function_scalar function, object? state)
+    {
+        _ = sqlite3_open(":memory:", out var database);
+        using (database)
+        {
+            _ = sqlite3_create_function(database, Regexp, 2, state, function);
+            var code = sqlite3_prepare_v2(database, RegexpProbe, out var probe);
+            using (probe)
+            {
+                return code == SQLITE_OK && sqlite3_step(probe) == SQLITE_ROW && sqlite3_column_int(probe, 0) == 1;
+            }
+        }
+    }
+
+    /// <param name="Name">In lower case.</param>
+    /// <param name="Arity">The number of a function's arguments; null for a collation.</param>
+    private readonly record struct Definition(string Name, int? Arity)
+    {
+        /// <summary>Whether SQL calls a function of this name, with any number of arguments; or names this collation.</summary>
+        public bool IsUsedBy(string sql)
+        {
+            if (!sql.Contains(Name, StringComparison.OrdinalIgnoreCase))
+            {
+                return false;
+            }
+
+            for (var tokens = new SqlTokens(sql); !tokens.AtEnd; )
+            {
+                var isCollation = tokens.TakeKeyword("COLLATE");
+                var (kind, text) = tokens.Take();
+                var isCall = tokens.Current is (SqlTokenKind.Symbol, "(") || (kind == SqlTokenKind.Word && _keywords.Contains(Name));
+                if ((Arity is null ? isCollation : isCall) && text.Equals(Name, StringComparison.OrdinalIgnoreCase))
+                {
+                    return true;
+                }
+            }
+
+            return false;
+        }
+
+        public override string ToString() => Arity is null ? $"collation {Name}" : $"function {Name}()";
+    }
+}

@@ -1,0 +1,60 @@
+using System.Web;
+using DistDb.Data.Core;
+using static SQLitePCL.raw;
+
+namespace DistDb.Sqlite;
+
+/// <summary>The file that a call of <c>sqlite3_open_v2</c> asks for. See https://sqlite.org/uri.html.</summary>
+/// <param name="FullPath">Its absolute path.</param>
+/// <param name="IsReadOnly">Whether the connection must not write.</param>
+/// <param name="Creates">Whether a missing database is created.</param>
+internal sealed record OpenRequest(string FullPath, bool IsReadOnly, bool Creates)
+{
+    /// <summary>
+    /// Ends the path that a connection reports. With the plain path, EF's <c>EnsureDeleted</c> would delete the application's old file, or
+    /// nothing, and report success. With this one it fails, and a connection to it still reaches the database.
+    /// </summary>
+    private static readonly string _suffix = $"{Path.DirectorySeparatorChar}(a DistDb database, not a file)";
+
+    /// <summary>The result of <c>sqlite3_db_filename</c>.</summary>
+    public string ReportedPath => FullPath + _suffix;
+
+    /// <summary>Parses the arguments. Returns null for what is never replicated: memory, immutable files, and a node's own files.</summary>
+    public static OpenRequest? Parse(string? name, int flags, string? vfs)
+    {
+        string? mode = null;
+        if ((flags & SQLITE_OPEN_URI) != 0 && name?.StartsWith("file:", StringComparison.Ordinal) == true)
+        {
+            var parts = name["file:".Length..].Split('#')[0].Split('?', 2);
+            var query = HttpUtility.ParseQueryString(parts.ElementAtOrDefault(1) ?? "");
+            (name, mode, vfs) = (PathOfUri(parts[0]), query["mode"], query["vfs"] ?? vfs);
+            if (new Pragma(null, "immutable", query["immutable"]).IsOn)
+            {
+                return null;
+            }
+        }
+
+        if (
+            name is null or "" or ":memory:"
+            || (flags & SQLITE_OPEN_MEMORY) != 0
+            || mode == "memory"
+            || vfs == "memdb"
+            || vfs?.StartsWith(NodeFiles.VfsPrefix, StringComparison.Ordinal) == true
+        )
+        {
+            return null;
+        }
+
+        return new(
+            Path.GetFullPath(name.EndsWith(_suffix, StringComparison.Ordinal) ? name[..^_suffix.Length] : name),
+            IsReadOnly: (flags & SQLITE_OPEN_READWRITE) == 0 || mode == "ro",
+            Creates: (flags & SQLITE_OPEN_CREATE) != 0 && mode is not ("ro" or "rw")
+        );
+    }
+
+    private static string PathOfUri(string text)
+    {
+        var path = Uri.UnescapeDataString(text is ['/', '/', .. var rest] ? rest[Math.Max(0, rest.IndexOf('/'))..] : text);
+        return OperatingSystem.IsWindows() && path is ['/', _, ':', ..] ? path[1..] : path;
+    }
+}

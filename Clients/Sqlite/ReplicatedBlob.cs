@@ -1,0 +1,136 @@
+using DistDb.Data;
+using DistDb.Data.Core;
+using static SQLitePCL.raw;
+
+namespace DistDb.Sqlite;
+
+/// <summary>
+/// What a <c>sqlite3_blob</c> handle of a replicated file stands for. It reads the whole value when it is opened, so that its parts belong
+/// together, and writes with <c>UPDATE</c>. Nothing is left for its closing, because Microsoft.Data.Sqlite ignores an error there. The lock
+/// of the connection guards it.
+/// </summary>
+internal sealed class ReplicatedBlob
+{
+    private readonly string _table;
+    private readonly string _column;
+    private readonly bool _isWritable;
+    private readonly long _rowid;
+    private readonly bool _isText;
+    private byte[]? _bytes;
+
+    // The bytes that were written and not sent yet.
+    private (int Start, int End)? _unsent;
+
+    /// <summary>Opens a value.</summary>
+    /// <exception cref="DistDbException">There is no such text or blob, or no node responded.</exception>
+    public ReplicatedBlob(ReplicatedConnection connection, string table, string column, long rowid, bool isWritable)
+    {
+        (Connection, _table, _column, _rowid, _isWritable) = (connection, table, column, rowid, isWritable);
+        if (isWritable)
+        {
+            connection.RequireWritable();
+        }
+
+        connection.SendBlobs();
+        var value = (isWritable ? null : FindInCurrentRow()) ?? Load();
+        _isText = value.Kind == SqlValueKind.Text;
+        _bytes = value.Kind is SqlValueKind.Text or SqlValueKind.Blob
+            ? FieldValue.ToBytes(value)
+            : throw ResultCodes.SqlError($"cannot open value of type {value.Kind.ToString().ToLowerInvariant()}");
+    }
+
+    public ReplicatedConnection Connection { get; }
+
+    /// <summary>Its size in bytes; 0 after it has expired.</summary>
+    public int Length => _bytes?.Length ?? 0;
+
+    /// <summary>Opens the same column in another row.</summary>
+    /// <exception cref="DistDbException">There is no such text or blob, or no node responded.</exception>
+    public ReplicatedBlob Reopen(long rowid) => new(Connection, _table, _column, rowid, _isWritable);
+
+    /// <summary>Returns some of its bytes.</summary>
+    /// <exception cref="DistDbException">They are outside of the value, or it has expired.</exception>
+    public Memory<byte> Slice(int offset, int count) =>
+        _bytes is null ? throw Expired()
+        : offset < 0 || (long)offset + count > _bytes.Length ? throw ResultCodes.SqlError("SQL logic error")
+        : _bytes.AsMemory(offset, count);
+
+    /// <summary>Overwrites some of its bytes.</summary>
+    /// <exception cref="DistDbException">They are outside of the value, it has expired, or the write failed.</exception>
+    public void Write(int offset, byte[] bytes)
+    {
+        bytes.CopyTo(
+            _isWritable ? Slice(offset, bytes.Length) : throw ResultCodes.SqlError("attempt to write a readonly database", SQLITE_READONLY)
+        );
+        var end = offset + bytes.Length;
+        _unsent = (Math.Min(_unsent?.Start ?? offset, offset), Math.Max(_unsent?.End ?? end, end));
+        try
+        {
+            Connection.Written(this);
+        }
+        catch (DistDbException)
+        {
+            // Its bytes are no longer those of the database.
+            Expire();
+            throw;
+        }
+    }
+
+    /// <summary>Creates the statement for the bytes that were not sent yet. It changes no row if the value has another size now.</summary>
+    public BoundStatement CreateUpdate()
+    {
+        var ((start, end), column) = (_unsent!.Value, SqlName.Quote(_column));
+        var old = $"CAST({column} AS BLOB)";
+        return new(
+            $"UPDATE {SqlName.Quote(_table)} SET {column} = CAST(substr({old}, 1, ?) || ? || substr({old}, ?) AS {(_isText ? "TEXT" : "BLOB")}) "
+                + $"WHERE _rowid_ = ? AND length({old}) = ?",
+            [
+                SqlValue.From(start),
+                SqlValue.From(_bytes![start..end]),
+                SqlValue.From(end + 1L),
+                SqlValue.From(_rowid),
+                SqlValue.From(Length),
+            ]
+        );
+    }
+
+    /// <summary>The statement of <see cref="CreateUpdate"/> was executed.</summary>
+    /// <exception cref="DistDbException">It has not found the value.</exception>
+    public void Sent(bool isFound) => _unsent = isFound ? null : throw Expired();
+
+    /// <summary>Makes all later reads and writes fail.</summary>
+    public void Expire() => (_bytes, _unsent) = (null, null);
+
+    private static DistDbException Expired() =>
+        ResultCodes.SqlError("query aborted: the row of the blob was changed, or its transaction was rolled back", SQLITE_ABORT);
+
+    private SqlValue Load() =>
+        Connection.Query($"SELECT t.{SqlName.Quote(_column)} FROM {SqlName.Quote(_table)} AS t WHERE t._rowid_ = ?", SqlValue.From(_rowid))
+            is [[var value]]
+            ? value
+            : throw ResultCodes.SqlError($"no such rowid: {_rowid}");
+
+    /// <summary>
+    /// Microsoft.Data.Sqlite opens a blob for each <c>GetStream</c> and <c>GetBytes</c> of a row. A new query could find a later value than
+    /// that row has, or none, and would fetch the whole value for each of its parts.
+    /// </summary>
+    private SqlValue? FindInCurrentRow()
+    {
+        foreach (var statement in Connection.Statements.Reverse())
+        {
+            var own = (statement.FreshRow ?? [])
+                .Select((value, i) => (Value: value, Origin: statement.DescribeColumn(i)))
+                .Where(column => column.Origin?.Table == _table)
+                .ToLookup(column => column.Origin?.Column, column => column.Value);
+            if (
+                own[_column].ToList() is [var found]
+                && own[Connection.DescribeColumn(schema: null, _table, "_rowid_").Column].SequenceEqual([SqlValue.From(_rowid)])
+            )
+            {
+                return found;
+            }
+        }
+
+        return null;
+    }
+}

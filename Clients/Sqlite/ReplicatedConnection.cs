@@ -1,0 +1,452 @@
+using System.Data;
+using System.Diagnostics.CodeAnalysis;
+using DistDb.Data;
+using DistDb.Data.Core;
+using static SQLitePCL.raw;
+
+namespace DistDb.Sqlite;
+
+/// <summary>
+/// What a <c>sqlite3</c> handle of a replicated file stands for: a <see cref="DistDbConnection"/>, and the state that SQLite's C interface
+/// keeps beside it. Threads may share it, as in SQLite's serialized mode: one statement is sent at a time.
+/// </summary>
+[SuppressMessage("Design", "CA1001", Justification = "The source of interruptions has no timer, and other threads may use it after Close.")]
+internal sealed class ReplicatedConnection
+{
+    /// <summary>More than the queries of most applications. Those that write values into their SQL would need any number.</summary>
+    private const int DescriptionsMax = 1000;
+
+    private readonly Lock _lock = new();
+    private readonly DistDbConnection _connection;
+    private readonly Callbacks _callbacks;
+
+    // Like SQLite's copy of the schema, these can be outdated until a statement is executed.
+    private readonly Dictionary<string, ColumnDescription[]> _descriptions = [];
+    private readonly List<ReplicatedStatement> _statements = [];
+
+    // The blobs with bytes that the transaction's node has not received yet.
+    private readonly List<ReplicatedBlob> _unsent = [];
+    private bool _hasChangedSchema;
+    private long _writeCountAtBegin;
+    private CancellationTokenSource _interruption = new();
+    private volatile Tuple<int, string>? _error;
+
+    /// <summary>Creates a closed connection.</summary>
+    public ReplicatedConnection(OpenRequest request, DistDbDataSource database)
+    {
+        (Request, _connection, _callbacks) = (request, database.CreateConnection(), new(sql => Query(sql)));
+        var settings = new DistDbConnectionStringBuilder(database.ConnectionString);
+        if (!settings.Offline && !settings.ShouldSerialize(nameof(settings.Consistency)))
+        {
+            // Instances of an application expect to see each other's commits, as with one file.
+            _connection.Consistency = DistDbConsistency.Strong;
+        }
+
+        // Otherwise a row could get another id at the commit than sqlite3_last_insert_rowid has reported.
+        _connection.Session.LocksAtFirstWrite = true;
+        Handle = Handles.Add(this);
+    }
+
+    public nint Handle { get; }
+
+    public OpenRequest Request { get; }
+
+    /// <summary>Whether it has no transaction, not even a lost one that the application must still roll back.</summary>
+    public bool IsAutocommit => _connection.Session.Sql.IsAutocommit;
+
+    /// <summary>Whether results have extended codes (<c>sqlite3_extended_result_codes</c>).</summary>
+    public bool UsesExtendedCodes { get; set; }
+
+    /// <summary>The extended result code of the last call.</summary>
+    public int ExtendedCode => _error?.Item1 ?? SQLITE_OK;
+
+    /// <summary>The result code of the last call.</summary>
+    public int Code => Shown(ExtendedCode);
+
+    public string ErrorMessage => _error?.Item2 ?? "not an error";
+
+    public long LastInsertRowid { get; private set; }
+
+    public long Changes { get; private set; }
+
+    /// <summary>The sum of <see cref="Changes"/>. Unlike in SQLite, it lacks the rows that triggers and foreign keys change.</summary>
+    public long TotalChanges { get; private set; }
+
+    /// <summary>The number of statements and blobs that may have changed what this connection reads.</summary>
+    public long WriteCount { get; private set; }
+
+    /// <summary>How long a statement waits for the write lock if that is longer than the connection string's timeout.</summary>
+    public TimeSpan BusyTimeout { get; set; }
+
+    /// <summary>Called after each rollback, or null. Microsoft.Data.Sqlite learns of an <c>OR ROLLBACK</c> only from this.</summary>
+    public Action? RollbackHook { get; set; }
+
+    /// <summary>Cancelled by the next <see cref="Interrupt"/>.</summary>
+    public CancellationToken Interruption => Volatile.Read(ref _interruption).Token;
+
+    /// <summary>Its prepared statements, the oldest first.</summary>
+    public ReplicatedStatement[] Statements
+    {
+        get
+        {
+            lock (_statements)
+            {
+                return [.. _statements];
+            }
+        }
+    }
+
+    /// <summary>Makes a call of the application while no other one runs, and returns its result code.</summary>
+    public int Call(Action call)
+    {
+        lock (_lock)
+        {
+            try
+            {
+                call();
+                Succeeded();
+                return SQLITE_OK;
+            }
+            catch (DistDbException e)
+            {
+                return Fail(e);
+            }
+        }
+    }
+
+    /// <summary>Ends the error of an earlier call.</summary>
+    public void Succeeded() => _error = null;
+
+    /// <summary>Makes an error that of the last call, and returns its result code.</summary>
+    public int Fail(DistDbException error)
+    {
+        var code = ResultCodes.Of(error);
+        _error = new(code, error.Message);
+        return Shown(code);
+    }
+
+    /// <summary>Connects, and creates the database if it is missing and the request allows that.</summary>
+    public int Open() =>
+        Call(() =>
+        {
+            _connection.Open();
+            try
+            {
+                Query("SELECT 1");
+            }
+            catch (DistDbException e) when (e.Code == "no_such_database")
+            {
+                CreateDatabase(e);
+            }
+        });
+
+    /// <summary>Rolls back its transaction, and ends its handle. Its statements fail from now on.</summary>
+    public void Close()
+    {
+        lock (_lock)
+        {
+            Handles.Remove(Handle);
+            _connection.Dispose();
+        }
+    }
+
+    /// <summary>Cancels its running queries, and the running statement of its transaction. Called by any thread.</summary>
+    public void Interrupt() => Interlocked.Exchange(ref _interruption, new()).Cancel();
+
+    /// <summary>Changes the application's callbacks, and returns the result code.</summary>
+    public int Register(Action<Callbacks> change) => Call(() => change(_callbacks));
+
+    /// <summary>Prepares a statement. A query is checked by a node, because sqlite-net ignores the errors of its steps.</summary>
+    /// <param name="sql">One statement without its semicolon.</param>
+    /// <param name="text">The statement as the application has written it.</param>
+    /// <param name="statement">The statement; null after an error.</param>
+    /// <returns>The result code.</returns>
+    public int Prepare(string sql, string text, out ReplicatedStatement? statement)
+    {
+        ReplicatedStatement? prepared = null;
+        var code = Call(() =>
+        {
+            var shape = new BoundStatement(sql, []);
+            if (shape is { IsRead: true, Pragma: null })
+            {
+                _callbacks.Check(shape);
+                _ = Describe(shape);
+            }
+
+            prepared = new(this, shape, text);
+            lock (_statements)
+            {
+                _statements.Add(prepared);
+            }
+        });
+        statement = prepared;
+        return code;
+    }
+
+    /// <summary>Removes a statement that is finalized.</summary>
+    public void Forget(ReplicatedStatement statement)
+    {
+        lock (_statements)
+        {
+            _statements.Remove(statement);
+        }
+    }
+
+    /// <summary>Executes a statement of the application. The caller disposes the reader.</summary>
+    /// <exception cref="DistDbException">It failed.</exception>
+    public DistDbDataReader Execute(BoundStatement statement)
+    {
+        lock (_lock)
+        {
+            RequireAllowed(statement);
+            var (verb, wasAutocommit) = (statement.Control?.Verb, IsAutocommit);
+            _writeCountAtBegin = wasAutocommit ? WriteCount : _writeCountAtBegin;
+            WriteCount += verb is TransactionVerb.Rollback or TransactionVerb.RollbackTo || (verb is null && !statement.IsRead) ? 1 : 0;
+            try
+            {
+                if (verb != TransactionVerb.Rollback)
+                {
+                    SendBlobs();
+                }
+
+                var reader = Send(statement);
+                TotalChanges += Math.Max(reader.RecordsAffected, 0);
+                if (statement.Control is { Verb: TransactionVerb.Begin, Mode: TransactionMode.Immediate })
+                {
+                    TakeWriteLock();
+                }
+                else if (verb == TransactionVerb.Rollback)
+                {
+                    RolledBack();
+                }
+
+                return reader;
+            }
+            catch (DistDbException e) when (IsAutocommit && (!wasAutocommit || e.Code == "constraint"))
+            {
+                RolledBack();
+                throw;
+            }
+            finally
+            {
+                // Like SQLite after a failed write, they keep their values if the session no longer knows them.
+                var counters = _connection.Session.Counters;
+                (LastInsertRowid, Changes) = (counters.LastInsertRowid ?? LastInsertRowid, counters.Changes ?? Changes);
+                if (statement.MayChangeSchema || (_hasChangedSchema && (IsAutocommit || verb == TransactionVerb.RollbackTo)))
+                {
+                    _descriptions.Clear();
+                    _hasChangedSchema = !IsAutocommit;
+                }
+            }
+        }
+    }
+
+    /// <summary>Executes a query of this package, and returns its rows.</summary>
+    /// <exception cref="DistDbException">It failed.</exception>
+    public List<SqlValue[]> Query(string sql, params SqlValue[] values)
+    {
+        lock (_lock)
+        {
+            using var reader = Send(new(sql, values));
+            List<SqlValue[]> rows = [];
+            while (Read(reader))
+            {
+                rows.Add(reader.Row!);
+            }
+
+            return rows;
+        }
+    }
+
+    /// <summary>Returns the columns of a statement without executing it; null if a node cannot describe it.</summary>
+    /// <param name="statement">The statement.</param>
+    /// <param name="isOutdated">Whether its execution has shown that an earlier description is wrong.</param>
+    /// <exception cref="DistDbException">It is invalid, or no node responded.</exception>
+    public ColumnDescription[]? Describe(BoundStatement statement, bool isOutdated = false)
+    {
+        lock (_lock)
+        {
+            if (isOutdated || _descriptions.Count == DescriptionsMax)
+            {
+                _descriptions.Clear();
+            }
+
+            if (_descriptions.TryGetValue(statement.Sql, out var known) || statement.DescribeColumns() is not { } query)
+            {
+                return known;
+            }
+
+            try
+            {
+                return _descriptions[statement.Sql] = [.. Query(query.Sql).Select(row => new ColumnDescription(row))];
+            }
+            catch (DistDbException e) when (e.Code == "forbidden")
+            {
+                // The leader executes more queries in a transaction than it describes, such as those with sqlite_version().
+                return null;
+            }
+        }
+    }
+
+    /// <summary>Returns a column of a table; without a name, only checks that the table exists.</summary>
+    /// <exception cref="DistDbException">There is no such column, or no node responded.</exception>
+    public ColumnDescription DescribeColumn(string? schema, string table, string? column)
+    {
+        var (source, value) = (SqlName.Quote(table), column is null ? "*" : SqlName.Quote(column));
+        var sql = $"SELECT t.{value} FROM {(schema is null ? "" : $"{SqlName.Quote(schema)}.")}{source} AS t";
+        return Describe(new(sql, [])) is [var first, ..] && table.Equals(first.Table, StringComparison.OrdinalIgnoreCase)
+            ? first
+            : throw ResultCodes.SqlError($"no such table column: {table}.{column}");
+    }
+
+    /// <summary>Sends the written bytes of a blob: at once, or in a transaction before its next statement.</summary>
+    /// <exception cref="DistDbException">The write failed.</exception>
+    public void Written(ReplicatedBlob blob)
+    {
+        WriteCount++;
+        if (IsAutocommit)
+        {
+            Write(blob);
+        }
+        else if (!_unsent.Contains(blob))
+        {
+            _unsent.Add(blob);
+        }
+    }
+
+    /// <summary>Sends the written bytes of all blobs. After a failure they are still unsent, so the transaction cannot commit.</summary>
+    /// <exception cref="DistDbException">A write failed.</exception>
+    public void SendBlobs()
+    {
+        while (_unsent.Count > 0)
+        {
+            Write(_unsent[0]);
+            _unsent.RemoveAt(0);
+        }
+    }
+
+    /// <summary>Advances a reader.</summary>
+    /// <exception cref="DistDbException">The connection was lost, or the query was interrupted.</exception>
+    public static bool Read(DistDbDataReader reader)
+    {
+        try
+        {
+            return reader.Read();
+        }
+        catch (OperationCanceledException)
+        {
+            throw Interrupted();
+        }
+    }
+
+    /// <summary>The error of a statement after <see cref="Interrupt"/>.</summary>
+    public static DistDbException Interrupted() => ResultCodes.SqlError("interrupted", SQLITE_INTERRUPT);
+
+    /// <exception cref="DistDbException">The connection was opened for reading.</exception>
+    public void RequireWritable()
+    {
+        if (Request.IsReadOnly)
+        {
+            throw ResultCodes.SqlError("attempt to write a readonly database", SQLITE_READONLY);
+        }
+    }
+
+    private int Shown(int code) => UsesExtendedCodes ? code : code & 0xff;
+
+    private void CreateDatabase(DistDbException missing)
+    {
+        try
+        {
+            Query(Request.Creates ? $"CREATE DATABASE IF NOT EXISTS {SqlName.Quote(_connection.Database)}" : throw missing);
+        }
+        catch (DistDbException e) when (e.Code is "no_such_database" or "forbidden")
+        {
+            // Only here: callers take this code to mean that there is no database, which an unreachable cluster must not suggest.
+            throw ResultCodes.SqlError($"unable to open database file: {e.Message}", SQLITE_CANTOPEN);
+        }
+    }
+
+    private void RequireAllowed(BoundStatement statement)
+    {
+        if (statement.Control?.Mode == TransactionMode.Concurrent)
+        {
+            throw ResultCodes.SqlError("near \"CONCURRENT\": syntax error");
+        }
+
+        if (!ReplicatedStatement.IsReadOnly(statement))
+        {
+            RequireWritable();
+        }
+
+        _callbacks.Check(statement, hasWritten: !IsAutocommit && WriteCount > _writeCountAtBegin);
+    }
+
+    /// <summary>
+    /// The session would wait for the lock only at the next statement. But applications use <c>BEGIN IMMEDIATE</c> to exclude their other
+    /// instances, and expect that it is the statement which fails with <c>SQLITE_BUSY</c>, and can be repeated.
+    /// </summary>
+    private void TakeWriteLock()
+    {
+        try
+        {
+            Query("SELECT 1");
+        }
+        catch (DistDbException)
+        {
+            _connection.Session.RollbackAsync(CancellationToken.None).GetAwaiter().GetResult();
+            throw;
+        }
+    }
+
+    private void Write(ReplicatedBlob blob)
+    {
+        // In SQLite, the write of a blob is no statement, and leaves changes() as it is.
+        var counters = _connection.Session.Counters;
+        try
+        {
+            var update = blob.CreateUpdate();
+            _callbacks.Check(update);
+            using var reader = Send(update);
+            blob.Sent(isFound: reader.RecordsAffected > 0);
+        }
+        finally
+        {
+            _connection.Session.Record(counters);
+        }
+    }
+
+    private void RolledBack()
+    {
+        _unsent.ForEach(blob => blob.Expire());
+        _unsent.Clear();
+        RollbackHook?.Invoke();
+    }
+
+    private DistDbDataReader Send(BoundStatement statement)
+    {
+        if (_connection.State != ConnectionState.Open)
+        {
+            throw ResultCodes.SqlError("The connection is closed.", SQLITE_MISUSE);
+        }
+
+        // A cancelled write or commit would have an unknown outcome. SQLite, too, lets a statement finish if it is interrupted late.
+        var mayInterrupt = statement.Control is null && (statement.IsRead || !IsAutocommit);
+        var seconds = _connection.DefaultTimeout == 0 ? 0 : Math.Max(_connection.DefaultTimeout, (int)BusyTimeout.TotalSeconds);
+        try
+        {
+            return DistDbDataReader
+                .OpenAsync(
+                    Execution.Begin(_connection, transaction: null, [statement], seconds),
+                    _connection,
+                    CommandBehavior.Default,
+                    CancellationTokenSource.CreateLinkedTokenSource(mayInterrupt ? Interruption : CancellationToken.None)
+                )
+                .GetAwaiter()
+                .GetResult();
+        }
+        catch (OperationCanceledException) when (mayInterrupt)
+        {
+            throw Interrupted();
+        }
+    }
+}

@@ -1,0 +1,229 @@
+using DistDb.Data;
+using DistDb.Data.Core;
+using static SQLitePCL.raw;
+
+namespace DistDb.Sqlite;
+
+/// <summary>
+/// What a <c>sqlite3_stmt</c> handle of a replicated file stands for. Its first step sends it to the cluster, and the others read its
+/// result as that arrives. One thread uses it at a time.
+/// </summary>
+internal sealed class ReplicatedStatement
+{
+    private readonly BoundStatement _statement;
+    private readonly SqlValue[] _values;
+    private Dictionary<string, int>? _numbers;
+    private DistDbDataReader? _reader;
+    private CancellationToken _interruption;
+
+    // The columns of its last execution, and those that the application was given before the first one.
+    private string[]? _names;
+    private string[]? _announcedNames;
+    private ColumnDescription[]? _described;
+    private int _stepCode;
+    private int _threadId;
+    private long _writeCount;
+
+    /// <param name="connection">Executes it.</param>
+    /// <param name="shape">The statement, without values.</param>
+    /// <param name="text">The statement as the application has written it.</param>
+    public ReplicatedStatement(ReplicatedConnection connection, BoundStatement shape, string text)
+    {
+        (Connection, Text, ParameterNames) = (connection, text, Data.ParameterNames.Find(shape.Sql));
+        _values = new SqlValue[ParameterNames.Count];
+        _statement = shape.WithValues(_values);
+        Handle = Handles.Add(this);
+    }
+
+    public nint Handle { get; }
+
+    public ReplicatedConnection Connection { get; }
+
+    /// <summary>The statement as the application has written it.</summary>
+    public string Text { get; }
+
+    /// <summary>The name of each parameter with its prefix; null for a plain <c>?</c>.</summary>
+    public IReadOnlyList<string?> ParameterNames { get; }
+
+    /// <summary>Whether it has returned a row, and was neither finished nor reset since.</summary>
+    public bool IsBusy => _reader is not null;
+
+    /// <summary>
+    /// Its current row if the calling thread has read that, and the connection has not written since its execution; otherwise null.
+    /// </summary>
+    public SqlValue[]? FreshRow => _threadId == Environment.CurrentManagedThreadId && _writeCount == Connection.WriteCount ? Row : null;
+
+    /// <summary>The result of <c>sqlite3_stmt_readonly</c>.</summary>
+    public bool OnlyReads => IsReadOnly(_statement);
+
+    /// <summary>The result of <c>sqlite3_stmt_isexplain</c>: 1 for <c>EXPLAIN</c>, 2 for <c>EXPLAIN QUERY PLAN</c>, otherwise 0.</summary>
+    public int ExplainKind =>
+        new ScriptStatement(_statement.Sql, 1).FirstWords(2) switch
+        {
+            ["EXPLAIN", "QUERY"] => 2,
+            ["EXPLAIN", _] => 1,
+            _ => 0,
+        };
+
+    /// <summary>The current row; null if there is none.</summary>
+    public SqlValue[]? Row => _reader?.Row;
+
+    /// <summary>The names of its columns. Before the first step, that may take a request.</summary>
+    /// <exception cref="DistDbException">The request failed. SQLite's function has no result code for that.</exception>
+    public IReadOnlyList<string> ColumnNames => _names ?? (_announcedNames ??= FindNames());
+
+    /// <summary>Whether a statement needs no write lock.</summary>
+    public static bool IsReadOnly(StatementShape statement) =>
+        statement.Control is { } control ? control.Mode != TransactionMode.Immediate : statement.IsRead;
+
+    /// <summary>Returns a value of the current row; NULL if there is none.</summary>
+    public SqlValue ValueAt(int column) => Row is { } row && (uint)column < (uint)row.Length ? row[column] : SqlValue.Null;
+
+    /// <summary>Returns the origin and the declared type of a column; null if there is no such column, or no node describes it.</summary>
+    /// <exception cref="DistDbException">No node responded. SQLite's functions have no result code for that.</exception>
+    public ColumnDescription? DescribeColumn(int column)
+    {
+        if ((uint)column >= (uint)ColumnNames.Count)
+        {
+            return null;
+        }
+
+        try
+        {
+            _described ??= new[] { false, true }
+                .Select(isOutdated => Connection.Describe(_statement, isOutdated))
+                .FirstOrDefault(columns => columns is null || columns.Select(c => c.Name).SequenceEqual(ColumnNames))
+                ?? [];
+        }
+        catch (DistDbException e) when (ResultCodes.IsOfSqlite(e))
+        {
+            // Its table was dropped after its execution.
+            _described = [];
+        }
+
+        return column < _described.Length ? _described[column] : null;
+    }
+
+    /// <summary>Returns the number of a parameter, from 1; or 0.</summary>
+    public int NumberOf(string name)
+    {
+        _numbers ??= ParameterNames.Index().Where(p => p.Item is not null).ToDictionary(p => p.Item!, p => p.Index + 1);
+        return _numbers.GetValueOrDefault(name);
+    }
+
+    /// <summary>Sets a parameter, from 1, and returns the result code.</summary>
+    public int Bind(int number, SqlValue value)
+    {
+        if (number < 1 || number > _values.Length)
+        {
+            return Connection.Fail(ResultCodes.SqlError("column index out of range", SQLITE_RANGE));
+        }
+
+        _values[number - 1] = value;
+        return SQLITE_OK;
+    }
+
+    /// <summary>Sets all parameters to NULL.</summary>
+    public int ClearBindings()
+    {
+        Array.Clear(_values);
+        return SQLITE_OK;
+    }
+
+    /// <summary>Executes it or reads its next row, and returns the result code.</summary>
+    /// <exception cref="DistDbException">
+    /// The cluster has failed, and the application has asked for the columns before the first step. That is how sqlite-net runs a query,
+    /// and it takes any error code for the end of the rows: an unreachable cluster would look like an empty table.
+    /// </exception>
+    public int Step()
+    {
+        _threadId = Environment.CurrentManagedThreadId;
+        try
+        {
+            if (_reader is null)
+            {
+                Execute();
+            }
+            else if (_interruption.IsCancellationRequested && OnlyReads)
+            {
+                throw ReplicatedConnection.Interrupted();
+            }
+
+            if (ReplicatedConnection.Read(_reader!))
+            {
+                return SQLITE_ROW;
+            }
+
+            _ = Reset();
+            return SQLITE_DONE;
+        }
+        catch (DistDbException e)
+        {
+            _ = Reset();
+            if (_announcedNames is not null && !ResultCodes.IsOfSqlite(e))
+            {
+                throw;
+            }
+
+            return _stepCode = Connection.Fail(e);
+        }
+    }
+
+    /// <summary>Ends its execution. Returns the code of its last step if that has failed, as SQLite does.</summary>
+    public int Reset()
+    {
+        _reader?.Dispose();
+        (var code, _reader, _stepCode) = (_stepCode, null, SQLITE_OK);
+        return code;
+    }
+
+    /// <summary>Ends its handle. Returns the same as <see cref="Reset"/>.</summary>
+    public int Close()
+    {
+        Handles.Remove(Handle);
+        Connection.Forget(this);
+        return Reset();
+    }
+
+    private static string[] NamesOf(DistDbDataReader reader) => [.. Enumerable.Range(0, reader.FieldCount).Select(reader.GetName)];
+
+    private void Execute()
+    {
+        (_interruption, _writeCount, _stepCode) = (Connection.Interruption, Connection.WriteCount, SQLITE_OK);
+        _reader = Connection.Execute(_statement);
+        Connection.Succeeded();
+        (_names, _described) = (NamesOf(_reader), null);
+        if (_announcedNames is { } announced && _statement.IsRead && !_names.AsSpan().StartsWith(announced))
+        {
+            // The application would put the values into the wrong properties.
+            _ = Connection.Describe(_statement, isOutdated: true);
+            throw ResultCodes.Unsupported(
+                "Another client has changed the schema, so the query has other columns than when it was prepared. No row was returned; run "
+                    + "it again."
+            );
+        }
+    }
+
+    private string[] FindNames()
+    {
+        if (!_statement.IsRead)
+        {
+            var hasColumns = _statement.FirstWord is not "CREATE" && new SqlTokens(_statement.Sql).SkipPast("RETURNING");
+            return hasColumns ? [.. Connection.Describe(_statement)?.Select(column => column.Name) ?? []] : [];
+        }
+
+        if (Connection.Describe(_statement) is { } columns)
+        {
+            return [.. columns.Select(column => column.Name)];
+        }
+
+        if (_statement.Pragma is { IsOfSession: true, Argument: not null })
+        {
+            return [];
+        }
+
+        // What remains, such as PRAGMA and EXPLAIN, has no effect.
+        using var reader = Connection.Execute(_statement);
+        return NamesOf(reader);
+    }
+}

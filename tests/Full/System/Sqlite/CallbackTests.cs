@@ -1,0 +1,135 @@
+using System.Text.RegularExpressions;
+using Dapper;
+using Microsoft.Data.Sqlite;
+using Microsoft.EntityFrameworkCore;
+using static SQLitePCL.raw;
+
+namespace DistDb.Tests.System.Sqlite;
+
+/// <summary>No function, collation or hook of an application is ignored: a statement that needs one fails, and the others work.</summary>
+public sealed class CallbackTests : IClassFixture<SharedCluster>, IDisposable
+{
+    private readonly ReplicatedFile _file;
+    private readonly SqliteConnection _connection;
+
+    public CallbackTests(SharedCluster shared)
+    {
+        _connection = (_file = new(shared.Cluster.Nodes)).Open();
+        _connection.Execute("CREATE TABLE t (a, upper); INSERT INTO t VALUES ('x', 'upper(')");
+    }
+
+    public void Dispose()
+    {
+        _connection.Dispose();
+        _file.Dispose();
+    }
+
+    [Theory]
+    [InlineData("own", "SELECT own(a) FROM t")]
+    [InlineData("upper", "INSERT INTO t (a) VALUES (UPPER /* ! */ ('y'))")]
+    [InlineData("upper", "SELECT \"upper\"(a) FROM t")]
+    [InlineData("like", "DELETE FROM t WHERE a LIKE 'x'")]
+    [InlineData("regexp", "SELECT a FROM t WHERE a REGEXP 'x'")]
+    [InlineData("current_timestamp", "UPDATE t SET a = CURRENT_TIMESTAMP")]
+    public void Statement_that_calls_a_function_of_the_application_fails(string name, string sql)
+    {
+        _connection.CreateFunction(name, (object?[] _) => 1);
+
+        AssertRefused(sql, $"its own function {name}()");
+
+        _connection.ExecuteScalar("SELECT a || upper FROM t WHERE upper = 'upper('").Should().Be("xupper(");
+        _connection.CreateFunction<int>(name, (Func<object?[], int>?)null);
+        _connection.Execute(name == "own" ? "SELECT 1" : sql);
+    }
+
+    [Fact]
+    public void Aggregates_and_collations_count_too()
+    {
+        _connection.CreateAggregate("total", 0, (int sum, int _) => sum);
+        _connection.CreateCollation("NOCASE", string.CompareOrdinal);
+
+        AssertRefused("SELECT total(a) FROM t", "function total()");
+        AssertRefused("SELECT a FROM t ORDER BY a COLLATE 'nocase'", "collation nocase");
+        _connection
+            .Invoking(c => c.CreateCollation("binary", string.CompareOrdinal))
+            .Should()
+            .Throw<SqliteException>()
+            .WithMessage("*binary*");
+    }
+
+    [Theory]
+    [InlineData("VIEW", "AS SELECT lower(a) FROM t")]
+    [InlineData("INDEX", "ON t (lower(a))")]
+    [InlineData("TRIGGER", "AFTER INSERT ON t BEGIN UPDATE t SET a = lower(a); END")]
+    [InlineData("TABLE", "(a COLLATE RTRIM)")]
+    public void Replaced_function_or_collation_is_found_in_the_schema_of_another_client(string type, string definition)
+    {
+        _connection.CreateFunction("lower", (string text) => text);
+        _connection.CreateCollation("rtrim", string.CompareOrdinal);
+        _connection.Execute("INSERT INTO t (a) VALUES ('Y')");
+        using var other = _file.Open();
+
+        other.Execute($"CREATE {type} hidden {definition}");
+
+        AssertRefused("INSERT INTO t (a) VALUES ('Z')", "\"hidden\" in the database's schema");
+        _connection.Execute($"DROP {type} hidden; INSERT INTO t (a) VALUES ('Z')");
+    }
+
+    [Fact]
+    public void Hooks_refuse_the_statements_that_would_call_them()
+    {
+        var db = _connection.Handle;
+        sqlite3_update_hook(db, (object _, int _, string _, string _, long _) => { }, null);
+        AssertRefused("DELETE FROM t", "sqlite3_update_hook");
+        sqlite3_update_hook(db, (SQLitePCL.delegate_update?)null, null);
+
+        sqlite3_commit_hook(db, _ => 1, null);
+        AssertRefused("DELETE FROM t", "sqlite3_commit_hook");
+        _connection.ExecuteScalar("SELECT count(*) FROM t").Should().Be(1L);
+
+        _connection.Execute("BEGIN;");
+        sqlite3_set_authorizer(db, (object _, int _, string _, string _, string _, string _) => SQLITE_DENY, null);
+        AssertRefused("SELECT a FROM t", "sqlite3_set_authorizer");
+        _connection.Execute("ROLLBACK;");
+    }
+
+    [Fact]
+    public void Commit_hook_that_is_set_within_a_transaction_refuses_its_commit()
+    {
+        _connection.Execute("BEGIN; DELETE FROM t");
+        sqlite3_commit_hook(_connection.Handle, _ => 1, null);
+
+        AssertRefused("COMMIT", "sqlite3_commit_hook");
+
+        _connection.ExecuteScalar("ROLLBACK; SELECT count(*) FROM t").Should().Be(1L);
+    }
+
+    [Fact]
+    public void Functions_of_EF_Core_work_unless_the_application_replaces_regexp()
+    {
+        const string Sql = "SELECT ef_add('0.1', '0.2') FROM t WHERE a REGEXP '^x' ORDER BY '1.0' COLLATE EF_DECIMAL";
+        using var context = new DbContext(new DbContextOptionsBuilder().UseSqlite(_connection).Options);
+        context.Database.GetDbConnection().ExecuteScalar(Sql).Should().Be("0.3");
+
+        _connection.CreateFunction("regexp", (string pattern, string text) => Regex.IsMatch(text, pattern, RegexOptions.IgnoreCase));
+
+        AssertRefused(Sql, "function regexp()");
+    }
+
+    [Fact]
+    public void What_only_a_file_can_do_fails()
+    {
+        using var plain = ReplicatedFile.Open(_file.PlainPath);
+
+        _connection.Invoking(c => c.BackupDatabase(plain)).Should().Throw<NotSupportedException>().WithMessage("*distdb backup*");
+        plain.Invoking(c => c.BackupDatabase(_connection)).Should().Throw<NotSupportedException>();
+        _connection.Invoking(c => c.LoadExtension("none")).Should().Throw<SqliteException>().WithMessage("*--extensions*");
+    }
+
+    private void AssertRefused(string sql, string reason) =>
+        _connection
+            .Invoking(c => c.Execute(sql))
+            .Should()
+            .Throw<SqliteException>()
+            .WithMessage($"*{reason}*cannot run an application's code*");
+}
