@@ -1,0 +1,18 @@
+// Each item is an entry of ASP.NET Core's IDistributedCache.
+using Microsoft.Extensions.Caching.Distributed;
+using NeoSmart.Caching.Sqlite;
+
+Items.Replicate();
+
+// Without a file, the package creates its tables without looking whether another instance has done so.
+if (Items.Servers is not null)
+{
+    File.AppendAllText(Items.File, "");
+}
+
+var builder = WebApplication.CreateBuilder(args);
+builder.Services.AddSqliteCache(Items.File, new SQLitePCL.SQLite3Provider_e_sqlite3());
+var app = builder.Build();
+var cache = app.Services.GetRequiredService<IDistributedCache>();
+app.MapItems(name => cache.SetStringAsync(name, name), names => names.Select(cache.GetString).Where(value => value is not null));
+await app.RunAsync();
