@@ -185,13 +185,21 @@ internal sealed class ShopWorkload(RandomCluster cluster) : Workload(cluster)
     }
 
     /// <summary>Follows the feed on random nodes up to a current state, which the client's copy must then equal.</summary>
-    /// <returns>False if a node has failed.</returns>
+    /// <returns>False if a node has failed, or the state has just changed.</returns>
     private async Task<bool> FollowAsync()
     {
+        // A read can include entries after its index. But the index of a second one lies between two equal states.
+        var (earlier, _) = await ReadAsync();
         var (expected, index) = await ReadAsync();
+        if ($"{earlier}" != $"{expected}")
+        {
+            return false;
+        }
+
         while (_follower is var (content, position))
         {
-            var result = await (await Cluster.DrawProcessAsync()).RequestAsync(node =>
+            var process = await Cluster.DrawProcessAsync();
+            var result = await process.RequestAsync(node =>
                 node.AppliedIndex.Value < Math.Max(index, position.Index)
                     ? Task.FromResult<ChangesResult>(new ChangesResult.NotDone(new(FailureCode.NotReady, "")))
                     : node.Reads.ReadChangesAsync(Name, position, default)
@@ -209,7 +217,11 @@ internal sealed class ShopWorkload(RandomCluster cluster) : Workload(cluster)
 
             if (pieces.TakeWhile(piece => piece.Position.Index <= index).ToList() is not [_, ..] due)
             {
-                Require($"{content}" == $"{expected}", $"At entry {index}, the feed's client has {content} instead of {expected}.");
+                Require(
+                    $"{content}" == $"{expected}",
+                    $"The feed of node {process.Id} has [{string.Join(", ", pieces.Select(piece => piece.Position))}] after {position}. "
+                        + $"So at entry {index}, its client has {content} instead of {expected}."
+                );
                 Cluster.Count("shop: feed compared");
                 return true;
             }
