@@ -238,7 +238,7 @@ internal sealed record TransactionStart(string Database, Caller Caller, bool Wit
     /// <summary>Whether it runs without a turn.</summary>
     public bool IsConcurrent { get; init; }
 
-    /// <summary>Whether it takes its turn although it <see cref="IsConcurrent"/>, so that only its <see cref="Reads"/> can conflict.</summary>
+    /// <summary>Whether its first write takes the turn although it <see cref="IsConcurrent"/>, so that only its reads conflict.</summary>
     public bool LocksAtFirstWrite { get; init; }
 
     /// <summary>Whether its client does not learn the ids of inserted rows unless it selects them.</summary>

@@ -268,6 +268,50 @@ public sealed class TransactionTests
     }
 
     [Scenario]
+    public async Task Client_that_disconnects_during_a_read_ends_its_transaction()
+    {
+        await using var cluster = await ScenarioCluster.StartAsync();
+        using var transaction = await BeginAsync(cluster[1], TransactionMode.ReadOnly);
+
+        await FluentActions
+            .Awaiting(() => transaction.RunAsync(ScenarioCluster.Sql("SELECT 1"), _limit, new(canceled: true)))
+            .Should()
+            .ThrowAsync<OperationCanceledException>();
+
+        transaction.IsOver.Should().BeTrue();
+    }
+
+    [Scenario]
+    public async Task Long_transaction_of_a_dead_client_makes_way_for_a_concurrent_one()
+    {
+        var limits = ScenarioCluster.Options.Transactions with { Idle = TimeSpan.FromMilliseconds(300) };
+        await using var cluster = await ScenarioCluster.StartAsync(_ => ScenarioCluster.Options with { Transactions = limits });
+        using var dead = await BeginAsync(cluster[0], TransactionMode.Immediate);
+        for (var i = 0; i < 110; i++)
+        {
+            await RunAsync(dead, $"INSERT INTO w(token) VALUES ('{i}')");
+        }
+
+        using var concurrent = await BeginAsync(cluster[1], TransactionMode.Concurrent);
+        await RunAsync(concurrent, "INSERT INTO w(token) VALUES ('alive')");
+
+        Done(await concurrent.CommitAsync(_limit, default));
+        (await cluster.TokensAsync(1)).Should().Equal("alive");
+    }
+
+    [Scenario]
+    public async Task Read_that_fails_takes_no_write_lock()
+    {
+        await using var cluster = await ScenarioCluster.StartAsync(_ => PatientOptions);
+        using var transaction = cluster[1].OpenTransaction(new() { LocksAtFirstWrite = true, Client = "127.0.0.1" }, out _)!;
+        (await transaction.BeginAsync(_limit, default)).Should().BeNull();
+
+        (await FailAsync(transaction, "SELECT * FROM missing")).Detail.Should().Be("no such table: missing");
+
+        Done(await cluster.InsertAsync(2, "beside it"));
+    }
+
+    [Scenario]
     public async Task Strong_snapshot_waits_for_a_write_that_another_node_has_acknowledged()
     {
         await using var cluster = await ScenarioCluster.StartAsync();

@@ -133,7 +133,9 @@ internal sealed class Transaction : IDisposable
         {
             Enter(ActivityItem.Running, "BEGIN");
             var consistency = new ReadConsistency(_options.IsStrong, _options.MinIndex);
-            var behind = await _owner.Barrier.WaitAsync(_options.Database, consistency, deadline, cancellationToken);
+            var behind = await EndIfThrownAsync(
+                _owner.Barrier.WaitAsync(_options.Database, consistency, deadline, cancellationToken).AsTask()
+            );
             Enter(ActivityItem.Idle, "BEGIN");
             if (behind is not null)
             {
@@ -174,7 +176,7 @@ internal sealed class Transaction : IDisposable
 
         var shown = ActivityItem.Shorten(statement.Sql);
         var started = Enter(ActivityItem.Running, shown);
-        var outcome = await ExecuteAsync(statement, limit, memory, cancellationToken);
+        var outcome = await EndIfThrownAsync(ExecuteAsync(statement, limit, memory, cancellationToken));
         var time = _owner.Time.GetElapsedTime(started, Enter(ActivityItem.Idle, IsOver ? "" : shown));
         _database ??= outcome.Failure is null ? _owner.Authority.IdOf(_options.Database) : null;
         if (_database is { } database)
@@ -251,6 +253,22 @@ internal sealed class Transaction : IDisposable
 
     /// <summary>The error for a transaction whose token or database has ended.</summary>
     internal static Failure RolledBack(Failure refusal) => refusal with { Detail = $"{refusal.Detail} The transaction was rolled back." };
+
+    /// <summary>
+    /// Rolls the transaction back if its client disconnects during some work. It would otherwise count as running, and no limit ends that.
+    /// </summary>
+    private async Task<T> EndIfThrownAsync<T>(Task<T> work)
+    {
+        try
+        {
+            return await work;
+        }
+        catch
+        {
+            Dispose();
+            throw;
+        }
+    }
 
     /// <summary>Ties the transaction to the database that has its name now.</summary>
     private void Bind() => _asOf ??= _owner.Authority.CreationOf(_options.Database);

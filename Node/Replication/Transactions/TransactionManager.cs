@@ -1,3 +1,4 @@
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Statements;
@@ -511,7 +512,7 @@ internal sealed class TransactionManager(
             return;
         }
 
-        if (!transaction.NeedsTurn && (transaction.Start is { IsConcurrent: false } or { LocksAtFirstWrite: true } || transaction.IsLong))
+        if (!transaction.NeedsTurn && (!transaction.Start.IsConcurrent || transaction.IsLong || IsLockingWrite(transaction, request)))
         {
             transaction.NeedsTurn = true;
             queue.AddTurn(transaction, request.Term);
@@ -526,6 +527,10 @@ internal sealed class TransactionManager(
             hasWork: !transaction.NeedsTurn || _byDatabase.GetValueOrDefault(transaction.Start.Database)?.Turn == transaction
         );
     }
+
+    /// <summary>A read also comes to the leader if it has failed on its own node. In SQLite, that takes no lock.</summary>
+    private static bool IsLockingWrite(LeaderTransaction transaction, TransactionRequest request) =>
+        transaction.Start.LocksAtFirstWrite && request is { Describes: false, Statement.Sql: var sql } && !new StatementShape(sql).IsRead;
 
     private Failure? Refusal(TransactionStart start) =>
         start.Database == DatabaseName.Cluster ? DatabaseSet.NoSuchDatabase(start.Database)
@@ -655,8 +660,18 @@ internal sealed class TransactionManager(
         }
 
         var wasRestarted = origin.Incarnation != 0 && origin.Incarnation != transaction.Incarnation;
-        return wasRestarted || (origin.IsSilent && queue.IsAwaited(transaction));
+        return wasRestarted || (origin.IsSilent && IsAwaited(transaction));
     }
+
+    /// <summary>Whether others wait for a transaction. Concurrent ones are in no queue, but do not run beside a long turn either.</summary>
+    private bool IsAwaited(LeaderTransaction transaction) =>
+        queue.IsAwaited(transaction)
+        || (
+            transaction.IsLong
+            && _byDatabase.GetValueOrDefault(transaction.Start.Database) is { } state
+            && state.Turn == transaction
+            && state.Open.Exists(other => other != transaction && other.Request is not null)
+        );
 
     private void ExpireIfDue(LeaderTransaction transaction)
     {
@@ -699,7 +714,7 @@ internal sealed class TransactionManager(
 
     private Failure? FindTimeout(LeaderTransaction transaction) =>
         limits.FindTimeout(transaction.Idle.HasPassed, transaction.AgeAt(runtime.Time), DurationOf(transaction.Start), () =>
-            queue.IsAwaited(transaction) || limits.IsCrowded(_all.Count, transaction.Memory.Bytes)
+            IsAwaited(transaction) || limits.IsCrowded(_all.Count, transaction.Memory.Bytes)
         );
 
     /// <summary>Ends a transaction, and notifies its node. That would otherwise keep its part, and show it as open, for minutes.</summary>
