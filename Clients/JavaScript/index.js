@@ -39,7 +39,7 @@ export function createFetch({ servers, timeoutMs = 30_000, attemptTimeoutMs = 15
     headers.set('idempotency-key', crypto.randomUUID());
     const [first, deadline] = [current, performance.now() + timeoutMs];
 
-    // Whether an attempt has ended without an answer, and whether one was answered only in part.
+    // Whether an attempt has ended without an answer, and whether some statements of one have succeeded.
     let [isInDoubt, hasBegun] = [false, false];
     for (let attempt = 0; ; attempt++) {
       const place = (first + attempt) % origins.length;
@@ -51,7 +51,7 @@ export function createFetch({ servers, timeoutMs = 30_000, attemptTimeoutMs = 15
         current = place;
 
         // An earlier attempt can be the cause of an error, such as a duplicate key. Only of a lost transaction has the node checked that.
-        const suspect = isInDoubt && answer.errors.find(error => error.code !== 'STREAM_LOST');
+        const suspect = (isInDoubt || hasBegun) && answer.errors.find(error => error.code !== 'STREAM_LOST');
         if (suspect) {
           throw new FailoverError(true, suspect);
         }
@@ -62,14 +62,9 @@ export function createFetch({ servers, timeoutMs = 30_000, attemptTimeoutMs = 15
       }
 
       isInDoubt ||= answer.failure ? !unsentCodes.has(failure.cause?.code) : failure.code === 'outcome_unknown';
-      hasBegun ||= answer.response?.ok === true;
+      hasBegun ||= answer.text?.includes('"affected_row_count"') === true;
       const hasTriedAll = (attempt + 1) % origins.length === 0;
       if (hasTriedAll && performance.now() + pauseMs >= deadline) {
-        if (hasBegun && !isInDoubt && answer.response) {
-          // The node's own answer says which statements have failed, and why.
-          return new Response(answer.text, { status: answer.response.status, headers: { 'content-type': 'application/json' } });
-        }
-
         throw new FailoverError(isInDoubt || hasBegun, failure);
       }
 

@@ -90,10 +90,7 @@ internal sealed class ReplicatedStatement
 
         try
         {
-            _described ??= new[] { false, true }
-                .Select(isOutdated => Connection.Describe(_statement, isOutdated))
-                .FirstOrDefault(columns => columns is null || columns.Select(c => c.Name).SequenceEqual(ColumnNames))
-                ?? [];
+            _described ??= Matching(Connection.Describe(_statement)) ?? Matching(Connection.Describe(_statement, isOutdated: true)) ?? [];
         }
         catch (DistDbException e) when (ResultCodes.IsOfSqlite(e))
         {
@@ -102,6 +99,11 @@ internal sealed class ReplicatedStatement
         }
 
         return column < _described.Length ? _described[column] : null;
+
+        ColumnDescription[]? Matching(ColumnDescription[]? columns) =>
+            columns is null ? []
+            : columns.Select(c => c.Name).SequenceEqual(ColumnNames) ? columns
+            : null;
     }
 
     /// <summary>Returns the number of a parameter, from 1; or 0.</summary>

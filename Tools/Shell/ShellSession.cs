@@ -116,6 +116,7 @@ internal sealed class ShellSession : IAsyncDisposable
                 failure.Code == "too_large" && statements.Count > 1 && !new StatementShape(failed.Text).IsRead
                     ? $" To load a large dump, use: distdb import {Database} FILE"
                 : _isInteractive && _connection.Session.Sql.IsLost ? " End it here with ROLLBACK."
+                : _isInteractive && isScript && IsInTransaction ? " The transaction is still open, and other writers may wait for it."
                 : "";
             throw new ShellException(e.Message + advice, failed.Line, failure);
         }

@@ -39,11 +39,11 @@ internal sealed record HranaRequest(
     /// <summary>Whether further statements of the same batch or sequence follow.</summary>
     public bool HasMore { get; init; }
 
-    /// <summary>The place of the current statement in the request, such as <c>.2.0</c>. It is the same in each attempt.</summary>
+    /// <summary>The place of the current statement in the request, such as <c>/2/0</c>. It is the same in each attempt.</summary>
     private string Position { get; init; } = "";
 
     /// <summary>The context of an item of a pipeline, a step of a batch, or a statement of a sequence.</summary>
-    public HranaRequest At(int index) => Key is null ? this : this with { Position = $"{Position}.{index}" };
+    public HranaRequest At(int index) => Key is null ? this : this with { Position = $"{Position}/{index}" };
 
     /// <summary>Reserves memory for an error until the response, or omits its message. A request can have a million errors.</summary>
     public HranaFailure Keep(HranaFailure failure) =>
@@ -62,8 +62,10 @@ internal sealed record HranaRequest(
             Key = context.Request.Headers[KeyHeader] switch
             {
                 [] => null,
-                [{ Length: > 0 and <= KeyLengthMax } key] => key,
-                _ => throw new HranaException($"A request can have one {KeyHeader} of 1 to {KeyLengthMax} characters. Nothing was done."),
+                [{ Length: > 0 and <= KeyLengthMax } key] when !key.Contains('/') => key,
+                _ => throw new HranaException(
+                    $"A request can have one {KeyHeader} of 1 to {KeyLengthMax} characters, without a slash. Nothing was done."
+                ),
             },
             ReadsLocally = context.GetEndpoint()?.Metadata.GetMetadata<LocalReads>() is not null,
         };

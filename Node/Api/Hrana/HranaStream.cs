@@ -35,7 +35,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
     );
 
     private static readonly Failure _committedEarlier = new(
-        FailureCode.OutcomeUnknown,
+        FailureCode.IdReused,
         "An earlier attempt of this request has committed the transaction, and the results of its statements are lost. Do not run it again."
     );
 
@@ -165,7 +165,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
             );
 
     /// <summary>The error for a statement whose stored text is gone.</summary>
-    public HranaFailure MissingText => HranaFailure.Of(Doubt ?? _ended);
+    public HranaFailure MissingText => HranaFailure.Of(Doubt ?? _loss);
 
     /// <summary>
     /// Finds out whether an earlier attempt of a request has committed the transaction that its baton continues. That commit had the
@@ -208,11 +208,18 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
         }
 
         var sql = statement.Statement.Sql;
-        var (result, failure) = await RunAsync(statement.Statement with { Counters = _counters }, request).ConfigureAwait(false);
+        var shape = new StatementShape(sql);
+        var (result, failure) = await RunAsync(statement.Statement with { Counters = _counters }, shape, request).ConfigureAwait(false);
         _counters = result?.Counters ?? failure?.Counters ?? _counters;
         if (failure is null)
         {
             return new HranaOutcome(result, null);
+        }
+
+        if (request.Key is not null && IsAutocommit && shape.Control?.Verb is TransactionVerb.Begin or TransactionVerb.Savepoint)
+        {
+            // The next statements would be committed with their own keys, and again in the transaction of an attempt that can begin it.
+            Lose(failure, isReported: true);
         }
 
         if (failure.Code == FailureCode.Unauthorized)
@@ -348,7 +355,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
                 // The other steps are skipped. Clients that read the results in order see this error first.
                 return
                 [
-                    request.Keep(HranaFailure.Of(failure)),
+                    request.Keep(HranaFailure.Of(ExplainCommit(failure))),
                     .. Enumerable.Repeat(default(HranaOutcome), whole.Statements.Count + 1 + (whole.HasRollback ? 1 : 0)),
                 ];
             default:
@@ -356,16 +363,19 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
         }
     }
 
-    private async Task<(StatementResult? Result, Failure? Failure)> RunAsync(Statement statement, HranaRequest request)
+    private async Task<(StatementResult? Result, Failure? Failure)> RunAsync(
+        Statement statement,
+        StatementShape shape,
+        HranaRequest request
+    )
     {
         NoticeLoss();
-        var shape = new StatementShape(statement.Sql);
         if (!_session.IsLost && await FindRefusalAsync(shape, request).ConfigureAwait(false) is { } refusal)
         {
             return (null, refusal);
         }
 
-        if (_session.IsLost && ReferenceEquals(_loss, _committedEarlier) && shape.Control?.Verb == TransactionVerb.Commit)
+        if (_session.IsLost && Doubt is null && ReferenceEquals(_loss, _committedEarlier) && shape.Control?.Verb == TransactionVerb.Commit)
         {
             _session.Ended();
             return Nothing;
@@ -454,9 +464,10 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
         var outcome = await _transaction!
             .RunAsync(statement, node.RequestTimeout, request.Memory, request.Cancellation)
             .ConfigureAwait(false);
-        if (outcome is { IsOver: true, Failure.Code: FailureCode.Constraint })
+        if (outcome is { IsOver: true, Failure.Code: FailureCode.Constraint } && _commitKey is null)
         {
-            // SQLite itself has rolled back the transaction (ON CONFLICT ROLLBACK), so the client is in autocommit mode.
+            // SQLite itself has rolled back the transaction (ON CONFLICT ROLLBACK), so the client is in autocommit mode. Not if the request
+            // can be repeated: its next statements may be part of the transaction then, and would be committed twice.
             Reset();
         }
         else if (outcome.IsOver)
@@ -595,8 +606,11 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
             _session.Ended(isFailedCommit: result is WriteResult.NotDone);
         }
 
-        return result is WriteResult.NotDone { Failure: var failure } ? (null, failure) : Nothing;
+        return result is WriteResult.NotDone { Failure: var failure } ? (null, ExplainCommit(failure)) : Nothing;
     }
+
+    /// <summary>The usual error for a used key advises to run the transaction again with a new one.</summary>
+    private static Failure ExplainCommit(Failure failure) => failure.Code == FailureCode.IdReused ? _committedEarlier : failure;
 
     /// <summary>Executes a statement outside of a transaction.</summary>
     private async Task<(StatementResult? Result, Failure? Failure)> RunAloneAsync(

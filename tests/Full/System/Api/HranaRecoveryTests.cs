@@ -83,6 +83,34 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
     }
 
     [Fact]
+    public async Task Statements_after_a_failed_BEGIN_are_not_committed_alone_if_the_request_can_be_repeated()
+    {
+        var stream = await OpenAsync("unbegun_keyed");
+        await ExecuteAsync(stream, "PRAGMA query_only = ON");
+        stream.Key = "key";
+        var steps = "BEGIN IMMEDIATE;PRAGMA query_only = OFF;INSERT INTO t VALUES (1);COMMIT"
+            .Split(';')
+            .Select(sql => new { stmt = new { sql } });
+
+        await stream.SendAsync(new { type = "batch", batch = new { steps } });
+
+        (await stream.ExecuteAsync("SELECT count(*) FROM t")).Should().Be("0");
+    }
+
+    [Fact]
+    public async Task Repeated_script_says_that_its_transaction_was_committed()
+    {
+        var stream = await OpenAsync("scripted");
+        stream.Key = "key";
+        var script = new { type = "sequence", sql = "BEGIN; INSERT INTO t VALUES (1); COMMIT" };
+        await stream.SendAsync(script);
+
+        (await stream.SendAsync(script)).ToString().Should().Contain("An earlier attempt of this request has committed");
+
+        (await stream.ExecuteAsync("SELECT count(*) FROM t")).Should().Be("1");
+    }
+
+    [Fact]
     public async Task Node_without_a_majority_names_the_URL_for_local_reads()
     {
         await using var cluster = await ProcessCluster.StartAsync(1, "--timeout", "3s");
