@@ -1,3 +1,5 @@
+using System.Collections.Concurrent;
+
 namespace DistDb.Data;
 
 /// <summary>
@@ -9,31 +11,86 @@ internal sealed class KeepAlive : IDisposable
     /// <summary>A fifth of the time after which nodes take a client for dead by default.</summary>
     private static readonly TimeSpan _interval = TimeSpan.FromSeconds(1);
 
+    private static readonly TimeSpan _tick = TimeSpan.FromMilliseconds(100);
+    private static readonly ConcurrentDictionary<WeakReference<KeepAlive>, bool> _all = [];
+    private static readonly AutoResetEvent _added = StartThread();
+
     private readonly Cluster _cluster;
     private readonly Uri _server;
     private readonly string _path;
-    private readonly Timer _timer;
-    private int _isSending;
+    private readonly WeakReference<KeepAlive> _reference;
+    private long _sentAt = TimeProvider.System.GetTimestamp();
+    private Task _sending = Task.CompletedTask;
 
     /// <param name="cluster">Sends the requests.</param>
     /// <param name="server">The transaction's node.</param>
     /// <param name="path">The transaction's path.</param>
     public KeepAlive(Cluster cluster, Uri server, string path)
     {
-        (_cluster, _server, _path) = (cluster, server, path);
-
-        // The runtime keeps a timer's state and execution context alive, and the context may refer to the connection.
-        using var _ = ExecutionContext.SuppressFlow();
-        _timer = new(Tick, new WeakReference<KeepAlive>(this), _interval, _interval);
+        (_cluster, _server, _path, _reference) = (cluster, server, path, new(this));
+        _all[_reference] = true;
+        _added.Set();
     }
 
-    public void Dispose() => _timer.Dispose();
+    public void Dispose() => _all.TryRemove(_reference, out _);
 
-    private static void Tick(object? state)
+    /// <summary>One thread serves all transactions. A timer would not fire while the application blocks its thread pool.</summary>
+    private static AutoResetEvent StartThread()
     {
-        if (((WeakReference<KeepAlive>)state!).TryGetTarget(out var owner) && Interlocked.Exchange(ref owner._isSending, 1) == 0)
+        var added = new AutoResetEvent(initialState: false);
+        var thread = new Thread(() =>
         {
-            _ = owner.SendAsync();
+            while (added.WaitOne())
+            {
+                do
+                {
+                    Thread.Sleep(_tick);
+                } while (TickAll());
+            }
+        })
+        {
+            IsBackground = true,
+            Name = "DistDb keep-alive",
+        };
+
+        // Without the caller's execution context, which may refer to its connection.
+        thread.UnsafeStart();
+        return added;
+    }
+
+    /// <returns>Whether any transaction is open.</returns>
+    private static bool TickAll()
+    {
+        ThreadPoolGrowth.RestoreIfIdle();
+        foreach (var (reference, _) in _all)
+        {
+            if (reference.TryGetTarget(out var owner))
+            {
+                owner.Tick();
+            }
+            else
+            {
+                _all.TryRemove(reference, out _);
+            }
+        }
+
+        return !_all.IsEmpty;
+    }
+
+    private void Tick()
+    {
+        if (TimeProvider.System.GetElapsedTime(_sentAt) < _interval)
+        {
+            return;
+        }
+
+        if (_sending.IsCompleted)
+        {
+            (_sentAt, _sending) = (TimeProvider.System.GetTimestamp(), SendAsync());
+        }
+        else
+        {
+            ThreadPoolGrowth.GrowIfBlocked();
         }
     }
 
@@ -57,10 +114,6 @@ internal sealed class KeepAlive : IDisposable
         catch (NodeFailure)
         {
             // The node may be reachable again before the transaction expires.
-        }
-        finally
-        {
-            Volatile.Write(ref _isSending, 0);
         }
     }
 }

@@ -3,6 +3,7 @@ using DistDb.Tests.Harness.Overload;
 using DistDb.Tests.Harness.Soak;
 using DistDb.Tests.Integration.Database;
 using DistDb.Tests.System.Data;
+using DistDb.Tests.System.Sqlite;
 using Xunit.Runner.InProc.SystemConsole;
 
 namespace DistDb.Tests;
@@ -17,6 +18,7 @@ internal static class Program
         {
             ["replay", ..] => ReplayProcess.Replay(args.AsSpan(1)),
             ["compare-getters", var file, var connection] => TimeZoneProcess.Compare(file, connection),
+            ["blocked-pool", var connection] => BlockedThreadPoolTests.Run(connection),
             ["local-time"] => LocalTimeTests.PrintHours(),
             ["simulate", "raft", .. var rest] => RaftSimulator.SimulateCommand.Run(rest),
             ["simulate", .. var rest] => Simulator.SimulateCommand.Run(rest),
