@@ -48,7 +48,14 @@ export function createFetch({ servers, timeoutMs = 30_000, attemptTimeoutMs = 15
       request.signal?.throwIfAborted();
       const failure = answer.failure ?? answer.errors.find(error => isWorthRepeating(error, answer.response, body));
       if (failure === undefined) {
-        current = place;
+        // After a failover, the client may be at a follower although the master is back. A transaction stays open there, so its
+        // application must run it again; it then begins at the next node.
+        const needsMaster = answer.errors.some(error => error.code === 'not_master');
+        if (needsMaster && attempt + 1 < origins.length && !JSON.parse(body).baton && answer.text.startsWith('{"baton":null')) {
+          continue;
+        }
+
+        current = needsMaster ? (place + 1) % origins.length : place;
 
         // An earlier attempt can be the cause of an error, such as a duplicate key. Only of a lost transaction has the node checked that.
         const suspect = (isInDoubt || hasBegun) && answer.errors.find(error => error.code !== 'STREAM_LOST');

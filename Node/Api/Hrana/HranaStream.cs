@@ -652,9 +652,29 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
         return await WriteAsync(write, request).ConfigureAwait(false) switch
         {
             WriteResult.Done { Results: var results } => (results[^1], null),
+            WriteResult.NotDone { Failure.Code: FailureCode.TooLarge } when request.Key is not null => await RunAsTransactionAsync(
+                    statement,
+                    shape,
+                    request
+                )
+                .ConfigureAwait(false),
             WriteResult.NotDone { Failure: var failure } => (null, failure),
             var result => throw new System.Diagnostics.UnreachableException(result.GetType().Name),
         };
+    }
+
+    /// <summary>Nodes store the result of a write with a key, and therefore limit it. For a transaction, they store only the key.</summary>
+    private async Task<(StatementResult? Result, Failure? Failure)> RunAsTransactionAsync(
+        Statement statement,
+        StatementShape shape,
+        HranaRequest request
+    )
+    {
+        var outcome = await BeginAsync(new(TransactionMode.Immediate), shape, request).ConfigureAwait(false);
+        outcome = outcome.Failure is null ? await RunInTransactionAsync(statement, shape, request).ConfigureAwait(false) : outcome;
+        var failure = outcome.Failure ?? (await CommitAsync(request).ConfigureAwait(false)).Failure;
+        Reset();
+        return failure is null ? outcome : (null, failure);
     }
 
     private async Task<WriteResult> WriteAsync(WriteCommand write, HranaRequest request)

@@ -78,6 +78,21 @@ await check('a node that is down is skipped, and errors stay what they are', ['a
   await db.execute(insert('a'));
 });
 
+await check('a schema change finds the master', [], async () => {
+  const db = createClient({ url: dead, fetch: createFetch({ servers: servers.toReversed() }) });
+  await db.execute('CREATE TABLE IF NOT EXISTS failover (a)');
+  await createClient({ url: dead, fetch: createFetch({ servers: servers.toReversed() }) }).batch(['CREATE TABLE found (a)'], 'write');
+  await assert.rejects(createClient({ url: dead, fetch: createFetch({ servers: servers.slice(1) }) }).execute('DROP TABLE found'), {
+    code: 'not_master',
+  });
+});
+
+await check('a write can return more than nodes store for its repetition', [], async () => {
+  await plain.execute(insert('a'));
+  const { rows } = await losing('never').execute('DELETE FROM failover RETURNING zeroblob(1500000) AS page');
+  assert.equal(rows[0].page.byteLength, 1_500_000);
+});
+
 await check('extendedCodes gives the code that Payload looks for', [], async () => {
   const db = createClient({ url: servers[0], fetch: createFetch({ servers, extendedCodes: true }) });
   await assert.rejects(db.execute('INSERT INTO failover (u) VALUES (1), (1)'), { code: 'SQLITE_CONSTRAINT_UNIQUE' });
