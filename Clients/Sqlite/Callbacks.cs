@@ -19,14 +19,17 @@ internal sealed class Callbacks(Func<string, List<SqlValue[]>> query)
     private const string RegexpProbe = """
         SELECT regexp('a+', 'bab') IS 1 AND regexp('bab', 'a') IS 0 AND regexp('A', 'a') IS 0 AND regexp('a b', 'ab') IS 0
         AND regexp('^b|a.b', 'a' || char(10) || 'b') IS 0 AND regexp('^\w\d$', 'é1') IS 1
-        AND regexp(NULL, 'a') IS NULL AND regexp('a', NULL) IS NULL
+        AND regexp('^a', ' a') IS 0 AND regexp(NULL, 'a') IS NULL AND regexp('a', NULL) IS NULL
         """;
 
-    /// <summary>What EF Core registers and nodes have too, except for <c>regexp</c>, which applications also define.</summary>
+    /// <summary>What EF Core registers and nodes have too, beside <c>regexp</c>.</summary>
     private static readonly HashSet<string> _ofEf = new(
         "ef_add ef_avg ef_compare ef_decimal ef_divide ef_max ef_min ef_mod ef_multiply ef_negate ef_sum".Split(' '),
         StringComparer.OrdinalIgnoreCase
     );
+
+    /// <summary>What all versions of EF Core register. Without these, a function with one of its names is the application's own.</summary>
+    private static readonly Definition[] _signOfEf = [new("ef_add", 2), new("ef_compare", 2), new("ef_mod", 2), new("ef_negate", 1)];
 
     /// <summary>The functions that SQL calls with a keyword.</summary>
     private static readonly string[] _keywords = ["like", "glob", Regexp, "match", "current_date", "current_time", "current_timestamp"];
@@ -36,7 +39,6 @@ internal sealed class Callbacks(Func<string, List<SqlValue[]>> query)
     // Whether each hook is needed only by writes.
     private readonly Dictionary<string, bool> _hooks = [];
     private HashSet<string>? _ofNodes;
-    private bool _isUsedByEf;
     private Lazy<bool>? _isRegexpOfEf;
 
     /// <summary>Registers or removes a function or a collation.</summary>
@@ -48,13 +50,13 @@ internal sealed class Callbacks(Func<string, List<SqlValue[]>> query)
     public void Define(string name, int? arity, Delegate? callback, object? state)
     {
         var definition = new Definition(name.ToLowerInvariant(), arity);
-        if (_ofEf.Contains(name))
-        {
-            _isUsedByEf = callback is not null;
-        }
-        else if (callback is null)
+        if (callback is null)
         {
             _own.Remove(definition);
+        }
+        else if (_ofEf.Contains(name))
+        {
+            _own.Add(definition);
         }
         else if (definition is ("binary", null) or ("->" or "->>", not null))
         {
@@ -109,9 +111,10 @@ internal sealed class Callbacks(Func<string, List<SqlValue[]>> query)
             throw Refusal($"a callback with {hook}, and this statement would call it");
         }
 
-        foreach (var definition in _own)
+        var isUsedByEf = Array.TrueForAll(_signOfEf, _own.Contains);
+        foreach (var definition in _own.Where(definition => !(isUsedByEf && _ofEf.Contains(definition.Name))))
         {
-            if (definition.IsUsedBy(statement.Sql) && !(definition is (Regexp, 2) && _isUsedByEf && _isRegexpOfEf is { Value: true }))
+            if (definition.IsUsedBy(statement.Sql) && !(definition is (Regexp, 2) && isUsedByEf && _isRegexpOfEf is { Value: true }))
             {
                 throw Refusal($"its own {definition}, and this statement uses it");
             }

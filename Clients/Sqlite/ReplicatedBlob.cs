@@ -18,7 +18,10 @@ internal sealed class ReplicatedBlob
     private readonly bool _isText;
     private byte[]? _bytes;
 
-    // The bytes that were written and not sent yet.
+    // The connection's WriteCount at which the bytes were known to be current.
+    private long _writeCount;
+
+    // The range with the bytes that were written and not sent yet.
     private (int Start, int End)? _unsent;
 
     /// <summary>Opens a value.</summary>
@@ -31,9 +34,8 @@ internal sealed class ReplicatedBlob
             connection.RequireWritable();
         }
 
-        connection.SendBlobs();
-        var value = (isWritable ? null : FindInCurrentRow()) ?? Load();
-        _isText = value.Kind == SqlValueKind.Text;
+        var value = (isWritable ? null : FindInCurrentRow()) ?? Load() ?? throw ResultCodes.SqlError($"no such rowid: {rowid}");
+        (_isText, _writeCount) = (value.Kind == SqlValueKind.Text, connection.WriteCount);
         _bytes = value.Kind is SqlValueKind.Text or SqlValueKind.Blob
             ? FieldValue.ToBytes(value)
             : throw ResultCodes.SqlError($"cannot open value of type {value.Kind.ToString().ToLowerInvariant()}");
@@ -49,24 +51,34 @@ internal sealed class ReplicatedBlob
     public ReplicatedBlob Reopen(long rowid) => new(Connection, _table, _column, rowid, _isWritable);
 
     /// <summary>Returns some of its bytes.</summary>
-    /// <exception cref="DistDbException">They are outside of the value, or it has expired.</exception>
-    public Memory<byte> Slice(int offset, int count) =>
-        _bytes is null ? throw Expired()
-        : offset < 0 || (long)offset + count > _bytes.Length ? throw ResultCodes.SqlError("SQL logic error")
-        : _bytes.AsMemory(offset, count);
+    /// <exception cref="DistDbException">They are outside of the value, it has expired, or no node responded.</exception>
+    public Memory<byte> Slice(int offset, int count)
+    {
+        if (_bytes is not null && _writeCount != Connection.WriteCount)
+        {
+            // A statement or another blob may have changed the value, or given its rowid to another row.
+            var value = Load();
+            var isSame =
+                value?.Kind is SqlValueKind.Text or SqlValueKind.Blob && FieldValue.ToBytes(value.Value).AsSpan().SequenceEqual(_bytes);
+            (_bytes, _writeCount) = (isSame ? _bytes : null, Connection.WriteCount);
+        }
+
+        return _bytes is null ? throw Expired()
+            : offset < 0 || (long)offset + count > _bytes.Length ? throw ResultCodes.SqlError("SQL logic error")
+            : _bytes.AsMemory(offset, count);
+    }
 
     /// <summary>Overwrites some of its bytes.</summary>
     /// <exception cref="DistDbException">They are outside of the value, it has expired, or the write failed.</exception>
     public void Write(int offset, byte[] bytes)
     {
-        bytes.CopyTo(
-            _isWritable ? Slice(offset, bytes.Length) : throw ResultCodes.SqlError("attempt to write a readonly database", SQLITE_READONLY)
-        );
+        bytes.CopyTo(_isWritable ? Slice(offset, bytes.Length) : throw ResultCodes.ReadOnly());
         var end = offset + bytes.Length;
         _unsent = (Math.Min(_unsent?.Start ?? offset, offset), Math.Max(_unsent?.End ?? end, end));
         try
         {
             Connection.Written(this);
+            _writeCount = Connection.WriteCount;
         }
         catch (DistDbException)
         {
@@ -80,9 +92,9 @@ internal sealed class ReplicatedBlob
     public BoundStatement CreateUpdate()
     {
         var ((start, end), column) = (_unsent!.Value, SqlName.Quote(_column));
-        var old = $"CAST({column} AS BLOB)";
+        var (old, type) = ($"CAST({column} AS BLOB)", _isText ? "TEXT" : "BLOB");
         return new(
-            $"UPDATE {SqlName.Quote(_table)} SET {column} = CAST(substr({old}, 1, ?) || ? || substr({old}, ?) AS {(_isText ? "TEXT" : "BLOB")}) "
+            $"UPDATE {SqlName.Quote(_table)} SET {column} = CAST(substr({old}, 1, ?) || ? || substr({old}, ?) AS {type}) "
                 + $"WHERE _rowid_ = ? AND length({old}) = ?",
             [
                 SqlValue.From(start),
@@ -102,13 +114,13 @@ internal sealed class ReplicatedBlob
     public void Expire() => (_bytes, _unsent) = (null, null);
 
     private static DistDbException Expired() =>
-        ResultCodes.SqlError("query aborted: the row of the blob was changed, or its transaction was rolled back", SQLITE_ABORT);
+        ResultCodes.SqlError("query aborted: the value of the blob was changed, or its transaction was rolled back", SQLITE_ABORT);
 
-    private SqlValue Load() =>
-        Connection.Query($"SELECT t.{SqlName.Quote(_column)} FROM {SqlName.Quote(_table)} AS t WHERE t._rowid_ = ?", SqlValue.From(_rowid))
-            is [[var value]]
-            ? value
-            : throw ResultCodes.SqlError($"no such rowid: {_rowid}");
+    private SqlValue? Load()
+    {
+        var sql = $"SELECT t.{SqlName.Quote(_column)} FROM {SqlName.Quote(_table)} AS t WHERE t._rowid_ = ?";
+        return Connection.QueryBlob(sql, SqlValue.From(_rowid)) is [[var value]] ? value : null;
+    }
 
     /// <summary>
     /// Microsoft.Data.Sqlite opens a blob for each <c>GetStream</c> and <c>GetBytes</c> of a row. A new query could find a later value than
@@ -116,12 +128,11 @@ internal sealed class ReplicatedBlob
     /// </summary>
     private SqlValue? FindInCurrentRow()
     {
-        foreach (var statement in Connection.Statements.Reverse())
+        foreach (var statement in Connection.Statements)
         {
-            var own = (statement.FreshRow ?? [])
-                .Select((value, i) => (Value: value, Origin: statement.DescribeColumn(i)))
-                .Where(column => column.Origin?.Table == _table)
-                .ToLookup(column => column.Origin?.Column, column => column.Value);
+            var own = (statement.FindRowOf(_table) ?? [])
+                .Select((value, i) => (Value: value, statement.DescribeColumn(i)?.Column))
+                .ToLookup(column => column.Column, column => column.Value);
             if (
                 own[_column].ToList() is [var found]
                 && own[Connection.DescribeColumn(schema: null, _table, "_rowid_").Column].SequenceEqual([SqlValue.From(_rowid)])

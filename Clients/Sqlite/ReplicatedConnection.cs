@@ -28,6 +28,9 @@ internal sealed class ReplicatedConnection
     private readonly List<ReplicatedBlob> _unsent = [];
     private bool _hasChangedSchema;
     private long _writeCountAtBegin;
+
+    // Whether the application's last statement that has succeeded is a BEGIN.
+    private bool _hasJustBegun;
     private CancellationTokenSource _interruption = new();
     private volatile Tuple<int, string>? _error;
 
@@ -129,7 +132,7 @@ internal sealed class ReplicatedConnection
     public int Open() =>
         Call(() =>
         {
-            _connection.Open();
+            ThreadPoolGrowth.Wait(_connection.OpenAsync());
             try
             {
                 Query("SELECT 1");
@@ -146,7 +149,7 @@ internal sealed class ReplicatedConnection
         lock (_lock)
         {
             Handles.Remove(Handle);
-            _connection.Dispose();
+            ThreadPoolGrowth.Wait(_connection.CloseAsync());
         }
     }
 
@@ -209,9 +212,10 @@ internal sealed class ReplicatedConnection
                     SendBlobs();
                 }
 
-                var reader = Send(statement);
-                TotalChanges += Math.Max(reader.RecordsAffected, 0);
-                if (statement.Control is { Verb: TransactionVerb.Begin, Mode: TransactionMode.Immediate })
+                var isImmediate = statement.Control is { Verb: TransactionVerb.Begin, Mode: TransactionMode.Immediate };
+                var reader = isImmediate && Request.IsReadOnly ? Send(new("BEGIN", [])) : SendLikeSqlite(statement);
+                (TotalChanges, _hasJustBegun) = (TotalChanges + Math.Max(reader.RecordsAffected, 0), verb == TransactionVerb.Begin);
+                if (isImmediate && !Request.IsReadOnly)
                 {
                     TakeWriteLock();
                 }
@@ -303,7 +307,7 @@ internal sealed class ReplicatedConnection
     /// <exception cref="DistDbException">The write failed.</exception>
     public void Written(ReplicatedBlob blob)
     {
-        WriteCount++;
+        (WriteCount, _hasJustBegun) = (WriteCount + 1, false);
         if (IsAutocommit)
         {
             Write(blob);
@@ -314,15 +318,13 @@ internal sealed class ReplicatedConnection
         }
     }
 
-    /// <summary>Sends the written bytes of all blobs. After a failure they are still unsent, so the transaction cannot commit.</summary>
-    /// <exception cref="DistDbException">A write failed.</exception>
-    public void SendBlobs()
+    /// <summary>Executes the query for a blob's value, which sees what other blobs have written.</summary>
+    /// <exception cref="DistDbException">It failed.</exception>
+    public List<SqlValue[]> QueryBlob(string sql, SqlValue rowid)
     {
-        while (_unsent.Count > 0)
-        {
-            Write(_unsent[0]);
-            _unsent.RemoveAt(0);
-        }
+        SendBlobs();
+        _hasJustBegun = false;
+        return Query(sql, rowid);
     }
 
     /// <summary>Advances a reader.</summary>
@@ -331,7 +333,7 @@ internal sealed class ReplicatedConnection
     {
         try
         {
-            return reader.Read();
+            return ThreadPoolGrowth.Wait(reader.ReadAsync(CancellationToken.None));
         }
         catch (OperationCanceledException)
         {
@@ -347,7 +349,7 @@ internal sealed class ReplicatedConnection
     {
         if (Request.IsReadOnly)
         {
-            throw ResultCodes.SqlError("attempt to write a readonly database", SQLITE_READONLY);
+            throw ResultCodes.ReadOnly();
         }
     }
 
@@ -373,7 +375,7 @@ internal sealed class ReplicatedConnection
             throw ResultCodes.SqlError("near \"CONCURRENT\": syntax error");
         }
 
-        if (!ReplicatedStatement.IsReadOnly(statement))
+        if (statement is { Control: null, IsRead: false })
         {
             RequireWritable();
         }
@@ -393,8 +395,51 @@ internal sealed class ReplicatedConnection
         }
         catch (DistDbException)
         {
-            _connection.Session.RollbackAsync(CancellationToken.None).GetAwaiter().GetResult();
+            RollBack();
             throw;
+        }
+    }
+
+    private void RollBack() => ThreadPoolGrowth.Wait(_connection.Session.RollbackAsync(CancellationToken.None));
+
+    /// <summary>Sends a statement of the application, and hides two failures that it would not have with a file.</summary>
+    private DistDbDataReader SendLikeSqlite(BoundStatement statement)
+    {
+        try
+        {
+            return Send(statement);
+        }
+        catch (DistDbException e) when (_hasJustBegun && _connection.Session.Sql.IsLost && (ResultCodes.Of(e) & 0xff) == SQLITE_BUSY)
+        {
+            // The transaction has waited for the lock in vain, and has seen nothing. In a new one, its statement can be repeated.
+            RollBack();
+            Query("BEGIN");
+            throw;
+        }
+        catch (DistDbException e) when (e is { Code: "too_large", Outcome: DistDbOutcome.NotDone } && IsAutocommit && !statement.IsRead)
+        {
+            // Nodes store the result of a single write for its repetition, and therefore limit it to 1 MiB. They do not in a transaction.
+            Query("BEGIN IMMEDIATE");
+            try
+            {
+                var reader = Send(statement);
+                Query("COMMIT");
+                return reader;
+            }
+            finally
+            {
+                RollBack();
+            }
+        }
+    }
+
+    /// <summary>Sends the written bytes of all blobs. After a failure they are still unsent, so the transaction cannot commit.</summary>
+    private void SendBlobs()
+    {
+        while (_unsent.Count > 0)
+        {
+            Write(_unsent[0]);
+            _unsent.RemoveAt(0);
         }
     }
 
@@ -434,15 +479,9 @@ internal sealed class ReplicatedConnection
         var seconds = _connection.DefaultTimeout == 0 ? 0 : Math.Max(_connection.DefaultTimeout, (int)BusyTimeout.TotalSeconds);
         try
         {
-            return DistDbDataReader
-                .OpenAsync(
-                    Execution.Begin(_connection, transaction: null, [statement], seconds),
-                    _connection,
-                    CommandBehavior.Default,
-                    CancellationTokenSource.CreateLinkedTokenSource(mayInterrupt ? Interruption : CancellationToken.None)
-                )
-                .GetAwaiter()
-                .GetResult();
+            var execution = Execution.Begin(_connection, transaction: null, [statement], seconds);
+            var cancellation = CancellationTokenSource.CreateLinkedTokenSource(mayInterrupt ? Interruption : CancellationToken.None);
+            return ThreadPoolGrowth.Wait(DistDbDataReader.OpenAsync(execution, _connection, CommandBehavior.Default, cancellation));
         }
         catch (OperationCanceledException) when (mayInterrupt)
         {

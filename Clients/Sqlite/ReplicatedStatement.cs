@@ -48,13 +48,8 @@ internal sealed class ReplicatedStatement
     /// <summary>Whether it has returned a row, and was neither finished nor reset since.</summary>
     public bool IsBusy => _reader is not null;
 
-    /// <summary>
-    /// Its current row if the calling thread has read that, and the connection has not written since its execution; otherwise null.
-    /// </summary>
-    public SqlValue[]? FreshRow => _threadId == Environment.CurrentManagedThreadId && _writeCount == Connection.WriteCount ? Row : null;
-
     /// <summary>The result of <c>sqlite3_stmt_readonly</c>.</summary>
-    public bool OnlyReads => IsReadOnly(_statement);
+    public bool OnlyReads => _statement.Control is { } control ? control.Mode != TransactionMode.Immediate : _statement.IsRead;
 
     /// <summary>The result of <c>sqlite3_stmt_isexplain</c>: 1 for <c>EXPLAIN</c>, 2 for <c>EXPLAIN QUERY PLAN</c>, otherwise 0.</summary>
     public int ExplainKind =>
@@ -72,12 +67,30 @@ internal sealed class ReplicatedStatement
     /// <exception cref="DistDbException">The request failed. SQLite's function has no result code for that.</exception>
     public IReadOnlyList<string> ColumnNames => _names ?? (_announcedNames ??= FindNames());
 
-    /// <summary>Whether a statement needs no write lock.</summary>
-    public static bool IsReadOnly(StatementShape statement) =>
-        statement.Control is { } control ? control.Mode != TransactionMode.Immediate : statement.IsRead;
-
     /// <summary>Returns a value of the current row; NULL if there is none.</summary>
     public SqlValue ValueAt(int column) => Row is { } row && (uint)column < (uint)row.Length ? row[column] : SqlValue.Null;
+
+    /// <summary>
+    /// Returns its current row if all columns come from one row of a table, the calling thread has read it, and the connection has not
+    /// written since; otherwise null. The origins of columns do not show that, because a table can be joined with itself.
+    /// </summary>
+    public SqlValue[]? FindRowOf(string table)
+    {
+        if (Row is null || _threadId != Environment.CurrentManagedThreadId || _writeCount != Connection.WriteCount)
+        {
+            return null;
+        }
+
+        var words = new ScriptStatement(_statement.Sql, 1).FirstWords(_statement.Sql.Length).ToList();
+        var source = words.SkipWhile(word => word != "FROM").TakeWhile(word => word is not ("WHERE" or "ORDER" or "LIMIT")).ToList();
+        return
+            words.LastIndexOf("SELECT") == 0
+            && !words.Contains("VALUES")
+            && source is [_, _] or [_, _, _] or [_, _, "AS", _]
+            && source[1].Equals(table, StringComparison.OrdinalIgnoreCase)
+            ? Row
+            : null;
+    }
 
     /// <summary>Returns the origin and the declared type of a column; null if there is no such column, or no node describes it.</summary>
     /// <exception cref="DistDbException">No node responded. SQLite's functions have no result code for that.</exception>
@@ -134,8 +147,8 @@ internal sealed class ReplicatedStatement
 
     /// <summary>Executes it or reads its next row, and returns the result code.</summary>
     /// <exception cref="DistDbException">
-    /// The cluster has failed, and the application has asked for the columns before the first step. That is how sqlite-net runs a query,
-    /// and it takes any error code for the end of the rows: an unreachable cluster would look like an empty table.
+    /// The application has asked for the columns before the first step, and the step of a file could not fail in this way. That is how
+    /// sqlite-net runs a query, and it takes any error code for the end of the rows: an unreachable cluster would look like an empty table.
     /// </exception>
     public int Step()
     {
@@ -162,7 +175,8 @@ internal sealed class ReplicatedStatement
         catch (DistDbException e)
         {
             _ = Reset();
-            if (_announcedNames is not null && !ResultCodes.IsOfSqlite(e))
+            var isInvalidWrite = e.Code == "sql_error" && _statement is { Control: null, IsRead: false };
+            if (_announcedNames is not null && (isInvalidWrite || !ResultCodes.IsOfSqlite(e)))
             {
                 throw;
             }

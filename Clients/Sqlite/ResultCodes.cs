@@ -9,6 +9,9 @@ internal static class ResultCodes
     /// <summary>Creates an error that SQLite would report too.</summary>
     public static DistDbException SqlError(string message, int code = SQLITE_ERROR) => Create("sql_error", message, code);
 
+    /// <summary>Creates SQLite's error for a write where only reads are allowed.</summary>
+    public static DistDbException ReadOnly() => SqlError("attempt to write a readonly database", SQLITE_READONLY);
+
     /// <summary>Creates the error for something that works only with a file.</summary>
     public static DistDbException Unsupported(string message) => Create("forbidden", message, SQLITE_ERROR);
 
@@ -24,8 +27,8 @@ internal static class ResultCodes
         {
             { Outcome: DistDbOutcome.Unknown } => SQLITE_IOERR,
 
-            // A later statement of a lost transaction. With SQLITE_BUSY, Microsoft.Data.Sqlite would repeat it until its timeout, in vain.
-            { InnerException: DistDbException } => SQLITE_ABORT_ROLLBACK,
+            // A later statement of a lost transaction. As with a file, a conflict stays SQLITE_BUSY until the application rolls back.
+            { InnerException: DistDbException cause } => (Of(cause) & 0xff) == SQLITE_BUSY ? SQLITE_BUSY_SNAPSHOT : SQLITE_ABORT_ROLLBACK,
             { Code: "busy" } => SQLITE_BUSY_SNAPSHOT,
 
             // With a cause, the rows of a query have stopped coming, and a repeated step would return the first ones again.

@@ -28,6 +28,7 @@ public sealed class CallbackTests : IClassFixture<SharedCluster>, IDisposable
     [InlineData("own", "SELECT own(a) FROM t")]
     [InlineData("upper", "INSERT INTO t (a) VALUES (UPPER /* ! */ ('y'))")]
     [InlineData("upper", "SELECT \"upper\"(a) FROM t")]
+    [InlineData("ef_mod", "SELECT ef_mod(-7, 3)")]
     [InlineData("like", "DELETE FROM t WHERE a LIKE 'x'")]
     [InlineData("regexp", "SELECT a FROM t WHERE a REGEXP 'x'")]
     [InlineData("current_timestamp", "UPDATE t SET a = CURRENT_TIMESTAMP")]

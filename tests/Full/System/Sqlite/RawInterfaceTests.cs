@@ -191,6 +191,43 @@ public sealed class RawInterfaceTests(SharedCluster shared) : IClassFixture<Shar
             }
         );
 
+    [Theory]
+    [InlineData("SELECT child.id, parent.b FROM t AS child JOIN t AS parent ON parent.id = child.id - 1")]
+    [InlineData("SELECT child.id, parent.b FROM t child, t parent WHERE parent.id = child.id - 1")]
+    [InlineData("SELECT id, b FROM t WHERE 0 UNION ALL VALUES (2, x'33')")]
+    [InlineData("SELECT id, (SELECT b FROM t) FROM t WHERE id = 2")]
+    public void Blob_has_its_own_row_whatever_an_open_query_shows(string sql) =>
+        _file.Compare(
+            (connection, log) =>
+            {
+                connection.Execute("CREATE TABLE t (id INTEGER PRIMARY KEY, b); INSERT INTO t VALUES (1, x'11'), (2, x'22')");
+                using var reader = connection.ExecuteReader(sql);
+                reader.Read().Should().BeTrue();
+                using var blob = new SqliteBlob(connection, "t", "b", 2, readOnly: true);
+                log(blob.ReadByte());
+            }
+        );
+
+    [Theory]
+    [InlineData("SELECT 1")]
+    [InlineData("BEGIN;")]
+    public void Blob_expires_if_its_value_is_changed_in_another_way(string begin)
+    {
+        using var connection = _file.Open();
+        connection.Execute($"CREATE TABLE t (b); CREATE TABLE other (a); INSERT INTO t VALUES (zeroblob(2)); {begin}");
+        using var first = new SqliteBlob(connection, "t", "b", 1);
+        using var second = new SqliteBlob(connection, "t", "b", 1);
+        second.Write([1]);
+        connection.Execute("INSERT INTO other VALUES (1)");
+        second.Write([2]);
+
+        first.Invoking(blob => blob.Write([9])).Should().Throw<SqliteException>().Which.SqliteErrorCode.Should().Be(SQLITE_ABORT);
+        connection.ExecuteScalar("SELECT hex(b) FROM t").Should().Be("0102");
+        connection.Execute("DELETE FROM t; INSERT INTO t VALUES (x'2222')");
+        second.Position = 0;
+        second.Invoking(blob => blob.Write([9])).Should().Throw<SqliteException>().Which.SqliteErrorCode.Should().Be(SQLITE_ABORT);
+    }
+
     [Fact]
     public void Blob_of_a_transaction_that_is_rolled_back_is_not_written() =>
         _file.Compare(

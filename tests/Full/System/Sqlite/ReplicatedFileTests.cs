@@ -56,6 +56,8 @@ public sealed class ReplicatedFileTests(SharedCluster shared) : IClassFixture<Sh
 
         using var reader = ReplicatedFile.Open(_file.Path, "Mode=ReadOnly");
         ErrorOf(() => reader.Execute("PRAGMA query_only = OFF; CREATE TABLE t (a)")).SqliteErrorCode.Should().Be(SQLITE_READONLY);
+        using var transaction = reader.BeginTransaction();
+        reader.ExecuteScalar<int>("SELECT count(*) FROM sqlite_master", transaction: transaction).Should().Be(0);
     }
 
     [Fact]
@@ -166,7 +168,11 @@ public sealed class ReplicatedFileTests(SharedCluster shared) : IClassFixture<Sh
         Retry(() => ErrorOf(() => other.Execute("BEGIN IMMEDIATE")) is { SqliteErrorCode: not SQLITE_BUSY } e ? throw e : 0);
 
         sqlite3_get_autocommit(other.Handle).Should().Be(1);
-        holder.Execute("COMMIT");
+        Retry(() =>
+            ErrorOf(() => other.Execute("BEGIN; INSERT INTO t VALUES (2)")) is { SqliteErrorCode: not SQLITE_BUSY } e ? throw e : 0
+        );
+        holder.Execute("COMMIT;");
+        other.Execute("INSERT INTO t VALUES (2); COMMIT");
 
         static T Retry<T>(Func<T> call, int left = 10)
         {
@@ -182,20 +188,39 @@ public sealed class ReplicatedFileTests(SharedCluster shared) : IClassFixture<Sh
     }
 
     [Fact]
-    public void Transaction_whose_read_is_outdated_gets_BUSY_once_and_then_no_reason_to_repeat_its_statement()
+    public void Transaction_whose_read_is_outdated_stays_BUSY_until_it_is_rolled_back() =>
+        _file.Compare(
+            (connection, log) =>
+            {
+                using var other = ReplicatedFile.Open(connection.DataSource);
+                connection.Execute("PRAGMA journal_mode = WAL; CREATE TABLE t (a); BEGIN; SELECT count(*) FROM t");
+                other.Execute("INSERT INTO t VALUES (1)");
+                for (var i = 0; i < 2; i++)
+                {
+                    log($"{sqlite3_exec(connection.Handle, "INSERT INTO t VALUES (2)")} {sqlite3_extended_errcode(connection.Handle)}");
+                }
+
+                log(connection.ExecuteScalar("ROLLBACK; SELECT sum(a) FROM t"));
+            }
+        );
+
+    [Fact]
+    public void Single_write_can_return_large_rows() =>
+        _file.Compare(
+            (connection, log) =>
+            {
+                connection.Execute("CREATE TABLE t (a); INSERT INTO t SELECT zeroblob(500000) FROM json_each('[1,2,3,4,5,6,7,8,9]')");
+                log(connection.Query<byte[]>("DELETE FROM t RETURNING a").Sum(page => page.Length));
+                log($"{sqlite3_get_autocommit(connection.Handle)} {connection.ExecuteScalar("SELECT count(*) || changes() FROM t")}");
+            }
+        );
+
+    [Fact]
+    public void Invalid_write_is_not_taken_for_an_empty_result()
     {
         using var connection = _file.Open();
-        using var other = _file.Open();
-        connection.Execute("CREATE TABLE t (a); BEGIN; SELECT count(*) FROM t");
-        other.Execute("INSERT INTO t VALUES (1)");
 
-        foreach (var code in (int[])[SQLITE_BUSY_SNAPSHOT, SQLITE_ABORT_ROLLBACK])
-        {
-            sqlite3_exec(connection.Handle, "INSERT INTO t VALUES (2)").Should().Be(code & 0xff);
-            sqlite3_extended_errcode(connection.Handle).Should().Be(code);
-        }
-
-        connection.ExecuteScalar<int>("ROLLBACK; SELECT sum(a) FROM t").Should().Be(1);
+        FluentActions.Invoking(() => QueryLikeSqliteNet(connection, "DELETE FROM missing")).Should().Throw<DistDbException>();
     }
 
     [Fact]
