@@ -31,7 +31,7 @@ internal sealed record HranaRequest(
     public string? StatementKey => Key is null ? null : Key + Position;
 
     /// <summary>Whether reads may miss writes that other nodes have acknowledged.</summary>
-    public bool ReadsLocally { get; private init; }
+    public bool ReadsLocally { get; init; }
 
     /// <summary>Whether the stream is closed after this request, which may be a batch or a sequence.</summary>
     public bool EndsStream { get; init; }

@@ -116,7 +116,9 @@ public sealed class StreamStoreTests
     private static async Task<HranaFailure?> ExecuteAsync(HranaStream stream, string sql, string client = ClientAddress.Application)
     {
         using var memory = new MemoryBudget(1 << 20).Open();
-        var request = new HranaRequest(new(stream.Token), client, null, memory, CancellationToken.None);
+
+        // A strong read would wait, and the HTTP layer continues on the thread pool, outside of the simulation.
+        var request = new HranaRequest(new(stream.Token), client, null, memory, CancellationToken.None) { ReadsLocally = true };
         return (await stream.ExecuteAsync(new HranaStatement(ScenarioCluster.Sql(sql), WantRows: true), request)).Failure;
     }
 }
