@@ -136,7 +136,8 @@ internal sealed record NodeSettings
 
         yield return $"log tail    up to {Replication.Log.TailEntriesMax} entries, {Replication.Log.TailBytesMax} bytes";
         yield return $"transactions rolled back after {Replication.Transactions.Idle:c} idle, "
-            + $"or {Replication.Transactions.Timeout:c} in total if others wait, and after {Replication.Transactions.Lifetime:c} in any case";
+            + $"or {Replication.Transactions.Timeout:c} in total if others wait, "
+            + $"and after {Replication.Transactions.Lifetime:c} in any case";
         yield return Replication.Maintenance.VerifyInterval == TimeSpan.Zero
             ? "verify      never"
             : $"verify      every {Replication.Maintenance.VerifyInterval:c}, and after a start; scrub "

@@ -42,7 +42,7 @@ internal static class ThreadPoolGrowth
         return task.GetAwaiter().GetResult();
     }
 
-    /// <summary>Raises the pool's minimum if it has made no progress since the last call. Called repeatedly by a thread that waits.</summary>
+    /// <summary>Raises the pool's minimum if it has made no progress since the last call. Waiting threads call this repeatedly.</summary>
     public static void GrowIfBlocked()
     {
         lock (_lock)

@@ -52,8 +52,8 @@ public static class DistDbSqlite
         {
             // Its open connections would be handed to the wrong library.
             throw new InvalidOperationException(
-                $"This application uses the SQLite library \"{other}\", and DistDb.Sqlite works only with e_sqlite3. No file is replicated; "
-                    + "reference SQLitePCLRaw.bundle_e_sqlite3 instead."
+                $"This application uses the SQLite library \"{other}\", and DistDb.Sqlite works only with e_sqlite3. "
+                    + "No file is replicated; reference SQLitePCLRaw.bundle_e_sqlite3 instead."
             );
         }
 

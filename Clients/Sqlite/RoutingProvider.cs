@@ -621,7 +621,7 @@ internal sealed class RoutingProvider(ISQLite3Provider local) : ISQLite3Provider
         return code;
     }
 
-    /// <summary>Prepares the first statement of a script. It decodes no more than that, because the caller comes back for each one.</summary>
+    /// <summary>Prepares the first statement of a script. It decodes only that one, because the caller comes back for each.</summary>
     private static int Prepare(ReplicatedConnection connection, ReadOnlySpan<byte> sql, out nint stmt, out ReadOnlySpan<byte> remain)
     {
         var (splitter, length) = (new StatementSplitter(), 0);

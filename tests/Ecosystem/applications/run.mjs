@@ -104,7 +104,7 @@ async function run(title, clientCount, env, disturb) {
   await Promise.all(instances.map(({ child }) => kill(child)));
   const failed = requests.filter(request => !request.isOk);
   const longestMs = Math.max(...requests.map(request => request.ended - request.begun));
-  console.log(`${name} on a ${title}: ${acknowledged().length} stored, ${failed.length} failed, the longest took ${longestMs.toFixed()} ms`);
+  console.log(`${name} on a ${title}: ${acknowledged().length} stored, ${failed.length} failed, longest ${longestMs.toFixed()} ms`);
   return failed;
 }
 

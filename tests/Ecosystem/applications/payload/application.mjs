@@ -7,7 +7,9 @@ import { buildConfig, getPayload } from 'payload';
 import { createFetch } from '../../../../Clients/JavaScript/index.js';
 
 const servers = process.env.APP_SERVERS?.split(',');
-const client = servers ? { url: servers[0], fetch: createFetch({ servers, extendedCodes: true }) } : { url: `file:${process.env.APP_FILE}` };
+const client = servers
+  ? { url: servers[0], fetch: createFetch({ servers, extendedCodes: true }) }
+  : { url: `file:${process.env.APP_FILE}` };
 const fields = [
   { name: 'name', type: 'text', unique: true },
   { name: 'tags', type: 'array', fields: [{ name: 'tag', type: 'text' }] },

@@ -7,7 +7,7 @@ using static SQLitePCL.raw;
 
 namespace DistDb.Tests.System.Sqlite;
 
-/// <summary>SQLite's C interface, and Microsoft.Data.Sqlite on top of it, give the same answers for a replicated file as for a file.</summary>
+/// <summary>SQLite's C interface, and Microsoft.Data.Sqlite above it, give the same answers for a replicated file as for a file.</summary>
 public sealed class RawInterfaceTests(SharedCluster shared) : IClassFixture<SharedCluster>, IDisposable
 {
     private const string Script = """
