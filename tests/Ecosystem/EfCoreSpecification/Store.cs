@@ -9,6 +9,8 @@ using Microsoft.EntityFrameworkCore.Design;
 using Microsoft.EntityFrameworkCore.Diagnostics;
 using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Sqlite.Design.Internal;
+using Microsoft.EntityFrameworkCore.Sqlite.Storage.Internal;
+using Microsoft.EntityFrameworkCore.Storage;
 using Microsoft.EntityFrameworkCore.TestUtilities;
 using Microsoft.Extensions.DependencyInjection;
 
@@ -46,7 +48,9 @@ internal sealed class Store : RelationalTestStore
 
     /// <summary>Adds the services of the selected provider.</summary>
     public static IServiceCollection AddProvider(IServiceCollection services) =>
-        Servers is null ? services.AddEntityFrameworkSqlite() : services.AddEntityFrameworkDistDb();
+        Servers is not null ? services.AddEntityFrameworkDistDb()
+        : _fileServers is null ? services.AddEntityFrameworkSqlite()
+        : services.AddEntityFrameworkSqlite().AddScoped<IRelationalDatabaseCreator, DroppingCreator>();
 
     /// <summary>The selected provider's services for <c>dotnet ef</c>.</summary>
     public static IDesignTimeServices DesignTimeServices =>
@@ -117,14 +121,8 @@ internal sealed class Store : RelationalTestStore
         }
         else
         {
-            // EnsureDeleted works only for a file.
-            var database = Path.GetFileNameWithoutExtension(
-                new SqliteConnectionStringBuilder(context.Database.GetConnectionString()).DataSource
-            );
-            SqliteConnection.ClearPool((SqliteConnection)context.Database.GetDbConnection());
-            await using var cluster = new DistDbDataSource($"Servers={_fileServers}");
-            await using var drop = cluster.CreateCommand($"DROP DATABASE IF EXISTS \"{database.ToLowerInvariant()}\"");
-            await drop.ExecuteNonQueryAsync();
+            // Not every context has the services of AddProvider.
+            Drop(context.Database.GetDbConnection());
         }
 
         await context.Database.EnsureCreatedAsync();
@@ -140,8 +138,28 @@ internal sealed class Store : RelationalTestStore
         }
     }
 
+    private static void Drop(DbConnection connection)
+    {
+        var database = Path.GetFileNameWithoutExtension(new SqliteConnectionStringBuilder(connection.ConnectionString).DataSource);
+        connection.Close();
+        SqliteConnection.ClearPool((SqliteConnection)connection);
+        using var cluster = new DistDbDataSource($"Servers={_fileServers}");
+        using var drop = cluster.CreateCommand($"DROP DATABASE IF EXISTS \"{database.ToLowerInvariant()}\"");
+        drop.ExecuteNonQuery();
+    }
+
     private static void Configure<TBuilder, TExtension>(RelationalDbContextOptionsBuilder<TBuilder, TExtension> options)
         where TBuilder : RelationalDbContextOptionsBuilder<TBuilder, TExtension>
         where TExtension : RelationalOptionsExtension, new() =>
         options.CommandTimeout(CommandTimeout).UseQuerySplittingBehavior(QuerySplittingBehavior.SingleQuery);
+
+    /// <summary><c>EnsureDeleted</c> works only for a file, and EF's tests of migrations begin with it.</summary>
+    private sealed class DroppingCreator(
+        RelationalDatabaseCreatorDependencies dependencies,
+        ISqliteRelationalConnection connection,
+        IRawSqlCommandBuilder commands
+    ) : SqliteDatabaseCreator(dependencies, connection, commands)
+    {
+        public override void Delete() => Drop(Dependencies.Connection.DbConnection);
+    }
 }
