@@ -36,7 +36,13 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
 
     private static readonly Failure _committedEarlier = new(
         FailureCode.IdReused,
-        "An earlier attempt of this request has committed the transaction, and the results of its statements are lost. Do not run it again."
+        "An earlier attempt of this request has committed the transaction, and the results of its statements are lost. Do not run it "
+            + "again. If this is another request, it had no effect, and needs its own key."
+    );
+
+    private static readonly Failure _fenced = new(
+        FailureCode.TransactionLost,
+        "The transaction was rolled back, because an earlier attempt of this request could not reach its node. Run it again."
     );
 
     private readonly Dictionary<int, string> _stored = [];
@@ -355,7 +361,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
                 // The other steps are skipped. Clients that read the results in order see this error first.
                 return
                 [
-                    request.Keep(HranaFailure.Of(ExplainCommit(failure))),
+                    request.Keep(HranaFailure.Of(failure)),
                     .. Enumerable.Repeat(default(HranaOutcome), whole.Statements.Count + 1 + (whole.HasRollback ? 1 : 0)),
                 ];
             default:
@@ -464,7 +470,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
         var outcome = await _transaction!
             .RunAsync(statement, node.RequestTimeout, request.Memory, request.Cancellation)
             .ConfigureAwait(false);
-        if (outcome is { IsOver: true, Failure.Code: FailureCode.Constraint } && _commitKey is null)
+        if (outcome is { IsOver: true, Failure.Code: FailureCode.Constraint } && request.Key is null)
         {
             // SQLite itself has rolled back the transaction (ON CONFLICT ROLLBACK), so the client is in autocommit mode. Not if the request
             // can be repeated: its next statements may be part of the transaction then, and would be committed twice.
@@ -606,7 +612,13 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
             _session.Ended(isFailedCommit: result is WriteResult.NotDone);
         }
 
-        return result is WriteResult.NotDone { Failure: var failure } ? (null, ExplainCommit(failure)) : Nothing;
+        return result switch
+        {
+            // Only one attempt can continue a baton's transaction. So its key was used by FindEarlierCommitAsync, not by a commit.
+            WriteResult.NotDone { Failure.Code: FailureCode.IdReused } when _commitKey is null => (null, _fenced),
+            WriteResult.NotDone { Failure: var failure } => (null, ExplainCommit(failure)),
+            _ => Nothing,
+        };
     }
 
     /// <summary>The usual error for a used key advises to run the transaction again with a new one.</summary>
@@ -686,7 +698,15 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
             WriteResult.NotDone { Failure.Code: FailureCode.OutcomeUnknown } => SessionCounters.Unknown,
             _ => _counters,
         };
-        return result;
+        return result switch
+        {
+            // An earlier attempt has committed the same statements as an interactive transaction, whose results are not stored.
+            WriteResult.Done { Results: var results } when results.Count < write.Statements.Count => new WriteResult.NotDone(
+                _committedEarlier
+            ),
+            WriteResult.NotDone notDone => notDone with { Failure = ExplainCommit(notDone.Failure) },
+            _ => result,
+        };
     }
 
     private IReadOnlyList<Statement> Preamble => [.. _session.Preamble.Select(sql => new Statement(sql, StatementParameters.None))];

@@ -110,6 +110,60 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
         (await stream.ExecuteAsync("SELECT count(*) FROM t")).Should().Be("1");
     }
 
+    [Theory]
+    [InlineData("batch", "BEGIN;INSERT INTO t VALUES (1) RETURNING zeroblob(1500000);INSERT INTO t VALUES (2);COMMIT", "1,2")]
+    [InlineData("alone", "INSERT INTO t VALUES (1) RETURNING zeroblob(1500000)", "1")]
+    [InlineData("preamble", "PRAGMA legacy_alter_table = ON;INSERT INTO t VALUES (1) RETURNING zeroblob(1500000)", "1")]
+    public async Task Repeated_write_whose_result_was_too_large_to_store_is_applied_once(string name, string script, string rows)
+    {
+        var stream = await OpenAsync($"unstored_{name}");
+        var steps = script
+            .Split(';')
+            .Select((sql, i) => new { stmt = new { sql }, condition = i == 0 ? null : new { type = "ok", step = i - 1 } });
+        var batch = new { type = "batch", batch = new { steps } };
+        (stream.Key, var before) = ("key", stream.Baton);
+        await stream.SendAsync(batch);
+        stream.Baton = before;
+
+        (await stream.SendAsync(batch)).ToString().Should().Contain("An earlier attempt of this request has committed");
+
+        (await stream.ExecuteAsync("SELECT group_concat(a) FROM t")).Should().Be(rows);
+    }
+
+    [Fact]
+    public async Task Commit_whose_key_was_fenced_is_not_reported_as_committed()
+    {
+        var stream = await OpenAsync("fenced");
+        await ExecuteAsync(stream, "BEGIN", "INSERT INTO t VALUES (1)");
+        var stale = stream.Baton;
+        await ExecuteAsync(stream, "ROLLBACK");
+
+        // Like a node that cannot reach a stream's owner, the node of an outdated baton uses up the key.
+        (await new HranaClient(stream.Node, "fenced") { Baton = stale, Key = "key" }.ExecuteAsync("COMMIT")).Should().Contain(Ended);
+        stream.Baton = null;
+        await ExecuteAsync(stream, "BEGIN", "INSERT INTO t VALUES (2)");
+        stream.Key = "key";
+
+        (await stream.ExecuteAsync("COMMIT")).Should().Contain("rolled back").And.NotContain("has committed");
+
+        (await new HranaClient(stream.Node, "fenced").ExecuteAsync("SELECT count(*) FROM t")).Should().Be("0");
+    }
+
+    [Fact]
+    public async Task Statements_after_OR_ROLLBACK_are_not_committed_alone_if_the_request_can_be_repeated()
+    {
+        var stream = await OpenAsync("conflicting_keyed");
+        await ExecuteAsync(stream, "BEGIN", "INSERT INTO t (rowid) VALUES (1)");
+        stream.Key = "key";
+        var steps = "INSERT OR ROLLBACK INTO t (rowid) VALUES (1);INSERT INTO t VALUES (2)"
+            .Split(';')
+            .Select(sql => new { stmt = new { sql } });
+
+        await stream.SendAsync(new { type = "batch", batch = new { steps } });
+
+        (await new HranaClient(stream.Node, "conflicting_keyed").ExecuteAsync("SELECT count(*) FROM t")).Should().Be("0");
+    }
+
     [Fact]
     public async Task Node_without_a_majority_names_the_URL_for_local_reads()
     {
