@@ -39,8 +39,8 @@ export function createFetch({ servers, timeoutMs = 30_000, attemptTimeoutMs = 15
     headers.set('idempotency-key', crypto.randomUUID());
     const [first, deadline] = [current, performance.now() + timeoutMs];
 
-    // Whether an attempt has ended without an answer, and whether some statements of one have succeeded.
-    let [isInDoubt, hasBegun] = [false, false];
+    // Whether an earlier attempt may have written; and whether that one has failed, so that it may also have committed a transaction.
+    let [mayBeApplied, isInDoubt] = [false, false];
     for (let attempt = 0; ; attempt++) {
       const place = (first + attempt) % origins.length;
       const signal = AbortSignal.any([AbortSignal.timeout(attemptTimeoutMs), ...(request.signal ? [request.signal] : [])]);
@@ -52,13 +52,14 @@ export function createFetch({ servers, timeoutMs = 30_000, attemptTimeoutMs = 15
         // application must run it again; it then begins at the next node.
         const needsMaster = answer.errors.some(error => error.code === 'not_master');
         if (needsMaster && attempt + 1 < origins.length && !JSON.parse(body).baton && answer.text.startsWith('{"baton":null')) {
+          mayBeApplied ||= hasBegun(answer, body);
           continue;
         }
 
         current = needsMaster ? (place + 1) % origins.length : place;
 
-        // An earlier attempt can be the cause of an error, such as a duplicate key. Only of a lost transaction has the node checked that.
-        const suspect = (isInDoubt || hasBegun) && answer.errors.find(error => error.code !== 'STREAM_LOST');
+        // An earlier attempt can be the cause of an error, such as a duplicate key. The node checks that only for a baton's transaction.
+        const suspect = isInDoubt && answer.errors.find(error => error.code !== 'STREAM_LOST' || !JSON.parse(body).baton);
         if (suspect) {
           throw new FailoverError(true, suspect);
         }
@@ -68,11 +69,10 @@ export function createFetch({ servers, timeoutMs = 30_000, attemptTimeoutMs = 15
         return new Response(text, { status, headers: { 'content-type': answerHeaders.get('content-type') ?? 'text/plain' } });
       }
 
-      isInDoubt ||= answer.failure ? !unsentCodes.has(failure.cause?.code) : failure.code === 'outcome_unknown';
-      hasBegun ||= answer.text?.includes('"affected_row_count"') === true;
+      isInDoubt ||= answer.failure ? !unsentCodes.has(failure.cause?.code) : failure.code === 'outcome_unknown' || hasBegun(answer, body);
       const hasTriedAll = (attempt + 1) % origins.length === 0;
       if (hasTriedAll && performance.now() + pauseMs >= deadline) {
-        throw new FailoverError(isInDoubt || hasBegun, failure);
+        throw new FailoverError(isInDoubt || mayBeApplied, failure);
       }
 
       if (hasTriedAll) {
@@ -93,6 +93,11 @@ async function send(fetch, url, init) {
   } catch (failure) {
     return { failure };
   }
+}
+
+/** Whether some statements of an attempt may have succeeded. The answer to a script does not say which of them has failed. */
+function hasBegun({ response, text }, body) {
+  return response.ok && (text.includes('"affected_row_count"') || body.includes('"type":"sequence"'));
 }
 
 /** The errors of a whole request, of the items of a pipeline, of the steps of a batch, and of the lines of a cursor. */

@@ -105,6 +105,21 @@ await check('without any node, the error says that nothing was done', [], async 
   assert.throws(() => createFetch({ servers: [servers[0], 'https://127.0.0.1:2'] }), TypeError);
 });
 
+await check('a request that may have written is never reported as without effect', [], async () => {
+  const failed = code => Response.json({ baton: null, results: [{ type: 'error', error: { code, message: code } }] });
+  const lost = () => Promise.reject(new TypeError('fetch failed'));
+  const refused = () => Promise.reject(new TypeError('fetch failed', { cause: { code: 'ECONNREFUSED' } }));
+  for (const [first, later] of [
+    [() => failed('no_quorum'), () => failed('no_quorum')],
+    [lost, () => failed('STREAM_LOST')],
+    [() => failed('not_master'), refused],
+  ]) {
+    const attempts = [first];
+    const fetch = createFetch({ servers, timeoutMs: 100, fetch: async () => (attempts.pop() ?? later)() });
+    await assert.rejects(createClient({ url: dead, fetch }).executeMultiple(`${insert('a')}; ${insert('b')}`), { code: 'outcome_unknown' });
+  }
+});
+
 await check('new streams read the writes that other nodes have acknowledged', [], async () => {
   const clients = servers.map(url => createClient({ url }));
   for (let i = 0; i < 120; i++) {
