@@ -611,6 +611,11 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
             DropTransaction();
             _session.Ended(isFailedCommit: result is WriteResult.NotDone);
         }
+        else if (request.Key is not null && result is WriteResult.NotDone { Failure: var violation })
+        {
+            // If a second COMMIT succeeded, a repetition would take the first for it, and commit the statements between them again.
+            Lose(violation, isReported: true);
+        }
 
         return result switch
         {

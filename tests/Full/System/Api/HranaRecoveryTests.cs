@@ -165,6 +165,25 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
     }
 
     [Fact]
+    public async Task Statements_between_two_COMMITs_are_not_committed_twice()
+    {
+        var stream = await OpenAsync("violating_keyed");
+        stream.Node = api.Cluster.Master;
+        await ExecuteAsync(stream, "CREATE TABLE p (id INTEGER PRIMARY KEY)");
+        await ExecuteAsync(stream, "CREATE TABLE c (p REFERENCES p DEFERRABLE INITIALLY DEFERRED)", "BEGIN", "INSERT INTO c VALUES (1)");
+        var steps = "COMMIT;INSERT INTO p VALUES (NULL);COMMIT".Split(';').Select(sql => new { stmt = new { sql } });
+        (stream.Key, var before) = ("key", stream.Baton);
+
+        for (var attempt = 0; attempt < 2; attempt++)
+        {
+            stream.Baton = before;
+            await stream.SendAsync(new { type = "batch", batch = new { steps } });
+        }
+
+        (await new HranaClient(stream.Node, "violating_keyed").ExecuteAsync("SELECT count(*) FROM p")).Should().BeOneOf("0", "1");
+    }
+
+    [Fact]
     public async Task Node_without_a_majority_names_the_URL_for_local_reads()
     {
         await using var cluster = await ProcessCluster.StartAsync(1, "--timeout", "3s");
