@@ -39,7 +39,7 @@ export function createFetch({ servers, timeoutMs = 30_000, attemptTimeoutMs = 15
     headers.set('idempotency-key', crypto.randomUUID());
     const [first, deadline] = [current, performance.now() + timeoutMs];
 
-    // Whether an earlier attempt may have written; and whether that one has failed, so that it may also have committed a transaction.
+    // Whether an earlier attempt may have written; and whether it may also have committed a transaction that the next one repeats.
     let [mayBeApplied, isInDoubt] = [false, false];
     for (let attempt = 0; ; attempt++) {
       const place = (first + attempt) % origins.length;
@@ -53,6 +53,7 @@ export function createFetch({ servers, timeoutMs = 30_000, attemptTimeoutMs = 15
         const needsMaster = answer.errors.some(error => error.code === 'not_master');
         if (needsMaster && attempt + 1 < origins.length && !JSON.parse(body).baton && answer.text.startsWith('{"baton":null')) {
           mayBeApplied ||= hasBegun(answer, body);
+          isInDoubt ||= isScript(body) && /(commit|end|release)\b/i.test(body);
           continue;
         }
 
@@ -97,7 +98,11 @@ async function send(fetch, url, init) {
 
 /** Whether some statements of an attempt may have succeeded. The answer to a script does not say which of them has failed. */
 function hasBegun({ response, text }, body) {
-  return response.ok && (text.includes('"affected_row_count"') || body.includes('"type":"sequence"'));
+  return response.ok && (text.includes('"affected_row_count"') || isScript(body));
+}
+
+function isScript(body) {
+  return body.includes('"type":"sequence"');
 }
 
 /** The errors of a whole request, of the items of a pipeline, of the steps of a batch, and of the lines of a cursor. */

@@ -109,14 +109,15 @@ await check('a request that may have written is never reported as without effect
   const failed = code => Response.json({ baton: null, results: [{ type: 'error', error: { code, message: code } }] });
   const lost = () => Promise.reject(new TypeError('fetch failed'));
   const refused = () => Promise.reject(new TypeError('fetch failed', { cause: { code: 'ECONNREFUSED' } }));
-  for (const [first, later] of [
+  for (const [first, later, script = `${insert('a')}; ${insert('b')}`] of [
     [() => failed('no_quorum'), () => failed('no_quorum')],
     [lost, () => failed('STREAM_LOST')],
     [() => failed('not_master'), refused],
+    [() => failed('not_master'), () => failed('STREAM_LOST'), `BEGIN; ${insert('a')}; COMMIT; CREATE TABLE later (a)`],
   ]) {
     const attempts = [first];
     const fetch = createFetch({ servers, timeoutMs: 100, fetch: async () => (attempts.pop() ?? later)() });
-    await assert.rejects(createClient({ url: dead, fetch }).executeMultiple(`${insert('a')}; ${insert('b')}`), { code: 'outcome_unknown' });
+    await assert.rejects(createClient({ url: dead, fetch }).executeMultiple(script), { code: 'outcome_unknown' });
   }
 });
 
