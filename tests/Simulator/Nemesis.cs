@@ -124,8 +124,14 @@ internal sealed class Nemesis
         return Task.WhenAll(machines.Select(StartAsync));
     }
 
-    /// <summary>How much longer the faults that were healed may have an effect.</summary>
-    public TimeSpan FindAftereffects() => _lingering.Values.Append(_cluster.Loop.Now).Max()!.Value - _cluster.Loop.Now;
+    /// <summary>
+    /// How much longer the faults that were healed may have an effect, plus the delay of links that are still slow: the others cannot
+    /// notice that a leader has failed until its last heartbeat has arrived.
+    /// </summary>
+    public TimeSpan FindAftereffects() =>
+        _lingering.Values.Append(_cluster.Loop.Now).Max()!.Value
+        - _cluster.Loop.Now
+        + _cluster.Network.LatencyMax.Values.DefaultIfEmpty().Max();
 
     /// <summary>Records a fault.</summary>
     public void Report(string fault, SimulatedMachine victim)
