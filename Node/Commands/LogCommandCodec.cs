@@ -263,7 +263,7 @@ internal static class LogCommandCodec
         );
         if (statement.Counters is { } counters)
         {
-            WriteCounters(writer, counters);
+            writer.WriteCounters(counters);
         }
 
         if (statement.ExpectedRows is { } rows)
@@ -299,7 +299,7 @@ internal static class LogCommandCodec
             foreach (var (name, value) in named)
             {
                 writer.WriteText(name);
-                WriteValue(writer, value);
+                writer.WriteValue(value);
             }
         }
         else
@@ -308,67 +308,10 @@ internal static class LogCommandCodec
             writer.WriteUnsigned((ulong)positional.Count);
             foreach (var value in positional)
             {
-                WriteValue(writer, value);
+                writer.WriteValue(value);
             }
         }
     }
-
-    public static void WriteCounters(WireWriter writer, SessionCounters counters)
-    {
-        writer.WriteByte((byte)((counters.LastInsertRowid is null ? 0 : 1) | (counters.Changes is null ? 0 : 2)));
-        if (counters.LastInsertRowid is { } rowid)
-        {
-            writer.WriteSigned(rowid);
-        }
-
-        if (counters.Changes is { } changes)
-        {
-            writer.WriteSigned(changes);
-        }
-    }
-
-    /// <exception cref="InvalidDataException">The bytes are damaged.</exception>
-    public static SessionCounters ReadCounters(ref WireReader reader)
-    {
-        var has = reader.ReadByte();
-        return new((has & 1) != 0 ? reader.ReadSigned() : null, (has & 2) != 0 ? reader.ReadSigned() : null);
-    }
-
-    public static void WriteValue(WireWriter writer, SqlValue value)
-    {
-        writer.WriteByte((byte)value.Kind);
-        switch (value.Kind)
-        {
-            case SqlValueKind.Null:
-                break;
-            case SqlValueKind.Integer:
-                writer.WriteSigned(value.Integer);
-                break;
-            case SqlValueKind.Real:
-                writer.WriteFixed64(BitConverter.DoubleToUInt64Bits(value.Real));
-                break;
-            case SqlValueKind.Text:
-                writer.WriteText(value.Text);
-                break;
-            case SqlValueKind.Blob:
-                writer.WriteBytes(value.Blob);
-                break;
-            default:
-                throw new ArgumentException($"No layout for {value.Kind}.", nameof(value));
-        }
-    }
-
-    /// <exception cref="InvalidDataException">The bytes are damaged.</exception>
-    public static SqlValue ReadValue(ref WireReader reader) =>
-        (SqlValueKind)reader.ReadByte() switch
-        {
-            SqlValueKind.Null => SqlValue.Null,
-            SqlValueKind.Integer => SqlValue.From(reader.ReadSigned()),
-            SqlValueKind.Real => SqlValue.From(BitConverter.UInt64BitsToDouble(reader.ReadFixed64())),
-            SqlValueKind.Text => SqlValue.From(reader.ReadText()),
-            SqlValueKind.Blob => SqlValue.From(reader.ReadBytes()),
-            var kind => throw new InvalidDataException($"Unknown value kind {kind}."),
-        };
 
     public static void WriteOperation(WireWriter writer, Operation operation)
     {
@@ -571,21 +514,21 @@ internal static class LogCommandCodec
 
     private static void WriteKeys(WireWriter writer, GeneratedKeys keys)
     {
-        WriteValue(writer, keys.Rowid is { } rowid ? SqlValue.From(rowid) : SqlValue.Null);
+        writer.WriteValue(keys.Rowid is { } rowid ? SqlValue.From(rowid) : SqlValue.Null);
         writer.WriteUnsigned((ulong)keys.Returned.Count);
         foreach (var value in keys.Returned)
         {
-            WriteValue(writer, value);
+            writer.WriteValue(value);
         }
     }
 
     private static GeneratedKeys ReadKeys(ref WireReader reader)
     {
-        long? rowid = ReadValue(ref reader) is { Kind: SqlValueKind.Integer } key ? key.Integer : null;
+        long? rowid = reader.ReadValue() is { Kind: SqlValueKind.Integer } key ? key.Integer : null;
         var returned = new SqlValue[reader.ReadCount()];
         for (var i = 0; i < returned.Length; i++)
         {
-            returned[i] = ReadValue(ref reader);
+            returned[i] = reader.ReadValue();
         }
 
         return new(rowid, returned);
@@ -699,7 +642,7 @@ internal static class LogCommandCodec
     {
         var sql = reader.ReadText();
         var form = reader.ReadByte();
-        var counters = (form & FormCounters) != 0 ? ReadCounters(ref reader) : null;
+        var counters = (form & FormCounters) != 0 ? reader.ReadCounters() : null;
         long? expectedRows = (form & FormExpectedRows) != 0 ? reader.ReadSigned() : null;
         var expectedKeys = (form & FormExpectedKeys) != 0 ? ReadKeys(ref reader) : null;
         var changedRowsMin = (form & FormChangedRows) != 0 ? reader.ReadSigned() : 0;
@@ -729,7 +672,7 @@ internal static class LogCommandCodec
                 var positional = new SqlValue[count];
                 for (var i = 0; i < count; i++)
                 {
-                    positional[i] = ReadValue(ref reader);
+                    positional[i] = reader.ReadValue();
                 }
 
                 return count == 0 ? StatementParameters.None : StatementParameters.FromPositional(positional);
@@ -738,7 +681,7 @@ internal static class LogCommandCodec
                 for (var i = 0; i < count; i++)
                 {
                     var name = reader.ReadText();
-                    named[i] = new(name, ReadValue(ref reader));
+                    named[i] = new(name, reader.ReadValue());
                 }
 
                 try

@@ -1,4 +1,5 @@
 using System.IO.Hashing;
+using DistDb.Data.Core;
 
 namespace DistDb.Node.Commands;
 

@@ -26,7 +26,7 @@ internal static class StatementResultCodec
 
             if (result.Counters is { } counters)
             {
-                LogCommandCodec.WriteCounters(writer, counters);
+                writer.WriteCounters(counters);
             }
         }
     }
@@ -40,7 +40,7 @@ internal static class StatementResultCodec
             var (rowsAffected, lastInsertId, has) = (reader.ReadSigned(), reader.ReadSigned(), reader.ReadByte());
             results[i] = new(rowsAffected, lastInsertId, (has & 1) != 0 ? ReadRows(ref reader) : null)
             {
-                Counters = (has & 2) != 0 ? LogCommandCodec.ReadCounters(ref reader) : null,
+                Counters = (has & 2) != 0 ? reader.ReadCounters() : null,
             };
         }
 
@@ -61,7 +61,7 @@ internal static class StatementResultCodec
         {
             foreach (var value in row)
             {
-                LogCommandCodec.WriteValue(writer, value);
+                writer.WriteValue(value);
             }
         }
     }
@@ -82,7 +82,7 @@ internal static class StatementResultCodec
             rows[r] = new SqlValue[columns.Length];
             for (var c = 0; c < columns.Length; c++)
             {
-                rows[r][c] = LogCommandCodec.ReadValue(ref reader);
+                rows[r][c] = reader.ReadValue();
             }
         }
 

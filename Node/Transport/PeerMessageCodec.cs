@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Raft;
 
@@ -803,7 +804,7 @@ internal static class PeerMessageCodec
 
         if (failure.Counters is { } counters)
         {
-            LogCommandCodec.WriteCounters(writer, counters);
+            writer.WriteCounters(counters);
         }
     }
 
@@ -815,7 +816,7 @@ internal static class PeerMessageCodec
         return new(code, detail, (has & 1) != 0 ? reader.ReadInt32() : null, (has & 2) != 0 ? reader.ReadInt32() : null)
         {
             ResultBytes = (has & 4) != 0 ? reader.ReadSigned() : null,
-            Counters = (has & 8) != 0 ? LogCommandCodec.ReadCounters(ref reader) : null,
+            Counters = (has & 8) != 0 ? reader.ReadCounters() : null,
         };
     }
 

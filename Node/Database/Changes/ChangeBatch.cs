@@ -199,7 +199,7 @@ internal sealed record ChangeBatch(ChangePosition Position, int Number, long Tim
     }
 
     private static SqlValue ReadValue(ref WireReader reader, ChangedTable.Column column) =>
-        LogCommandCodec.ReadValue(ref reader) switch
+        reader.ReadValue() switch
         {
             { Kind: SqlValueKind.Integer, Integer: var integer } when column.IsReal => SqlValue.From((double)integer),
             var value => value,

@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using System.Text;
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Statements;
 

@@ -1,3 +1,4 @@
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;

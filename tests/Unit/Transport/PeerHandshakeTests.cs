@@ -1,4 +1,5 @@
 using System.Text;
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Transport;
 using DistDb.Tests.Support;

@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using System.Text;
 
-namespace DistDb.Node.Commands;
+namespace DistDb.Data.Core;
 
 /// <summary>
 /// Reads the formats of <see cref="WireWriter"/>. Checks all bounds, so damaged or malicious input only causes an
@@ -91,6 +91,25 @@ internal ref struct WireReader(ReadOnlySpan<byte> bytes)
     }
 
     public byte[] ReadBytes() => Take(ReadCount()).ToArray();
+
+    /// <summary>Reads a value of <see cref="WireWriter.WriteValue"/>.</summary>
+    public SqlValue ReadValue() =>
+        (SqlValueKind)ReadByte() switch
+        {
+            SqlValueKind.Null => SqlValue.Null,
+            SqlValueKind.Integer => SqlValue.From(ReadSigned()),
+            SqlValueKind.Real => SqlValue.From(BitConverter.UInt64BitsToDouble(ReadFixed64())),
+            SqlValueKind.Text => SqlValue.From(ReadText()),
+            SqlValueKind.Blob => SqlValue.From(ReadBytes()),
+            var kind => throw new InvalidDataException($"Unknown value kind {kind}."),
+        };
+
+    /// <summary>Reads a value of <see cref="WireWriter.WriteCounters"/>.</summary>
+    public SessionCounters ReadCounters()
+    {
+        var has = ReadByte();
+        return new((has & 1) != 0 ? ReadSigned() : null, (has & 2) != 0 ? ReadSigned() : null);
+    }
 
     /// <summary>Reads a fixed number of bytes without a length prefix.</summary>
     public ReadOnlySpan<byte> ReadRaw(int count) => Take(count);

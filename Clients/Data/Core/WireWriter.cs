@@ -1,11 +1,12 @@
 using System.Buffers.Binary;
 using System.Text;
 
-namespace DistDb.Node.Commands;
+namespace DistDb.Data.Core;
 
 /// <summary>
-/// Writes the binary formats of the log, the peer messages and the change log. Integers are varints of seven-bit groups, least significant
-/// first (signed ones in zigzag encoding); text and bytes have a length prefix. <see cref="WireReader"/> reads them.
+/// Writes the binary formats of the log, the peer messages, the change log and the provider's calls. Integers are varints of seven-bit
+/// groups, least significant first (signed ones in zigzag encoding); text and bytes have a length prefix. <see cref="WireReader"/> reads
+/// them.
 /// </summary>
 internal sealed class WireWriter
 {
@@ -105,6 +106,46 @@ internal sealed class WireWriter
     {
         WriteUnsigned((ulong)value.Length);
         WriteRaw(value);
+    }
+
+    /// <summary>Writes the kind of a value, followed by its content.</summary>
+    public void WriteValue(SqlValue value)
+    {
+        WriteByte((byte)value.Kind);
+        switch (value.Kind)
+        {
+            case SqlValueKind.Null:
+                break;
+            case SqlValueKind.Integer:
+                WriteSigned(value.Integer);
+                break;
+            case SqlValueKind.Real:
+                WriteFixed64(BitConverter.DoubleToUInt64Bits(value.Real));
+                break;
+            case SqlValueKind.Text:
+                WriteText(value.Text);
+                break;
+            case SqlValueKind.Blob:
+                WriteBytes(value.Blob);
+                break;
+            default:
+                throw new ArgumentException($"No layout for {value.Kind}.", nameof(value));
+        }
+    }
+
+    /// <summary>Writes which counters are known (1: the rowid, 2: the changes), followed by those.</summary>
+    public void WriteCounters(SessionCounters counters)
+    {
+        WriteByte((byte)((counters.LastInsertRowid is null ? 0 : 1) | (counters.Changes is null ? 0 : 2)));
+        if (counters.LastInsertRowid is { } rowid)
+        {
+            WriteSigned(rowid);
+        }
+
+        if (counters.Changes is { } changes)
+        {
+            WriteSigned(changes);
+        }
     }
 
     /// <summary>Writes the bytes without a length prefix.</summary>
