@@ -22,7 +22,7 @@ internal static class OptionLists
         return new(name)
         {
             Description = description,
-            CustomParser = result => Parse(result, result.Tokens[0].Value),
+            CustomParser = result => Parse(result, result.Tokens is [var token, ..] ? token.Value : byDefault),
             DefaultValueFactory = result => Parse(result, byDefault),
         };
 

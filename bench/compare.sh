@@ -4,12 +4,13 @@
 # To measure the native executable: NATIVE_DISTDB=$(packaging/native.sh) bench/compare.sh
 # Options: see --help. Example: bench/compare.sh --peers etcd --clients 1,64 --seconds 10 --rounds 5
 # Application workloads on DistDb and PostgreSQL: bench/compare.sh --round-trip 2ms --clients 16,64
+# What a .NET application gets from DistDb and PostgreSQL: bench/compare.sh --provider [key,ef-row,...]
 set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 declare -A programs=([etcd]=etcd-server [initdb]=postgresql [mariadbd]=mariadb-server [sysbench]=sysbench [rsync]=rsync)
 packages=()
-if [[ "$*" =~ --(workloads|round-trip|transaction-mode) ]]; then
+if [[ "$*" =~ --(workloads|round-trip|transaction-mode|provider) ]]; then
   programs=([initdb]=postgresql)
 elif [[ ! -e /usr/lib/galera/libgalera_smm.so ]]; then
   packages+=(galera-4)

@@ -9,8 +9,11 @@ internal abstract class Application
     /// <summary>SQL expressions that must all have the same value, in several groups.</summary>
     public virtual IReadOnlyList<string[]> Invariants => [];
 
-    /// <summary>A SQL expression that grows by one with each call of <see cref="RunAsync"/>.</summary>
-    public abstract string DoneCount { get; }
+    /// <summary>A SQL expression that grows by one with each call of <see cref="RunAsync"/>; null if the workload only reads.</summary>
+    public virtual string? DoneCount => null;
+
+    /// <summary>The number of operations that one call of <see cref="RunAsync"/> counts as, such as the rows of a bulk load.</summary>
+    public virtual int OperationsPerRun => 1;
 
     /// <summary>Creates and fills the tables.</summary>
     public abstract Task PrepareAsync(Session session);
@@ -20,4 +23,7 @@ internal abstract class Application
 
     /// <summary>Runs a further client that is not measured, until cancelled. Most workloads have none.</summary>
     public virtual Task DisturbAsync(Session session, CancellationToken end) => Task.CompletedTask;
+
+    /// <summary>Runs after each load and its checks. Most workloads keep their rows.</summary>
+    public virtual Task CleanUpAsync(Session session) => Task.CompletedTask;
 }

@@ -15,34 +15,13 @@ internal sealed class ApplicationComparison(
     BeginMode mode
 )
 {
+    /// <summary>Explains the table.</summary>
+    public const string Legend =
+        "Processor times, retries and round trips are per transaction. The client's time includes the proxies. All invariants held.";
+
     /// <summary>All workloads.</summary>
     public static IReadOnlyList<Application> All { get; } =
     [new TpcB(), new TpcC(), new EntityRequest(), new Inserts(hasPausingClient: false), new Inserts(hasPausingClient: true)];
-
-    /// <summary>Prints results, with DistDb's rate divided by PostgreSQL's.</summary>
-    public static void PrintTable(TextWriter output, IReadOnlyList<ApplicationSample> samples)
-    {
-        var table = new ToolTable("workload", "clients", "system", "per second", "distdb is", "p99 ms", "retries", "round trips");
-        foreach (var pair in samples.GroupBy(sample => (sample.Workload, sample.Clients)))
-        {
-            foreach (var sample in pair)
-            {
-                table.Add(
-                    sample.Workload,
-                    Report.Number(sample.Clients, "N0"),
-                    sample.System,
-                    Report.Number(sample.PerSecond, "N0"),
-                    sample == pair.First() ? "" : Report.Number(pair.First().PerSecond / sample.PerSecond, "0.000") + " times",
-                    Report.Number(sample.P99Ms, "0.0"),
-                    Report.Number(sample.Retries, "0.00"),
-                    Report.Number(sample.RoundTrips, "0.0")
-                );
-            }
-        }
-
-        table.Write(output, isCsv: false);
-        output.WriteLine("Retries and round trips are per transaction. All invariants held.");
-    }
 
     /// <summary>Runs all measurements, and stops the systems.</summary>
     /// <param name="folderOf">Creates the folder for a system's files.</param>
@@ -58,8 +37,8 @@ internal sealed class ApplicationComparison(
         await Task.WhenAll(distDb.StartAsync(cancellation), postgres.StartAsync(cancellation));
         Target[] targets =
         [
-            Target.DistDb((await distDb.PortsFromLeaderAsync(cancellation)).Select(network.ForClients), mode),
-            Target.Postgres(network.ForClients(postgres.PrimaryPort)),
+            Target.DistDb(distDb, (await distDb.PortsFromLeaderAsync(cancellation)).Select(network.ForClients), mode),
+            Target.Postgres(postgres, network.ForClients(postgres.PrimaryPort)),
         ];
         foreach (var target in targets)
         {
@@ -79,17 +58,8 @@ internal sealed class ApplicationComparison(
             samples.Add(await new ApplicationLoad(application, target, network).RunAsync(clients, plan.Load, cancellation));
         }
 
-        return [.. samples.GroupBy(sample => (sample.Workload, sample.Clients, sample.System), (_, rounds) => Median([.. rounds]))];
+        return ApplicationSample.Medians(samples);
     }
-
-    private static ApplicationSample Median(ApplicationSample[] rounds) =>
-        rounds[0] with
-        {
-            PerSecond = Comparison.MedianOf(rounds.Select(sample => sample.PerSecond)),
-            P99Ms = Comparison.MedianOf(rounds.Select(sample => sample.P99Ms)),
-            Retries = Comparison.MedianOf(rounds.Select(sample => sample.Retries)),
-            RoundTrips = Comparison.MedianOf(rounds.Select(sample => sample.RoundTrips)),
-        };
 
     private async Task PrepareAsync(Target target, DelayedNetwork network, CancellationToken cancellation)
     {

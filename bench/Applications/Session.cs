@@ -9,7 +9,7 @@ namespace DistDb.Bench.Applications;
 /// <param name="target">The system.</param>
 internal sealed class Session(Target target) : IAsyncDisposable
 {
-    private readonly DbConnection _connection = target.Connect();
+    private DbConnection? _connection;
     private DbTransaction? _transaction;
 
     /// <summary>The system.</summary>
@@ -55,8 +55,7 @@ internal sealed class Session(Target target) : IAsyncDisposable
     public Task TransactAsync(Func<Task> statements) =>
         RepeatAsync(async () =>
         {
-            await OpenAsync();
-            await using var transaction = await target.BeginAsync(_connection);
+            await using var transaction = await target.BeginAsync(await OpenAsync());
             _transaction = transaction;
             try
             {
@@ -86,25 +85,22 @@ internal sealed class Session(Target target) : IAsyncDisposable
         }
     }
 
-    public ValueTask DisposeAsync() => _connection.DisposeAsync();
-
-    private static bool CanRepeat(Exception error) =>
-        error switch
-        {
-            DbUpdateConcurrencyException => true,
-            DistDbException e => e is { IsTransient: true, Outcome: DistDbOutcome.NotDone },
-
-            // The SQLSTATE class "transaction rollback".
-            DbException e => e.SqlState is ['4', '0', ..],
-            _ => error.InnerException is { } cause && CanRepeat(cause),
-        };
-
-    private Task OpenAsync() => _connection.State == System.Data.ConnectionState.Open ? Task.CompletedTask : _connection.OpenAsync();
-
-    private async Task<DbCommand> CommandAsync(string sql, object[] values)
+    /// <summary>Returns the open connection, which belongs to the session. It is created at the first use.</summary>
+    public async ValueTask<DbConnection> OpenAsync()
     {
-        await OpenAsync();
-        var command = _connection.CreateCommand();
+        _connection ??= target.Connect();
+        if (_connection.State != System.Data.ConnectionState.Open)
+        {
+            await _connection.OpenAsync();
+        }
+
+        return _connection;
+    }
+
+    /// <summary>Creates a command, which the caller must dispose.</summary>
+    public async Task<DbCommand> CommandAsync(string sql, params object[] values)
+    {
+        var command = (await OpenAsync()).CreateCommand();
         command.CommandText = sql;
         command.Transaction = _transaction;
         foreach (var (position, value) in values.Index())
@@ -117,4 +113,24 @@ internal sealed class Session(Target target) : IAsyncDisposable
 
         return command;
     }
+
+    /// <summary>Disposes the connection, if there is one. The next statement gets a new one.</summary>
+    public ValueTask CloseAsync()
+    {
+        (var connection, _connection) = (_connection, null);
+        return connection?.DisposeAsync() ?? ValueTask.CompletedTask;
+    }
+
+    public ValueTask DisposeAsync() => CloseAsync();
+
+    private static bool CanRepeat(Exception error) =>
+        error switch
+        {
+            DbUpdateConcurrencyException => true,
+            DistDbException e => e is { IsTransient: true, Outcome: DistDbOutcome.NotDone },
+
+            // The SQLSTATE class "transaction rollback".
+            DbException e => e.SqlState is ['4', '0', ..],
+            _ => error.InnerException is { } cause && CanRepeat(cause),
+        };
 }

@@ -1,11 +1,14 @@
 using System.Data.Common;
+using DistDb.Bench.Compare;
 using DistDb.Data;
+using DistDb.Tools;
 using Microsoft.EntityFrameworkCore;
+using Microsoft.Extensions.DependencyInjection;
 using Npgsql;
 
 namespace DistDb.Bench.Applications;
 
-/// <summary>A measured system. This is the only code of the workloads that differs between systems.</summary>
+/// <summary>A measured system. Except for bulk loads, this is the only code of the workloads that differs between systems.</summary>
 /// <param name="Name">The name in the results.</param>
 /// <param name="Connect">Creates a connection.</param>
 /// <param name="BeginAsync">Begins a transaction.</param>
@@ -20,9 +23,16 @@ internal sealed record Target(
     /// <summary>A statement that the system needs after a bulk load, if any.</summary>
     public string? AfterLoad { get; init; }
 
+    /// <summary>The system's processes; null for a node in this process.</summary>
+    public Peer? Servers { get; init; }
+
+    /// <summary>The SQL type of byte arrays.</summary>
+    public string BlobType { get; init; } = "BLOB";
+
+    /// <param name="servers">The cluster.</param>
     /// <param name="ports">The nodes' ports on loopback; the provider begins with the first.</param>
     /// <param name="mode">Applies to all workloads except EF Core's.</param>
-    public static Target DistDb(IEnumerable<int> ports, BeginMode mode)
+    public static Target DistDb(Peer servers, IEnumerable<int> ports, BeginMode mode)
     {
         var defaults = $"Servers={string.Join(',', ports.Select(port => $"http://127.0.0.1:{port}"))}";
         var settings = mode == BeginMode.Concurrent ? $"{defaults};Transaction Mode=Concurrent" : defaults;
@@ -34,22 +44,45 @@ internal sealed record Target(
                     ? await ((DistDbConnection)connection).BeginTransactionAsync(DistDbTransactionMode.Deferred)
                     : await connection.BeginTransactionAsync(),
             new DbContextOptionsBuilder().UseDistDb(defaults).Options
-        );
+        )
+        {
+            Servers = servers,
+        };
     }
 
+    /// <param name="source">A database of a node in this process.</param>
+    public static Target Embedded(DistDbDataSource source) =>
+        new(
+            "distdb, embedded",
+            source.CreateConnection,
+            connection => connection.BeginTransactionAsync(),
+            new DbContextOptionsBuilder()
+                .UseApplicationServiceProvider(new ServiceCollection().AddSingleton(source).BuildServiceProvider())
+                .UseDistDb()
+                .Options
+        );
+
+    /// <param name="servers">The primary and its standbys.</param>
     /// <param name="port">The primary's port on loopback.</param>
-    public static Target Postgres(int port)
+    /// <param name="isMultiplexed">Whether Npgsql sends the commands of several clients over one connection.</param>
+    public static Target Postgres(Peer servers, int port, bool isMultiplexed = false)
     {
         // Prepared statements, because DistDb's nodes cache theirs too. Each client needs its own connection.
         var settings = $"Host=127.0.0.1;Port={port};Username=postgres;Max Auto Prepare=64;Maximum Pool Size=500";
+        settings += isMultiplexed ? ";Multiplexing=true" : "";
         return new(
-            "postgresql",
+            isMultiplexed ? "postgresql, multiplexing" : "postgresql",
             () => new NpgsqlConnection(settings),
             connection => connection.BeginTransactionAsync(),
             new DbContextOptionsBuilder().UseNpgsql(settings).Options
         )
         {
             AfterLoad = "VACUUM ANALYZE",
+            Servers = servers,
+            BlobType = "BYTEA",
         };
     }
+
+    /// <summary>Creates the error for a wrong result of this system.</summary>
+    public ToolException WrongAnswer(string problem) => new($"{Name} returned a wrong result: {problem}.", ExitCode.Failure);
 }

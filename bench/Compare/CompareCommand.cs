@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Globalization;
 using DistDb.Bench.Applications;
+using DistDb.Bench.Provider;
 using DistDb.Tools;
 
 namespace DistDb.Bench.Compare;
@@ -49,6 +50,14 @@ internal static class CompareCommand
             Description = "Mode of DistDb's transactions, except EF Core's; selects the application workloads",
             DefaultValueFactory = _ => BeginMode.Concurrent,
         };
+        string[] caseNames = [.. ProviderCase.All.Select(one => one.Name)];
+        var provider = OptionLists.Create<int>(
+            "--provider",
+            "Compare the .NET provider with Npgsql over direct connections, in these cases; without a value, in all",
+            string.Join(',', caseNames),
+            text => Array.IndexOf(caseNames, text) is var i and >= 0 ? i : null
+        );
+        provider.Arity = ArgumentArity.ZeroOrOne;
         var json = new Option<bool>("--json") { Description = "Print JSON" };
         var command = new Command("compare", "Start three nodes of DistDb and of each other system, and measure them alternately")
         {
@@ -62,8 +71,18 @@ internal static class CompareCommand
             workloads,
             roundTrip,
             mode,
+            provider,
             json,
         };
+        Option[] applicationOptions = [workloads, roundTrip, mode];
+        command.Validators.Add(result =>
+        {
+            Option[][] comparisons = [applicationOptions, [provider], [peers]];
+            if (comparisons.Count(options => options.Any(option => result.GetResult(option) is { Implicit: false })) > 1)
+            {
+                result.AddError("Choose one comparison: --peers, --provider, or the application workloads.");
+            }
+        });
         command.SetTool(
             async (parsed, cancellation) =>
             {
@@ -80,15 +99,23 @@ internal static class CompareCommand
                         Rounds = parsed.GetValue(rounds),
                         FailOvers = parsed.GetValue(failOvers),
                     };
-                    if (new Option[] { workloads, roundTrip, mode }.Any(option => parsed.GetResult(option) is { Implicit: false }))
+                    if (parsed.GetResult(provider) is { Implicit: false })
+                    {
+                        ProviderCase[] cases = [.. parsed.GetRequiredValue(provider).Values.Distinct().Select(i => ProviderCase.All[i])];
+                        return Print(
+                            await new ProviderComparison(cases, plan).RunAsync(Subfolder, cancellation),
+                            ProviderComparison.Legend
+                        );
+                    }
+
+                    if (applicationOptions.Any(option => parsed.GetResult(option) is { Implicit: false }))
                     {
                         Application[] chosen =
                         [
                             .. parsed.GetRequiredValue(workloads).Values.Distinct().Select(i => ApplicationComparison.All[i]),
                         ];
                         var comparison = new ApplicationComparison(chosen, plan, parsed.GetValue(roundTrip), parsed.GetValue(mode));
-                        await RunApplicationsAsync(folder.FullName, comparison, parsed.GetValue(json), cancellation).ConfigureAwait(false);
-                        return ExitCode.Success;
+                        return Print(await comparison.RunAsync(Subfolder, cancellation), ApplicationComparison.Legend);
                     }
 
                     string[] names = [.. parsed.GetRequiredValue(peers).Values.Select(i => _names[i])];
@@ -107,6 +134,23 @@ internal static class CompareCommand
                 finally
                 {
                     folder.Delete(recursive: true);
+                }
+
+                string Subfolder(string name) => FolderOf(folder.FullName, name);
+
+                int Print(IReadOnlyList<ApplicationSample> samples, string legend)
+                {
+                    if (parsed.GetValue(json))
+                    {
+                        Console.WriteLine(ComparisonReport.ToJson(samples));
+                    }
+                    else
+                    {
+                        ApplicationReport.PrintTable(Console.Out, samples);
+                        Console.WriteLine(legend);
+                    }
+
+                    return ExitCode.Success;
                 }
             }
         );
@@ -127,24 +171,6 @@ internal static class CompareCommand
 
         result.AddError($"--round-trip must be from 0ms to 1000ms, not '{text}'.");
         return TimeSpan.Zero;
-    }
-
-    private static async Task RunApplicationsAsync(
-        string folder,
-        ApplicationComparison comparison,
-        bool isJson,
-        CancellationToken cancellation
-    )
-    {
-        var samples = await comparison.RunAsync(name => FolderOf(folder, name), cancellation).ConfigureAwait(false);
-        if (isJson)
-        {
-            Console.WriteLine(ComparisonReport.ToJson(samples));
-        }
-        else
-        {
-            ApplicationComparison.PrintTable(Console.Out, samples);
-        }
     }
 
     private static async Task<ComparisonOutcome> RunAsync(

@@ -35,6 +35,9 @@ internal abstract class Peer(int nodeCount = Peer.ComparedNodeCount) : IAsyncDis
     /// <summary>Current memory use of all nodes in bytes; each page is counted once.</summary>
     public long MemoryBytes => Running.Sum(node => node.MemoryBytes);
 
+    /// <summary>The processor time that all nodes have used, including their child processes.</summary>
+    public TimeSpan ProcessorTime => PeerProcess.ProcessorTimeOf(Running);
+
     protected int NodeCount => nodeCount;
 
     /// <summary>The nodes by ID; null if not started.</summary>

@@ -7,6 +7,9 @@ namespace DistDb.Bench.Compare;
 /// <summary>A process of a compared system. Its output is saved to a file for troubleshooting. Disposing kills the process.</summary>
 internal sealed class PeerProcess : IDisposable
 {
+    /// <summary>The unit of times in <c>/proc</c> (<c>USER_HZ</c>), which is the same on all supported architectures.</summary>
+    private static readonly TimeSpan _clockTick = TimeSpan.FromMilliseconds(10);
+
     private readonly Process _process;
     private readonly StreamWriter _log;
     private readonly Lock _reading = new();
@@ -28,7 +31,7 @@ internal sealed class PeerProcess : IDisposable
     public bool HasExited => _process.HasExited;
 
     /// <summary>Memory use in bytes, including child processes. Shared pages are counted proportionally (PSS).</summary>
-    public long MemoryBytes => ChildrenAndSelf(_process.Id).Sum(MemoryOf);
+    public long MemoryBytes => WithChildren([_process.Id]).Sum(MemoryOf);
 
     /// <summary>Memory use in bytes, with all shared pages (RSS). Cheaper to read than <see cref="MemoryBytes"/>.</summary>
     public long ResidentBytes => Read(process => process.WorkingSet64);
@@ -80,6 +83,11 @@ internal sealed class PeerProcess : IDisposable
         }
     }
 
+    /// <summary>Returns the processor time that processes and all their descendants have used, including those that have exited.</summary>
+    public static TimeSpan ProcessorTimeOf(IEnumerable<PeerProcess> processes) =>
+        // The fields are utime, stime, cutime and cstime. The last two contain the children that have exited.
+        _clockTick * WithChildren(processes.Select(process => process._process.Id)).Sum(id => StatOf(id, 11..15).Sum());
+
     /// <summary>Kills the process and its children with <c>kill -9</c>, and waits for its exit.</summary>
     public void Kill()
     {
@@ -114,30 +122,32 @@ internal sealed class PeerProcess : IDisposable
         return start;
     }
 
-    private static IEnumerable<int> ChildrenAndSelf(int id)
+    private static IEnumerable<int> WithChildren(IEnumerable<int> ids)
     {
         var parents = Directory
             .EnumerateDirectories("/proc")
             .Select(path => int.TryParse(Path.GetFileName(path), CultureInfo.InvariantCulture, out var pid) ? pid : 0)
             .Where(pid => pid > 0)
             .ToLookup(ParentOf);
-        return Below(id);
+        return ids.SelectMany(Below);
 
         IEnumerable<int> Below(int parent) => [parent, .. parents[parent].SelectMany(Below)];
     }
 
-    private static int ParentOf(int id)
+    private static int ParentOf(int id) => (int)StatOf(id, 1..2).FirstOrDefault();
+
+    /// <summary>Returns numbers from <c>/proc/pid/stat</c>, in which the state is field 0; none if the process has exited.</summary>
+    private static long[] StatOf(int id, Range fields)
     {
         try
         {
             // Format: "pid (name) state parent ...". The name may contain any character.
             var text = File.ReadAllText($"/proc/{id}/stat");
-            return int.Parse(text[(text.LastIndexOf(')') + 2)..].Split(' ')[1], CultureInfo.InvariantCulture);
+            return [.. text[(text.LastIndexOf(')') + 2)..].Split(' ')[fields].Select(n => long.Parse(n, CultureInfo.InvariantCulture))];
         }
         catch (IOException)
         {
-            // The process has exited.
-            return 0;
+            return [];
         }
     }
 

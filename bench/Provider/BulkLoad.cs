@@ -1,0 +1,104 @@
+using System.Data;
+using System.Data.Common;
+using DistDb.Bench.Applications;
+using DistDb.Data;
+using Npgsql;
+using NpgsqlTypes;
+using Session = DistDb.Bench.Applications.Session;
+
+namespace DistDb.Bench.Provider;
+
+/// <summary>Copies 100,000 rows from a <see cref="DataTable"/> into a table without an index, in each system's fastest way.</summary>
+internal sealed class BulkLoad : Application
+{
+    private const string Table = "bulk_items";
+
+    private readonly Lazy<DataTable> _rows = new(CreateRows);
+
+    public override string Name => "bulk";
+
+    public override int OperationsPerRun => Item.ManyCount;
+
+    public override string DoneCount => $"SELECT count(*) / {Item.ManyCount} FROM {Table}";
+
+    public override IReadOnlyList<string[]> Invariants =>
+        [
+            [$"SELECT count(*) FROM {Table}", $"SELECT count(*) FROM {Table} WHERE {Item.IsCorrect}"],
+            [$"SELECT sum(id) FROM {Table}", $"({DoneCount}) * {Item.ManyCount * (Item.ManyCount + 1L) / 2}"],
+        ];
+
+    public override Task PrepareAsync(Session session) => session.ExecuteAsync($"CREATE TABLE {Table} (id INTEGER, {Item.ValueColumns})");
+
+    public override async Task RunAsync(Session session, Random random)
+    {
+        var connection = await session.OpenAsync();
+        await (
+            connection is NpgsqlConnection postgres
+                ? LoadPostgresAsync(postgres, _rows.Value)
+                : LoadDistDbAsync((DistDbConnection)connection, _rows.Value)
+        );
+    }
+
+    /// <summary>Replaces the table. Otherwise it would grow by gigabytes, and PostgreSQL would vacuum it during other loads.</summary>
+    public override async Task CleanUpAsync(Session session)
+    {
+        await session.ExecuteAsync($"DROP TABLE {Table}");
+        await PrepareAsync(session);
+    }
+
+    private static async Task LoadDistDbAsync(DistDbConnection connection, DataTable rows)
+    {
+        const int RowsPerStatement = 200;
+        const int StatementsPerBatch = 25;
+        var sql = $"INSERT INTO {Table} VALUES {string.Join(',', Enumerable.Repeat("(?,?,?,?,?)", RowsPerStatement))}";
+        foreach (var statements in rows.AsEnumerable().Chunk(RowsPerStatement).Chunk(StatementsPerBatch))
+        {
+            await using DbBatch batch = connection.CreateBatch();
+            foreach (var statement in statements)
+            {
+                var command = batch.CreateBatchCommand();
+                command.CommandText = sql;
+                foreach (var value in statement.SelectMany(row => row.ItemArray))
+                {
+                    command.Parameters.Add(new DistDbParameter { Value = value });
+                }
+
+                batch.BatchCommands.Add(command);
+            }
+
+            await batch.ExecuteNonQueryAsync();
+        }
+    }
+
+    private static async Task LoadPostgresAsync(NpgsqlConnection connection, DataTable rows)
+    {
+        await using var copy = await connection.BeginBinaryImportAsync($"COPY {Table} FROM STDIN (FORMAT BINARY)");
+        foreach (DataRow row in rows.Rows)
+        {
+            await copy.StartRowAsync();
+            await copy.WriteAsync((int)row[0], NpgsqlDbType.Integer);
+            await copy.WriteAsync((long)row[1], NpgsqlDbType.Bigint);
+            await copy.WriteAsync((double)row[2], NpgsqlDbType.Double);
+            await copy.WriteAsync((string)row[3], NpgsqlDbType.Text);
+            await copy.WriteAsync((string)row[4], NpgsqlDbType.Text);
+        }
+
+        await copy.CompleteAsync();
+    }
+
+    private static DataTable CreateRows()
+    {
+        var rows = new DataTable();
+        rows.Columns.Add("id", typeof(int));
+        rows.Columns.Add("quantity", typeof(long));
+        rows.Columns.Add("price", typeof(double));
+        rows.Columns.Add("name", typeof(string));
+        rows.Columns.Add("note", typeof(string));
+        foreach (var item in Item.All)
+        {
+            rows.Rows.Add(item.Id, item.Quantity, item.Price, item.Name, item.Note);
+        }
+
+        return rows;
+    }
+}
