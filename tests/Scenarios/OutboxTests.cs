@@ -32,6 +32,17 @@ public sealed class OutboxTests
         (await cluster.TokensAsync(2, isStrong: true)).Should().Equal("once");
     }
 
+    [Scenario]
+    public async Task A_numbered_id_is_refused()
+    {
+        await using var cluster = await ScenarioCluster.StartAsync();
+
+        var result = await WriteAsync(cluster, "INSERT INTO w(token) VALUES ('no')", id: new NumberedId(Guid.AllBitsSet, 1).ToString());
+
+        result.Should().BeOfType<WriteResult.NotDone>().Which.Failure.Code.Should().Be(FailureCode.BadRequest);
+        (await cluster.TokensAsync(2, isStrong: true)).Should().BeEmpty();
+    }
+
     /// <summary>A write in doubt gets no tentative keys, so its client repeats it.</summary>
     [ScenarioTheory]
     [InlineData(false, false, 0)]

@@ -20,6 +20,7 @@ public sealed class SimulationTests
             "restore: Done",
             "revocation",
             "offline write",
+            "late copy of a numbered write: Conflict",
             "changes followed",
             "shop: feed compared",
         ];

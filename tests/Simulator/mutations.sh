@@ -45,6 +45,9 @@ mutate outdated-file-kept Database/DatabaseSet.cs 'else if (PositionOf(name) == 
 mutate log-not-kept Replication/LogRetention.cs 'members && members.IsVoter(self)' 'members && false'
 mutate skipped-entries-forgotten Replication/Writes/DatabaseReplacer.cs 'entries.TryCatchUp(worker, snapshot.Index)' 'true'
 
+# Broken rules of numbered ids.
+mutate outdated-number-executed Database/Writes/IdempotencyStore.cs 'number > last ? null' 'number != last ? null'
+
 # Broken rules where two features meet.
 mutate offline-ignores-schema Database/Statements/UsedSchema.cs 'current.Hash != table.Hash' 'false'
 mutate offline-ignores-results Commands/GeneratedKeys.cs 'FindDifference(results[i]) is { } difference' \

@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using System.Security.Cryptography;
 using System.Text;
 using DistDb.Data.Core;
@@ -11,6 +12,10 @@ namespace DistDb.Node.Database.Writes;
 /// database: a key and its effects are committed together, on every replica. The oldest keys are deleted, depending on their age, number
 /// and size. A restore keeps the keys, but deletes their results.
 /// </summary>
+/// <remarks>
+/// All <see cref="NumberedId"/>s of a session share one row, which describes the last write. Its number follows the hash in the column
+/// <c>fingerprint</c>, as 8 bytes in little-endian order.
+/// </remarks>
 internal sealed class IdempotencyStore(
     Connection connection,
     long countMax = DatabaseOptions.RememberedCountMax,
@@ -40,6 +45,14 @@ internal sealed class IdempotencyStore(
         "INSERT INTO _distdb_requests(key, fingerprint, entry_index, time_ms, results) VALUES (?1, ?2, ?3, ?4, ?5)"
     );
 
+    // The totals stay the same, so no limit needs a check.
+    private readonly InternalStatement _replaceSameSize = connection.CreateInternal(
+        """
+        UPDATE _distdb_requests SET fingerprint = ?2, entry_index = ?3, time_ms = ?4, results = ?5
+        WHERE key = ?1 AND length(results) = length(?5)
+        """
+    );
+
     private readonly InternalStatement _findOldest = connection.CreateInternal(
         "SELECT key, time_ms FROM _distdb_requests ORDER BY time_ms, key LIMIT 1"
     );
@@ -63,16 +76,28 @@ internal sealed class IdempotencyStore(
     private readonly InternalStatement _storeTotals = connection.CreateInternal("UPDATE _distdb_request_totals SET count = ?1, bytes = ?2");
 
     /// <summary>Looks up a write before it is executed.</summary>
-    /// <returns>Its first result, an error if the key belongs to another write or to replaced content, or null if it is new.</returns>
+    /// <returns>
+    /// Its first result; an error if the key belongs to another write or to replaced content, or its session has a later write; or null if
+    /// it is new.
+    /// </returns>
     public WriteOutcome? Find(WriteCommand command, EntryContext entry)
     {
-        _find.Bind(1, command.IdempotencyKey!).Bind(2, OldestKept(entry));
+        var (key, number) = RowOf(command);
+        _find.Bind(1, key).Bind(2, OldestKept(entry));
         if (!_find.Step())
         {
             return null;
         }
 
-        var sameBody = _find.Blob(0).AsSpan().SequenceEqual(Fingerprint(command));
+        var stored = _find.Blob(0);
+        var last = stored.Length > SHA256.HashSizeInBytes ? BinaryPrimitives.ReadInt64LittleEndian(stored.AsSpan(^sizeof(long)..)) : 0;
+        if (number != last)
+        {
+            _find.Reset();
+            return number > last ? null : Superseded(command, last);
+        }
+
+        var sameBody = stored.AsSpan().SequenceEqual(Fingerprint(command, number));
         var index = _find.Integer(1);
         var results = _find.Blob(2);
         _find.Reset();
@@ -104,13 +129,24 @@ internal sealed class IdempotencyStore(
     /// <param name="results">The result of <see cref="ResultCodec.Encode"/>.</param>
     public void Store(WriteCommand command, EntryContext entry, ReadOnlySpan<byte> results)
     {
-        var key = command.IdempotencyKey!;
+        var (key, number) = RowOf(command);
+        var fingerprint = Fingerprint(command, number);
+        _storedIndex = entry.Index;
+        if (number > 0)
+        {
+            _replaceSameSize.Bind(1, key).Bind(2, fingerprint).Bind(3, entry.Index).Bind(4, entry.TimeMs).Bind(5, results).Run();
+            if (connection.Changes > 0)
+            {
+                return;
+            }
+        }
+
         var bytesAdded = Encoding.UTF8.GetByteCount(key) + results.Length;
         _ = _readTotals.Step();
         var (count, bytes) = (_readTotals.Integer(0), _readTotals.Integer(1));
         _readTotals.Reset();
 
-        // The same key exists, but has expired.
+        // The row exists if the key has expired, or if the last result of its session has another size.
         Forget(key, ref count, ref bytes);
         for (var forgotten = 0; _findOldest.Step(); forgotten++)
         {
@@ -126,8 +162,7 @@ internal sealed class IdempotencyStore(
         }
 
         _storeTotals.Bind(1, count + 1).Bind(2, bytes + bytesAdded).Run();
-        _store.Bind(1, key).Bind(2, Fingerprint(command)).Bind(3, entry.Index).Bind(4, entry.TimeMs).Bind(5, results).Run();
-        _storedIndex = entry.Index;
+        _store.Bind(1, key).Bind(2, fingerprint).Bind(3, entry.Index).Bind(4, entry.TimeMs).Bind(5, results).Run();
     }
 
     /// <summary>Changes the index with which the open entry has stored its keys.</summary>
@@ -144,6 +179,7 @@ internal sealed class IdempotencyStore(
         _find.Dispose();
         _renumber.Dispose();
         _store.Dispose();
+        _replaceSameSize.Dispose();
         _findOldest.Dispose();
         _measure.Dispose();
         _forget.Dispose();
@@ -164,6 +200,38 @@ internal sealed class IdempotencyStore(
     }
 
     private static long OldestKept(EntryContext entry) => entry.TimeMs - (long)DatabaseOptions.RequestRetention.TotalMilliseconds;
+
+    /// <summary>
+    /// The key of a write's row, and its number; 0 unless it has a <see cref="NumberedId"/>. The key of a session is its first id, which no
+    /// other kind of id can equal.
+    /// </summary>
+    private static (string Key, long Number) RowOf(WriteCommand command) =>
+        NumberedId.TryParse(command.IdempotencyKey!, out var id)
+            ? ((id with { Number = 1 }).ToString(), id.Number)
+            : (command.IdempotencyKey!, 0);
+
+    /// <summary>Not <see cref="FailureCode.IdReused"/>, which proves a commit: this number may never have been executed.</summary>
+    private static WriteOutcome.Failed Superseded(WriteCommand command, long last) =>
+        new(
+            new(
+                FailureCode.Conflict,
+                $"The id \"{command.IdempotencyKey}\" is outdated, because its session has executed number {last}. This request changed "
+                    + "nothing, but an earlier one with this id may have been executed. Send one write of a session at a time."
+            )
+        );
+
+    /// <summary>The value of the column <c>fingerprint</c>.</summary>
+    private static byte[] Fingerprint(WriteCommand command, long number)
+    {
+        var fingerprint = Fingerprint(command);
+        if (number > 0)
+        {
+            Array.Resize(ref fingerprint, fingerprint.Length + sizeof(long));
+            BinaryPrimitives.WriteInt64LittleEndian(fingerprint.AsSpan(^sizeof(long)..), number);
+        }
+
+        return fingerprint;
+    }
 
     /// <summary>Hash of the client's request, without the ids, counters and keys that can differ when a client repeats it.</summary>
     internal static byte[] Fingerprint(WriteCommand command)

@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Writes;
@@ -51,6 +52,14 @@ internal sealed class OfflineWriter(Outbox outbox, IOfflineHost host, OfflineOpt
         if (write.IdempotencyKey is not { } key)
         {
             return await ExecuteAsync(request);
+        }
+
+        if (NumberedId.TryParse(key, out _))
+        {
+            // The session's next write could overtake it. The leader would then refuse it for ever, and it would block the outbox.
+            return new WriteResult.NotDone(
+                new(FailureCode.BadRequest, $"An offline write cannot have a numbered id like \"{key}\"; use an id of another form.")
+            );
         }
 
         // A repetition waits for the first request, which may end up in the outbox.

@@ -56,8 +56,8 @@ internal sealed class BankWorkload(RandomCluster cluster) : Workload(cluster)
             $"UPDATE accounts SET balance = balance - {amount} WHERE account = {accounts[0]}",
             $"UPDATE accounts SET balance = balance + {amount} WHERE account = {accounts[1]}",
         ];
-        var write = RandomCluster.Write(_database, Random.Shuffled(statements)) with { IdempotencyKey = $"bank-{Cluster.NextNumber()}" };
-        var result = await SendAsync(write, FailureCode.Constraint);
+        var write = RandomCluster.Write(_database, Random.Shuffled(statements));
+        var result = await SendWithKeyAsync(write, FailureCode.Constraint);
         var isRejected = result is WriteResult.NotDone { Failure.Code: FailureCode.Constraint };
         var transfer = new BankCall.Transfer(accounts[0], accounts[1], amount, Accepted: result is null ? null : !isRejected);
         _history.Add(new(client, transfer, isRejected ? Outcome.Done : OutcomeOf(result), invoked, Now));

@@ -101,7 +101,7 @@ internal sealed class LedgerWorkload : Workload
     private async Task WriteAsync()
     {
         var (number, write) = Draw();
-        _outcomes[number] = OutcomeOf(await SendAsync(write with { IdempotencyKey = Random.Next(2) == 0 ? $"ledger-{number}" : null }));
+        _outcomes[number] = OutcomeOf(await (Random.Next(2) == 0 ? SendWithKeyAsync(write) : SendAsync(write)));
     }
 
     /// <summary>Sends several writes to one node without waiting in between.</summary>

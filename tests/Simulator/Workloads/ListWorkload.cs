@@ -62,7 +62,7 @@ internal sealed class ListWorkload(RandomCluster cluster) : Workload(cluster)
     {
         var steps = ListSql.Draw(Random, _keys, appendProbability: 1, Cluster.NextNumber);
         var write = RandomCluster.Write(_database, [.. steps.Select(ListSql.Of)]);
-        var result = await SendAsync(write with { IdempotencyKey = Random.Next(2) == 0 ? $"list-{Cluster.NextNumber()}" : null });
+        var result = await (Random.Next(2) == 0 ? SendWithKeyAsync(write) : SendAsync(write));
         _latest = result is WriteResult.Done done ? ((ListStep.Append)steps[^1], done.Index) : _latest;
         return (OutcomeOf(result), new(steps));
     }
@@ -110,7 +110,7 @@ internal sealed class ListWorkload(RandomCluster cluster) : Workload(cluster)
             : (OutcomeOf(result), new(steps) { IsStrict = steps.Any(step => step is ListStep.Append) || IsLikeSqlite(mode, plan) });
     }
 
-    /// <summary>Whether a transaction is begun as DistDb.Sqlite does it: with a strong snapshot, and the lock from its first write.</summary>
+    /// <summary>Whether a transaction begins as in DistDb.Sqlite: with a strong snapshot, and the lock from its first write.</summary>
     private static bool IsLikeSqlite(TransactionMode mode, ListStep[] plan) =>
         mode is TransactionMode.Deferred or TransactionMode.ReadOnly && plan.Length % 2 == 0;
 

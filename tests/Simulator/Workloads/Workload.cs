@@ -1,3 +1,4 @@
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Replication.Offline;
 using DistDb.Node.Replication.Writes;
@@ -8,6 +9,8 @@ namespace DistDb.Tests.Simulator.Workloads;
 /// <summary>Some clients of a <see cref="Simulation"/>, and the check of what they have seen.</summary>
 internal abstract class Workload(RandomCluster cluster)
 {
+    private readonly Stack<Session> _idleSessions = [];
+
     /// <summary>The statements that create its tables in each database.</summary>
     public virtual IReadOnlyList<string> Schema => [];
 
@@ -97,6 +100,40 @@ internal abstract class Workload(RandomCluster cluster)
         return null;
     }
 
+    /// <summary>Like <see cref="SendAsync"/>, with a new idempotency key. All such writes of a workload go to one database.</summary>
+    protected Task<WriteResult?> SendWithKeyAsync(WriteCommand write, params FailureCode[] expected) =>
+        Random.Next(3) == 0
+            ? SendAsync(write with { IdempotencyKey = $"key-{cluster.NextNumber()}" }, expected)
+            : SendNumberedAsync(write, expected);
+
+    /// <summary>Sends the next write of a session. Copies of its earlier writes arrive at the same time, or afterwards.</summary>
+    private async Task<WriteResult?> SendNumberedAsync(WriteCommand write, FailureCode[] expected)
+    {
+        var session = _idleSessions.TryPop(out var idle) ? idle : new(new($"{cluster.NextNumber():x32}"));
+        write = write with { IdempotencyKey = new NumberedId(session.Id, cluster.NextNumber()).ToString() };
+
+        // An abandoned write may still be executed, but only once.
+        var racing = session.Abandoned is { } abandoned ? SendCopyAsync(abandoned) : Task.FromResult<WriteResult?>(null);
+        var sent = SendAsync(write, expected);
+        await Task.WhenAll(racing, sent);
+        var result = await sent;
+        if (result is WriteResult.Done && session.Earlier.Count > 0 && (session.Abandoned is not null || Random.Next(5) == 0))
+        {
+            var late = session.Abandoned ?? Random.Pick(session.Earlier);
+            var answer = await SendCopyAsync(late);
+            Require(answer is not WriteResult.Done, $"The write {late.IdempotencyKey} has succeeded after {write.IdempotencyKey}.");
+            cluster.Count($"late copy of a numbered write: {(answer as WriteResult.NotDone)?.Failure.Code.ToString() ?? "no answer"}");
+        }
+
+        session.Earlier.Add(write);
+        session.Abandoned = OutcomeOf(result) == Outcome.Unknown ? write : null;
+        _idleSessions.Push(session);
+        return result;
+
+        async Task<WriteResult?> SendCopyAsync(WriteCommand copy) =>
+            await cluster.WriteAsync(await cluster.DrawProcessAsync(), copy, [.. expected, FailureCode.Conflict]);
+    }
+
     private static void ResolveConflicts(Outbox outbox, string database, Func<OfflineWrite, bool> retries)
     {
         foreach (var write in OfflineWritesOf(outbox, database).Where(write => write.Conflict is not null))
@@ -109,4 +146,15 @@ internal abstract class Workload(RandomCluster cluster)
 
     private static IEnumerable<OfflineWrite> OfflineWritesOf(Outbox outbox, string database) =>
         outbox.List(name => name == database, withOrphans: true).SelectMany(queue => queue.Writes);
+
+    /// <summary>A session of <see cref="NumberedId"/>s.</summary>
+    private sealed class Session(Guid id)
+    {
+        public Guid Id { get; } = id;
+
+        public List<WriteCommand> Earlier { get; } = [];
+
+        /// <summary>The last write, if its outcome is unknown.</summary>
+        public WriteCommand? Abandoned { get; set; }
+    }
 }

@@ -1,6 +1,7 @@
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
+using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
 using DistDb.Tests.Support.Sql;
 using Microsoft.Data.Sqlite;
@@ -160,6 +161,124 @@ public sealed class IdempotencyTests : IDisposable
         Execute("k", "INSERT INTO t(a) VALUES (zeroblob(2000000))").Should().BeOfType<WriteOutcome.Succeeded>();
     }
 
+    [Theory]
+    [InlineData("_distdb_0123456789abcdef0123456789abcdef_1", true)]
+    [InlineData("_distdb_0123456789abcdef0123456789abcdef_9223372036854775807", true)]
+    [InlineData("_distdb_0123456789abcdef0123456789abcdef_9223372036854775808", false)]
+    [InlineData("_distdb_0123456789abcdef0123456789abcdef_0", false)]
+    [InlineData("_distdb_0123456789abcdef0123456789abcdef_01", false)]
+    [InlineData("_distdb_0123456789abcdef0123456789abcdef_+1", false)]
+    [InlineData("_distdb_0123456789abcdef0123456789abcdef_1\0", false)]
+    [InlineData("_distdb_0123456789abcdef0123456789abcdef_1/0", false)]
+    [InlineData("_distdb_0123456789abcdef0123456789abcdef_", false)]
+    [InlineData("_distdb_0123456789abcdef0123456789abcdef", false)]
+    [InlineData("_distdb_0123456789ABCDEF0123456789abcdef_1", false)]
+    [InlineData("_DISTDB_0123456789abcdef0123456789abcdef_1", false)]
+    [InlineData("_distdb_0123_1", false)]
+    public void Only_the_exact_form_is_a_numbered_id(string text, bool isNumbered) =>
+        (NumberedId.TryParse(text, out var id) ? id.ToString() : null).Should().Be(isNumbered ? text : null);
+
+    [Fact]
+    public void Session_has_one_row_and_repeats_only_its_last_write()
+    {
+        Execute(Id(2), "INSERT INTO t(a) VALUES (2)").Should().BeOfType<WriteOutcome.Succeeded>();
+        Execute(Id(10), "INSERT INTO t(a) VALUES (10)").Should().BeOfType<WriteOutcome.Succeeded>();
+        var index = _database.Writer.AppliedIndex;
+        _database.Restart();
+
+        var again = Execute(Id(10), "INSERT INTO t(a) VALUES (10)").Should().BeOfType<WriteOutcome.Duplicate>().Subject;
+        (again.Index, again.Results.Single().LastInsertId).Should().Be((index, 2));
+        CodeOf(Execute(Id(10), "INSERT INTO t(a) VALUES (11)")).Should().Be(FailureCode.IdReused);
+        CodeOf(Execute(Id(2), "INSERT INTO t(a) VALUES (2)")).Should().Be(FailureCode.Conflict);
+        CodeOf(Execute(Id(9), "INSERT INTO t(a) VALUES (9)")).Should().Be(FailureCode.Conflict);
+        CodeOf(Execute(Id(1), "INSERT INTO t(a) VALUES (1)")).Should().Be(FailureCode.Conflict);
+        (Duplicate(), _database.Value("SELECT count(*) FROM t").Integer).Should().Be((1, 2));
+    }
+
+    [Fact]
+    public void Failed_write_keeps_the_last_result_of_its_session()
+    {
+        Execute(Id(1), "INSERT INTO t(a) VALUES (1)").Should().BeOfType<WriteOutcome.Succeeded>();
+        CodeOf(Execute(Id(2), "INSERT INTO t(a) VALUES (1)")).Should().Be(FailureCode.Constraint);
+
+        Execute(Id(1), "INSERT INTO t(a) VALUES (1)").Should().BeOfType<WriteOutcome.Duplicate>();
+        Execute(Id(2), "INSERT INTO t(a) VALUES (2)").Should().BeOfType<WriteOutcome.Succeeded>();
+    }
+
+    [Fact]
+    public void Other_ids_and_sessions_do_not_affect_a_session()
+    {
+        string[] ids = [Id(5), Id(0), Id(1)[..^1], Id(1)[..^2], new NumberedId(Guid.NewGuid(), 1).ToString()];
+
+        ids.Select(id => Execute(id, "INSERT INTO t(a) VALUES (NULL)")).ToList().Should().AllBeOfType<WriteOutcome.Succeeded>();
+        ids.Select(id => Execute(id, "INSERT INTO t(a) VALUES (NULL)")).ToList().Should().AllBeOfType<WriteOutcome.Duplicate>();
+    }
+
+    [Fact]
+    public void Session_expires_one_day_after_its_last_write()
+    {
+        const string Insert = "INSERT INTO t(a) VALUES (NULL)";
+        Execute(Id(1), Insert, StartMs).Should().BeOfType<WriteOutcome.Succeeded>();
+        Execute(Id(2), Insert, StartMs + _dayMs).Should().BeOfType<WriteOutcome.Succeeded>();
+        Execute(Id(2), Insert, StartMs + (2 * _dayMs)).Should().BeOfType<WriteOutcome.Duplicate>();
+
+        Execute("k", Insert, StartMs + (2 * _dayMs) + 1).Should().BeOfType<WriteOutcome.Succeeded>();
+
+        Duplicate().Should().Be(1);
+    }
+
+    [Fact]
+    public void Totals_and_limits_follow_the_size_of_a_session()
+    {
+        using var ledger = new SmallLedger(countMax: 2, bytesMax: 100);
+        var keyBytes = Id(1).Length;
+        ledger.Store("k", StartMs, resultBytes: 9);
+        foreach (var (number, resultBytes) in (ReadOnlySpan<(int, int)>)[(1, 10), (2, 10), (30, 20), (400, 5)])
+        {
+            ledger.Store(Id(number), StartMs + number, resultBytes);
+            ledger.Totals.Should().Be((2, 10 + keyBytes + resultBytes));
+        }
+
+        ledger.Store(Id(401), StartMs + 401, resultBytes: 50);
+
+        ledger.Keys.Should().Equal(Id(1));
+        ledger.Totals.Should().Be((1, keyBytes + 50));
+    }
+
+    [Fact]
+    public void Renumbered_entry_is_reported_for_a_session()
+    {
+        using var ledger = new SmallLedger(countMax: 10, bytesMax: 1000);
+        var (write, results) = (_database.Command(Sql("SELECT 1"), Id(2)), ResultCodec.Encode([]));
+        ledger.Inner.Store(write with { IdempotencyKey = Id(1) }, new(1, StartMs, 1), results.Span);
+        ledger.Inner.Store(write, new(2, StartMs, 1), results.Span);
+
+        ledger.Inner.Renumber(new(2, StartMs, 1), 7);
+
+        ledger.Inner.Find(write, new(8, StartMs, 1)).Should().BeOfType<WriteOutcome.Duplicate>().Which.Index.Should().Be(7);
+    }
+
+    [Fact]
+    public void Session_continues_after_a_restore_but_repeats_nothing()
+    {
+        Execute(Id(2), "INSERT INTO t(a) VALUES (2)").Should().BeOfType<WriteOutcome.Succeeded>();
+        using var restored = new SmallLedger(countMax: 10, bytesMax: 1000);
+        restored.CopyFrom(_database.Path);
+
+        CodeOf(Find(1)).Should().Be(FailureCode.Conflict);
+        CodeOf(Find(2)).Should().Be(FailureCode.Conflict);
+        Find(3).Should().BeNull();
+        restored.Store(Id(3), StartMs, resultBytes: 5);
+        restored.Totals.Should().Be((1, Id(1).Length + 5));
+
+        WriteOutcome? Find(long number) =>
+            restored.Inner.Find(_database.Command(Sql("INSERT INTO t(a) VALUES (2)"), Id(number)), new(9, StartMs, 1));
+    }
+
+    private static string Id(long number) => new NumberedId(Guid.AllBitsSet, number).ToString();
+
+    private static FailureCode CodeOf(WriteOutcome? outcome) => outcome.Should().BeOfType<WriteOutcome.Failed>().Subject.Failure.Code;
+
     private WriteOutcome Execute(string key, string sql, long? timeMs = null) =>
         _database.Execute(_database.Command(Sql(sql), key), entry: new(_database.Writer.AppliedIndex + 1, timeMs ?? StartMs, 1));
 
@@ -182,7 +301,6 @@ public sealed class IdempotencyTests : IDisposable
     {
         private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("distdb-ledger-");
         private readonly Connection _connection;
-        private readonly IdempotencyStore _ledger;
         private long _index;
 
         public SmallLedger(long countMax, long bytesMax)
@@ -193,8 +311,10 @@ public sealed class IdempotencyTests : IDisposable
                 _connection.RunInternal(sql);
             }
 
-            _ledger = new(_connection, countMax, bytesMax);
+            Inner = new(_connection, countMax, bytesMax);
         }
+
+        public IdempotencyStore Inner { get; }
 
         /// <summary>The keys, oldest first.</summary>
         public IReadOnlyList<string> Keys
@@ -222,12 +342,23 @@ public sealed class IdempotencyTests : IDisposable
             }
         }
 
+        /// <summary>Takes over the keys of a database, as a restore does.</summary>
+        public void CopyFrom(string path)
+        {
+            using var connection = new SqliteConnection($"Data Source={Path.Combine(_folder.FullName, "main.db")};Pooling=False");
+            connection.Open();
+            using var command = connection.CreateCommand();
+            command.CommandText = $"ATTACH $path AS source; {IdempotencyStore.CopyWithoutResults}";
+            command.Parameters.AddWithValue("$path", path);
+            command.ExecuteNonQuery();
+        }
+
         public void Store(string key, long timeMs, int resultBytes) =>
-            _ledger.Store(new() { Statements = [Sql("SELECT 1")], IdempotencyKey = key }, new(++_index, timeMs, 1), new byte[resultBytes]);
+            Inner.Store(new() { Statements = [Sql("SELECT 1")], IdempotencyKey = key }, new(++_index, timeMs, 1), new byte[resultBytes]);
 
         public void Dispose()
         {
-            _ledger.Dispose();
+            Inner.Dispose();
             _connection.Dispose();
             _folder.Delete(recursive: true);
         }
