@@ -115,10 +115,21 @@ internal static class LogCommandCodec
             {
                 SchemaPolicy = (SchemaPolicy)reader.ReadByte(),
             },
-            KindWriteBatch => ReadBatch(ref reader),
+            KindWriteBatch => ReadBatch(ref reader, isForHistory: false)!,
             var kind => throw new InvalidDataException($"Unknown log entry kind {kind}; it may have been written by a newer version."),
         };
         return reader.AtEnd ? command : throw new InvalidDataException("A log entry has extra bytes at its end.");
+    }
+
+    /// <summary>
+    /// Reads a batch for the query history, whose statements must not be executed: it skips their parameters, which are most of an entry.
+    /// </summary>
+    /// <returns>Null if the entry is no batch, or is not recorded in the history.</returns>
+    /// <exception cref="InvalidDataException">The bytes are damaged.</exception>
+    public static WriteBatch? DecodeForHistory(ReadOnlySpan<byte> bytes)
+    {
+        var reader = new WireReader(bytes);
+        return reader.ReadByte() == KindWriteBatch ? ReadBatch(ref reader, isForHistory: true) : null;
     }
 
     /// <summary>Reads only the time of an entry; null if it has none.</summary>
@@ -209,7 +220,7 @@ internal static class LogCommandCodec
     }
 
     /// <exception cref="InvalidDataException">The bytes are damaged.</exception>
-    public static WriteCommand ReadCommand(ref WireReader reader)
+    public static WriteCommand ReadCommand(ref WireReader reader, bool skipsParameters = false)
     {
         var id = new WriteId(reader.ReadInt32(), reader.ReadFixed64(), reader.ReadSigned());
         var database = reader.ReadText();
@@ -228,7 +239,7 @@ internal static class LogCommandCodec
         var statements = operation is null ? new Statement[reader.ReadCount()] : [];
         for (var i = 0; i < statements.Length; i++)
         {
-            statements[i] = ReadStatement(ref reader);
+            statements[i] = ReadStatement(ref reader, skipsParameters);
         }
 
         return new()
@@ -601,7 +612,7 @@ internal static class LogCommandCodec
         return operation.Length == 0 ? null : new(operation, table);
     }
 
-    private static WriteBatch ReadBatch(ref WireReader reader)
+    private static WriteBatch? ReadBatch(ref WireReader reader, bool isForHistory)
     {
         var timeMs = reader.ReadSigned();
         var scope = ReadScope(ref reader);
@@ -616,11 +627,16 @@ internal static class LogCommandCodec
 
         long? rememberedBytesMax = (parts & BatchRemembered) != 0 ? reader.ReadSigned() : null;
         var hasHistory = (parts & BatchHistory) != 0;
+        if (isForHistory && !hasHistory)
+        {
+            return null;
+        }
+
         var history = hasHistory ? ReadHistory(ref reader) : null;
         var writes = new LoggedWrite[reader.ReadCount()];
         for (var i = 0; i < writes.Length; i++)
         {
-            var command = ReadCommand(ref reader);
+            var command = ReadCommand(ref reader, skipsParameters: isForHistory);
             writes[i] = new(command, new(reader.ReadSigned(), reader.ReadSigned()))
             {
                 Summary = hasHistory ? ReadSummary(ref reader) : null,
@@ -638,7 +654,7 @@ internal static class LogCommandCodec
     }
 
     /// <exception cref="InvalidDataException">The bytes are damaged.</exception>
-    public static Statement ReadStatement(ref WireReader reader)
+    public static Statement ReadStatement(ref WireReader reader, bool skipsParameters = false)
     {
         var sql = reader.ReadText();
         var form = reader.ReadByte();
@@ -653,7 +669,7 @@ internal static class LogCommandCodec
         }
 
         const int Optional = FormCounters | FormExpectedRows | FormReferences | FormExpectedKeys | FormChangedRows;
-        return new(sql, ReadParameters(ref reader, form & ~Optional))
+        return new(sql, skipsParameters ? SkipParameters(ref reader, form & ~Optional) : ReadParameters(ref reader, form & ~Optional))
         {
             Counters = counters,
             ExpectedRows = expectedRows,
@@ -661,6 +677,31 @@ internal static class LogCommandCodec
             ChangedRowsMin = changedRowsMin,
             References = references,
         };
+    }
+
+    private static StatementParameters SkipParameters(ref WireReader reader, int form)
+    {
+        for (var count = reader.ReadCount(); count > 0; count--)
+        {
+            if (form == FormNamed)
+            {
+                _ = reader.ReadRaw(reader.ReadCount());
+            }
+
+            // Other values allocate nothing.
+            var ahead = reader;
+            if ((SqlValueKind)ahead.ReadByte() is SqlValueKind.Text or SqlValueKind.Blob)
+            {
+                _ = reader.ReadByte();
+                _ = reader.ReadRaw(reader.ReadCount());
+            }
+            else
+            {
+                _ = ReadValue(ref reader);
+            }
+        }
+
+        return StatementParameters.None;
     }
 
     private static StatementParameters ReadParameters(ref WireReader reader, int form)

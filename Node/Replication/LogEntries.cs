@@ -13,6 +13,10 @@ internal static class LogEntries
     public static LogCommand? ReadCommand(this Entry entry) =>
         entry.Kind == EntryKind.Command ? LogCommandCodec.Decode(entry.Data.Span) : null;
 
+    /// <inheritdoc cref="LogCommandCodec.DecodeForHistory"/>
+    public static WriteBatch? ReadForHistory(this Entry entry) =>
+        entry.Kind == EntryKind.Command ? LogCommandCodec.DecodeForHistory(entry.Data.Span) : null;
+
     /// <summary>The lanes that the entry needs; null if it changes no file.</summary>
     public static EntryScope? ReadScope(this Entry entry) =>
         entry.Kind switch

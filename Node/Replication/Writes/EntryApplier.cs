@@ -252,9 +252,8 @@ internal sealed class EntryApplier(
     private void Record(IEnumerable<Entry> entries) =>
         databases.Record(
             from entry in entries
-            where entry.ReadScope() is { } scope && !DatabaseName.IsStaging(scope.Lane)
-            let batch = entry.ReadCommand() as WriteBatch
-            where batch is not null
+            let batch = entry.ReadForHistory()
+            where batch is not null && !DatabaseName.IsStaging(batch.Scope.Lane)
             select (entry.Index.Value, batch)
         );
 

@@ -34,6 +34,32 @@ public sealed class CodecTests
     }
 
     [Fact]
+    public void History_gets_all_of_a_recorded_batch_but_its_parameters()
+    {
+        var random = new RandomCommands(4);
+        for (var i = 0; i < 500; i++)
+        {
+            var command = random.LogCommand();
+            LogCommandCodec.DecodeForHistory(LogCommandCodec.Encode(command)).Should().BeNull();
+            if (command is not WriteBatch batch)
+            {
+                continue;
+            }
+
+            batch = batch with { History = new(1, 2, new Dictionary<int, string>()) };
+            var read = LogCommandCodec.DecodeForHistory(LogCommandCodec.Encode(batch));
+            var expected = batch with { Writes = [.. batch.Writes.Select(write => write with { Command = Strip(write.Command) })] };
+            LogCommandCodec.Encode(read!).Should().Equal(LogCommandCodec.Encode(expected));
+        }
+
+        static WriteCommand Strip(WriteCommand write) =>
+            write with
+            {
+                Statements = [.. write.Statements.Select(statement => statement with { Parameters = StatementParameters.None })],
+            };
+    }
+
+    [Fact]
     public void Results_can_be_encoded_and_decoded()
     {
         var random = new RandomCommands(2);
