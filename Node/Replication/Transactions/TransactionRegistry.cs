@@ -125,21 +125,32 @@ internal sealed class TransactionRegistry(
             }
         }
 
+        // The number of reading transactions of each database. Most sweeps do not need it.
+        Dictionary<string, int>? readers = null;
         foreach (var (_, transaction) in _transactions)
         {
             if (transaction.FindTimeout(() => IsInTheWay(transaction)) is { } timeout)
             {
+                var wasReading = transaction.IsReading;
                 transaction.TryLose(timeout);
+
+                // No more transactions may end than necessary.
+                if (wasReading && !transaction.IsReading && readers?.ContainsKey(transaction.Options.Database) == true)
+                {
+                    readers[transaction.Options.Database]--;
+                }
             }
         }
+
+        // Whether a transaction uses what other clients of this node may lack. Only the leader knows of waiting writers.
+        bool IsInTheWay(Transaction transaction) =>
+            limits.IsCrowded(_transactions.Count, transaction.MemoryBytes)
+            || (
+                transaction.IsReading
+                && (readers ??= CountReaders()).GetValueOrDefault(transaction.Options.Database) > DatabaseOptions.SnapshotsMax / 4
+            );
     }
 
-    /// <summary>Whether a transaction uses what other clients of this node may lack. Only the leader knows of waiting writers.</summary>
-    private bool IsInTheWay(Transaction transaction) =>
-        limits.IsCrowded(_transactions.Count, transaction.MemoryBytes)
-        || (
-            transaction.IsReading
-            && _transactions.Values.Count(other => other.IsReading && other.Options.Database == transaction.Options.Database)
-                > DatabaseOptions.SnapshotsMax / 4
-        );
+    private Dictionary<string, int> CountReaders() =>
+        _transactions.Values.Where(transaction => transaction.IsReading).CountBy(reader => reader.Options.Database).ToDictionary();
 }
