@@ -22,7 +22,7 @@ internal sealed class Callbacks(Func<string, List<SqlValue[]>> query)
         AND regexp('^a', ' a') IS 0 AND regexp(NULL, 'a') IS NULL AND regexp('a', NULL) IS NULL
         """;
 
-    /// <summary>What EF Core registers and nodes have too, beside <c>regexp</c>.</summary>
+    /// <summary>What EF Core registers and nodes have too, beside <c>regexp</c>. Querying it would delay each connection.</summary>
     private static readonly HashSet<string> _ofEf = new(
         "ef_add ef_avg ef_compare ef_decimal ef_divide ef_max ef_min ef_mod ef_multiply ef_negate ef_sum".Split(' '),
         StringComparer.OrdinalIgnoreCase
@@ -112,6 +112,7 @@ internal sealed class Callbacks(Func<string, List<SqlValue[]>> query)
         }
 
         var isUsedByEf = Array.TrueForAll(_signOfEf, _own.Contains);
+        List<Definition>? replaced = null;
         foreach (var definition in _own.Where(definition => !(isUsedByEf && _ofEf.Contains(definition.Name))))
         {
             if (definition.IsUsedBy(statement.Sql) && !(definition is (Regexp, 2) && isUsedByEf && _isRegexpOfEf is { Value: true }))
@@ -122,11 +123,26 @@ internal sealed class Callbacks(Func<string, List<SqlValue[]>> query)
             // A node reports an unknown name in a view or trigger itself. DROP is the way out.
             if (_ofNodes?.Contains(definition.Name) == true && definition.Name != Regexp && statement.FirstWord != "DROP")
             {
-                var objects = query($"SELECT name, sql FROM sqlite_schema WHERE instr(lower(sql), '{definition.Name.Replace("'", "''")}')");
-                if (objects.Find(row => definition.IsUsedBy(row[1].Text)) is [var user, _])
-                {
-                    throw Refusal($"its own {definition}, and \"{user.Text}\" in the database's schema uses it");
-                }
+                (replaced ??= []).Add(definition);
+            }
+        }
+
+        if (replaced is not null)
+        {
+            CheckSchema(replaced);
+        }
+    }
+
+    /// <summary>Refuses the statement if the schema uses a function or collation of the nodes that the application has replaced.</summary>
+    private void CheckSchema(List<Definition> replaced)
+    {
+        var conditions = replaced.Select(definition => $"instr(lower(sql), '{definition.Name.Replace("'", "''")}')");
+        var objects = query($"SELECT name, sql FROM sqlite_schema WHERE {string.Join(" OR ", conditions)}");
+        foreach (var definition in replaced)
+        {
+            if (objects.Find(row => definition.IsUsedBy(row[1].Text)) is [var user, _])
+            {
+                throw Refusal($"its own {definition}, and \"{user.Text}\" in the database's schema uses it");
             }
         }
     }

@@ -118,6 +118,21 @@ public sealed class CallbackTests : IClassFixture<SharedCluster>, IDisposable
     }
 
     [Fact]
+    public void Every_function_of_EF_Core_that_nodes_have_is_accepted()
+    {
+        using var context = new DbContext(new DbContextOptionsBuilder().UseSqlite(_connection).Options);
+        var connection = context.Database.GetDbConnection();
+
+        var functions = connection.Query<(string, int)>("SELECT name, narg FROM pragma_function_list WHERE name GLOB 'ef_*'").ToList();
+
+        functions.Should().HaveCountGreaterThanOrEqualTo(10);
+        foreach (var (name, arity) in functions)
+        {
+            connection.ExecuteScalar($"SELECT {name}({string.Join(", ", Enumerable.Repeat("'1'", arity))})").Should().NotBeNull();
+        }
+    }
+
+    [Fact]
     public void What_only_a_file_can_do_fails()
     {
         using var plain = ReplicatedFile.Open(_file.PlainPath);
