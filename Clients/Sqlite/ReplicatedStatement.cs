@@ -24,6 +24,9 @@ internal sealed class ReplicatedStatement
     private int _threadId;
     private long _writeCount;
 
+    // The result of FindOnlyTable, which every blob of every row needs.
+    private string? _onlyTable;
+
     /// <param name="connection">Executes it.</param>
     /// <param name="shape">The statement, without values.</param>
     /// <param name="text">The statement as the application has written it.</param>
@@ -81,15 +84,18 @@ internal sealed class ReplicatedStatement
             return null;
         }
 
-        var words = new ScriptStatement(_statement.Sql, 1).FirstWords(_statement.Sql.Length).ToList();
+        _onlyTable ??= FindOnlyTable(_statement.Sql);
+        return _onlyTable.Length > 0 && _onlyTable.Equals(table, StringComparison.OrdinalIgnoreCase) ? Row : null;
+    }
+
+    /// <summary>Returns the table of a query without joins and subqueries; an empty text for other statements.</summary>
+    private static string FindOnlyTable(string sql)
+    {
+        var words = new ScriptStatement(sql, 1).FirstWords(sql.Length).ToList();
         var source = words.SkipWhile(word => word != "FROM").TakeWhile(word => word is not ("WHERE" or "ORDER" or "LIMIT")).ToList();
-        return
-            words.LastIndexOf("SELECT") == 0
-            && !words.Contains("VALUES")
-            && source is [_, _] or [_, _, _] or [_, _, "AS", _]
-            && source[1].Equals(table, StringComparison.OrdinalIgnoreCase)
-            ? Row
-            : null;
+        return words.LastIndexOf("SELECT") == 0 && !words.Contains("VALUES") && source is [_, _] or [_, _, _] or [_, _, "AS", _]
+            ? source[1]
+            : "";
     }
 
     /// <summary>Returns the origin and the declared type of a column; null if there is no such column, or no node describes it.</summary>
