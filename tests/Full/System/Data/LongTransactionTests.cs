@@ -17,7 +17,9 @@ public sealed class LongTransactionTests(SharedCluster shared) : IClassFixture<S
         await using var other = new DistDbConnection($"Servers={cluster.Master.Address};Command Timeout=120");
         await connection.ExecuteAsync("BEGIN; INSERT INTO t VALUES ('first')");
         var waiting = other.ExecuteAsync("INSERT INTO t VALUES ('waited')");
+        await WaitUntilBlockedAsync(cluster);
 
+        // Longer than both limits of a transaction that is in the way.
         await Task.Delay(TimeSpan.FromSeconds(6));
 
         await connection.ExecuteAsync("INSERT INTO t VALUES ('second'); COMMIT");
@@ -80,14 +82,17 @@ public sealed class LongTransactionTests(SharedCluster shared) : IClassFixture<S
         await other.ExecuteAsync("INSERT INTO t VALUES ('before')");
         await connection.ExecuteAsync("INSERT INTO t VALUES ('own')", transaction: transaction);
         var waiting = other.ExecuteAsync("INSERT INTO t VALUES ('own')");
-        await Wait.UntilAsync("the other write waits", async () =>
-            (await shared.Cluster.Master.GetAsync("/activity")).Text.Contains("blocked_by\":\"", StringComparison.Ordinal)
-        );
+        await WaitUntilBlockedAsync(shared.Cluster);
         await transaction.CommitAsync();
 
         await waiting;
         (await other.QueryAsync<string>("SELECT a FROM t")).Should().Equal("before", "own", "own");
     }
+
+    private static Task WaitUntilBlockedAsync(ProcessCluster cluster) =>
+        Wait.UntilAsync("the other write waits", async () =>
+            (await cluster.Master.GetAsync("/activity")).Text.Contains("blocked_by\":\"", StringComparison.Ordinal)
+        );
 
     private static async Task<DistDbConnection> OpenAsync(ProcessCluster cluster, string database)
     {

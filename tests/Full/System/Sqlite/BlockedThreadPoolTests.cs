@@ -49,6 +49,12 @@ public sealed class BlockedThreadPoolTests(SharedCluster shared) : IClassFixture
             ]
         );
         Block();
+        while (!other.HasExited && !IsWriterBlocked(servers))
+        {
+            Thread.Sleep(100);
+        }
+
+        // Longer than a transaction may be idle while a writer waits.
         Thread.Sleep(TimeSpan.FromSeconds(7));
         holder.Execute("COMMIT;");
         release.Set();
@@ -74,5 +80,12 @@ public sealed class BlockedThreadPoolTests(SharedCluster shared) : IClassFixture
                 ThreadPool.QueueUserWorkItem(_ => release.Wait());
             }
         }
+    }
+
+    /// <summary>Uses curl, because an <c>HttpClient</c> needs the thread pool.</summary>
+    private static bool IsWriterBlocked(string server)
+    {
+        using var curl = Process.Start(new ProcessStartInfo("curl", ["-s", $"{server}activity"]) { RedirectStandardOutput = true })!;
+        return curl.StandardOutput.ReadToEnd().Contains("blocked_by\":\"", StringComparison.Ordinal);
     }
 }
