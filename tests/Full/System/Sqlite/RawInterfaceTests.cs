@@ -85,9 +85,8 @@ public sealed class RawInterfaceTests(SharedCluster shared) : IClassFixture<Shar
                 )
                 {
                     var code = sqlite3_prepare_v2(connection.Handle, sql, out var statement);
-                    log(
-                        $"{sql}: {code} {statement.IsInvalid} {(code == SQLITE_OK ? "" : sqlite3_errmsg(connection.Handle).utf8_to_string())}"
-                    );
+                    var message = code == SQLITE_OK ? "" : sqlite3_errmsg(connection.Handle).utf8_to_string();
+                    log($"{sql}: {code} {statement.IsInvalid} {message}");
                 }
             }
         );
@@ -101,7 +100,8 @@ public sealed class RawInterfaceTests(SharedCluster shared) : IClassFixture<Shar
                 {
                     var code = sqlite3_exec(
                         connection.Handle,
-                        "CREATE TABLE IF NOT EXISTS t (a); INSERT INTO t VALUES (1.5), (NULL); SELECT a FROM t; DELETE FROM gone; DROP TABLE t",
+                        "CREATE TABLE IF NOT EXISTS t (a); INSERT INTO t VALUES (1.5), (NULL); SELECT a FROM t; "
+                            + "DELETE FROM gone; DROP TABLE t",
                         (_, values, names) =>
                         {
                             log($"{names[0]} {values[0] ?? "null"}");
@@ -261,7 +261,8 @@ public sealed class RawInterfaceTests(SharedCluster shared) : IClassFixture<Shar
             for (var i = 0; i <= sqlite3_data_count(statement); i++)
             {
                 log(
-                    $"{sql} [{i}] {sqlite3_column_type(statement, i)} {sqlite3_column_int64(statement, i)} {sqlite3_column_int(statement, i)} "
+                    $"{sql} [{i}] {sqlite3_column_type(statement, i)} {sqlite3_column_int64(statement, i)} "
+                        + $"{sqlite3_column_int(statement, i)} "
                         + $"{sqlite3_column_double(statement, i)} {sqlite3_column_text(statement, i).utf8_to_string() ?? "null"} "
                         + $"{Encoding.Latin1.GetString(sqlite3_column_blob(statement, i))} {sqlite3_column_bytes(statement, i)}"
                 );
@@ -285,7 +286,8 @@ public sealed class RawInterfaceTests(SharedCluster shared) : IClassFixture<Shar
             for (var i = 0; i < sqlite3_column_count(statement); i++)
             {
                 log(
-                    $"{sql} [{i}] {sqlite3_column_name(statement, i).utf8_to_string()} {sqlite3_column_decltype(statement, i).utf8_to_string()} "
+                    $"{sql} [{i}] {sqlite3_column_name(statement, i).utf8_to_string()} "
+                        + $"{sqlite3_column_decltype(statement, i).utf8_to_string()} "
                         + (
                             sql.Contains("pragma_", StringComparison.Ordinal)
                                 ? ""
