@@ -5,12 +5,73 @@
 # Options: see --help. Example: bench/compare.sh --peers etcd --clients 1,64 --seconds 10 --rounds 5
 # Application workloads on DistDb and PostgreSQL: bench/compare.sh --round-trip 2ms --clients 16,64
 # What a .NET application gets from DistDb and PostgreSQL: bench/compare.sh --provider [key,ef-row,...]
+# The JSON API compared with that of an earlier commit, which is built once into artifacts/baseline/: bench/compare.sh --baseline [COMMIT]
 set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+
+# The JSON API lost speed in steps that were too small to notice, so the default does not move with the project.
+default_baseline=d0988f93
+
+# Builds a commit like the current sources, native or for the JIT compiler, unless it is cached. Sets $executable.
+build_baseline() {
+  local commit folder
+  if ! commit=$(git -C "$root" rev-parse --verify --quiet "$1^{commit}"); then
+    echo "compare.sh: --baseline must be a commit of this repository, not '$1'." >&2
+    exit 2
+  fi
+  folder=$root/artifacts/baseline/$commit${NATIVE_DISTDB:+-native}
+  executable=$folder/distdb
+  [[ ! -x $executable ]] || return 0
+  echo "building $1" >&2
+  (
+    # Outside of the project, whose settings would also apply to sources in a subfolder.
+    sources=$(mktemp -d)
+    trap 'rm -rf "$sources"' EXIT
+    git -C "$root" archive "$commit" | tar -x -C "$sources"
+    cd "$sources"
+    # None of these affects the speed, and an advisory that is newer than the commit would fail its build.
+    export BuildConsole=false RunAnalyzers=false NuGetAudit=false
+    if [[ -n ${NATIVE_DISTDB:-} ]]; then
+      program=$(packaging/native.sh)
+    else
+      dotnet build DistDb.csproj -c Release -v quiet --nologo -clp:NoSummary >&2
+      program=$(echo bin/Release/*/distdb)
+    fi
+    # The folder gets its name last, so that an interrupted build is never used.
+    rm -rf "$folder.partial"
+    mkdir -p "$(dirname "$folder")"
+    mv "$(dirname "$program")" "$folder.partial"
+    mv -T "$folder.partial" "$folder"
+  )
+}
+
+arguments=()
+baseline=
+while [[ $# -gt 0 ]]; do
+  if [[ $1 == --baseline=* ]]; then
+    baseline=${1#*=}
+  elif [[ $1 != --baseline ]]; then
+    arguments+=("$1")
+  elif [[ ${2:--} == -* ]]; then
+    baseline=$default_baseline
+  else
+    baseline=$2
+    shift
+  fi
+  shift
+done
+set -- "${arguments[@]}"
+if [[ -n $baseline && ! "$*" =~ --(help|baseline-executable) ]]; then
+  build_baseline "$baseline"
+  set -- "$@" --baseline-executable "$executable"
+fi
+
 declare -A programs=([etcd]=etcd-server [initdb]=postgresql [mariadbd]=mariadb-server [sysbench]=sysbench [rsync]=rsync)
 packages=()
-if [[ "$*" =~ --(workloads|round-trip|transaction-mode|provider) ]]; then
+if [[ "$*" == *--baseline-executable* ]]; then
+  programs=()
+elif [[ "$*" =~ --(workloads|round-trip|transaction-mode|provider) ]]; then
   programs=([initdb]=postgresql)
 elif [[ ! -e /usr/lib/galera/libgalera_smm.so ]]; then
   packages+=(galera-4)

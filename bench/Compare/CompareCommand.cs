@@ -58,6 +58,11 @@ internal static class CompareCommand
             text => Array.IndexOf(caseNames, text) is var i and >= 0 ? i : null
         );
         provider.Arity = ArgumentArity.ZeroOrOne;
+        var baseline = new Option<FileInfo>("--baseline-executable")
+        {
+            Description = "Compare the JSON API with that of this build of distdb; compare.sh --baseline [COMMIT] builds one",
+        };
+        baseline.AcceptExistingOnly();
         var json = new Option<bool>("--json") { Description = "Print JSON" };
         var command = new Command("compare", "Start three nodes of DistDb and of each other system, and measure them alternately")
         {
@@ -72,15 +77,16 @@ internal static class CompareCommand
             roundTrip,
             mode,
             provider,
+            baseline,
             json,
         };
         Option[] applicationOptions = [workloads, roundTrip, mode];
         command.Validators.Add(result =>
         {
-            Option[][] comparisons = [applicationOptions, [provider], [peers]];
+            Option[][] comparisons = [applicationOptions, [provider], [baseline], [peers]];
             if (comparisons.Count(options => options.Any(option => result.GetResult(option) is { Implicit: false })) > 1)
             {
-                result.AddError("Choose one comparison: --peers, --provider, or the application workloads.");
+                result.AddError("Choose one comparison: --peers, --provider, --baseline, or the application workloads.");
             }
         });
         command.SetTool(
@@ -106,6 +112,12 @@ internal static class CompareCommand
                             await new ProviderComparison(cases, plan).RunAsync(Subfolder, cancellation),
                             ProviderComparison.Legend
                         );
+                    }
+
+                    if (parsed.GetValue(baseline) is { FullName: var executable })
+                    {
+                        var comparison = new BaselineComparison(executable, plan);
+                        return Print(await comparison.RunAsync(Subfolder, cancellation), BaselineComparison.Legend);
                     }
 
                     if (applicationOptions.Any(option => parsed.GetResult(option) is { Implicit: false }))

@@ -101,6 +101,9 @@ internal sealed class Comparison(DistDbPeer distDb, IReadOnlyList<Peer> others, 
         return (sorted[(sorted.Length - 1) / 2] + sorted[sorted.Length / 2]) / 2;
     }
 
+    /// <summary>Returns an operation's name in the results.</summary>
+    public static string NameOf(Job job) => job == Job.StrongRead ? "strong read" : Workload.NameOf(Enum.Parse<Operation>(job.ToString()));
+
     private static ComparisonLine Median(
         IGrouping<(string What, int Clients, string System), (string What, int Clients, string System, Sample Sample)> samples
     )
@@ -228,8 +231,6 @@ internal sealed class Comparison(DistDbPeer distDb, IReadOnlyList<Peer> others, 
 
         return [.. times.Order()];
     }
-
-    private static string NameOf(Job job) => job == Job.StrongRead ? "strong read" : Workload.NameOf(Enum.Parse<Operation>(job.ToString()));
 
     private Task TellAsync(Job job, int clients, Peer peer) =>
         progress.WriteLineAsync($"  {NameOf(job)}, {clients} clients: {peer.Name}, {peer.Describe(job)}");

@@ -18,6 +18,12 @@ internal sealed class DistDbPeer(string folder, int nodeCount = Peer.ComparedNod
     /// <summary>Further options for the nodes.</summary>
     public IReadOnlyList<string> Options { get; init; } = [];
 
+    /// <summary>The nodes' program. Default: <c>NATIVE_DISTDB</c> if it is set, otherwise the build beside the benchmark.</summary>
+    public string Executable { get; init; } =
+        Environment.GetEnvironmentVariable("NATIVE_DISTDB") is { Length: > 0 } native
+            ? native
+            : Path.Combine(AppContext.BaseDirectory, "distdb");
+
     /// <summary>Starts a cluster in a temporary folder, runs a measurement on it, and deletes it.</summary>
     public static async Task UseTemporaryAsync(Func<DistDbPeer, Task> measure, CancellationToken cancellation)
     {
@@ -128,9 +134,7 @@ internal sealed class DistDbPeer(string folder, int nodeCount = Peer.ComparedNod
         Nodes[id] = PeerProcess.Start(
             Path.Combine(folder, $"node-{id}.log"),
             null,
-            Environment.GetEnvironmentVariable("NATIVE_DISTDB") is { Length: > 0 } native
-                ? native
-                : Path.Combine(AppContext.BaseDirectory, "distdb"),
+            Executable,
             [.. role, "--base-port", Text(BasePort), "--data", Path.Combine(folder, "data"), .. peers, .. Options]
         );
     }
